@@ -51,7 +51,7 @@ export class DrillSession {
   async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
     const { flags, isQuiet } = request;
     const { openDrill } = await import('../../engine/workflows/drill/source.ts');
-    const { prepareResults } = await import('../../engine/workflows/drill/record.ts');
+    const { prepareResults } = await import('../../engine/workflows/drill/run.ts');
     const { onStagingCluster } = await import('./staging-drill.ts');
     const source = openDrill(request.scenario, flags.seed);
     const past = history.readHistory(flags.history);
@@ -99,8 +99,7 @@ export class DrillSession {
     { flags: { output }, tool: { root, version }, isQuiet, timeoutMs }: DrillRequest,
     past: readonly DrillRecord[],
   ): Promise<DrillRecord> {
-    const { runDrill } = await import('../../engine/workflows/drill/run.ts');
-    const { writeResults } = await import('../../engine/workflows/drill/record.ts');
+    const { runDrill, writeResults } = await import('../../engine/workflows/drill/run.ts');
     const { InterruptedError } = await import('../../engine/workflows/drill/stage/stage.ts');
     this.hasBegun = true;
     let isLate = false;

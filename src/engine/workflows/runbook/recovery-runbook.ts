@@ -1,11 +1,23 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
-import { calledIn, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
-import { recoveryBlanks, recoverySteps } from './recovery-steps.ts';
-import type { Runbook } from './runbook.ts';
-import type { RunbookWords } from './words.ts';
-import { undoCommand } from '../recover/commands.ts';
-import { formatCommand } from '../../model/command.ts';
+import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
+import { type Runbook, type Blank, blank, type RunbookStep } from './runbook.ts';
+import { type RunbookWords, saveStep, startedBy, CATCH_UP, WITH_CATCH_UP } from './words.ts';
+import { undoCommand, planCommand } from '../recover/commands.ts';
+import {
+  formatCommand,
+  commandText,
+  flagWords,
+  shellCommand,
+  unquoted,
+  withFlags,
+  type Word,
+} from '../../model/command.ts';
 import { quorumOf } from '../../raft/core/types.ts';
+import { keptAlarmFindings } from '../../model/kept-alarms.ts';
+import { kubernetesSteps } from '../../model/kubernetes.ts';
+import { formerMembers, ownTools, whyRehearsedOffline } from '../recover/plan-product.ts';
+import type { LossVerdict } from '../../model/pick-report.ts';
+import { findProduct } from '../../products/index.ts';
 
 /** The steps of a recovery in order, gates in between, when not to act, and how to roll back. */
 export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runbook {
@@ -137,4 +149,392 @@ function changeAppendix(plan: RecoveryPlan): string[] {
     ),
     '',
   ];
+}
+
+const DATA_DIRECTORY = blank('DATA_DIRECTORY', '<directory>', 'data directory of the source');
+const CHECK: Blank = {
+  name: 'CHECK',
+  what: 'a check of your own: a command that exits with 0 when the data is right; empty: none',
+  typed: '${CHECK:+--check "$CHECK"}',
+  shown: '',
+  isOptional: true,
+};
+
+/** The values that are not in the plan. */
+function recoveryBlanks({ joins }: RecoveryPlan): Blank[] {
+  return [DATA_DIRECTORY, CHECK, ...joins.map(({ member }, at) => addressBlank(member, at))];
+}
+
+/** All steps of a recovery. The gates and fences come before anything is started, which keeps the data safe. */
+function recoverySteps(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  return [
+    ...stopEverything(plan),
+    ...agree(plan, words),
+    ...change(plan, words),
+    ...startAndVerify(plan, words),
+    ...restartKubernetes(plan),
+    ...growthSteps(plan, words),
+    ...finish(plan, words),
+  ];
+}
+
+/** Before the source may be touched, nothing else may write or come back. */
+function stopEverything(plan: RecoveryPlan): RunbookStep[] {
+  const dead = plan.dead.map(calledIn(plan)).map(mdText).sort().join(', ');
+  return [
+    {
+      id: 'majority-gone',
+      title: 'The majority cannot return',
+      text: [
+        `${dead === '' ? 'The other members' : dead} will not come back with the data they had. ` +
+          'Someone who knows the machines has to confirm this.',
+      ],
+      gate: 'Is the majority gone permanently? Who confirms it?',
+    },
+    {
+      id: 'stop-writes',
+      title: 'Stop write traffic',
+      text: [
+        'Take clients off: at the load balancer, in the applications, or with a firewall on the client port. ' +
+          'A write that reaches another copy of the data now is lost.',
+      ],
+      expect: 'no client is connected and none retries',
+      otherwise: 'find out which clients still write; do not continue',
+      gate: 'Is write traffic stopped? How was it checked?',
+    },
+    fence(plan),
+    {
+      id: 'stop-source',
+      title: 'Stop the server of the source',
+      text: ['Nothing may have the directory open: a unit that restarts it, a static pod, a backup job.'],
+      expect: 'the preview below finds no process that has the directory open',
+      otherwise: 'the refusal names the process and how to stop it',
+      isDone: 'Is it stopped?',
+    },
+  ];
+}
+
+function fence(plan: RecoveryPlan): RunbookStep {
+  const { fences } = plan;
+  const [id, title] = ['fence', 'Fence the others first'];
+  if (fences.length === 0) return { id, title, text: ['The plan names nothing to fence.'] };
+  const lines = [...fences]
+    .sort((a, b) => (a.member < b.member ? -1 : 1))
+    .map(({ member, addresses, action }) => {
+      const name = calledIn(plan)(member);
+      const known = [member, ...addresses].filter((text) => text !== name);
+      const where = known.length === 0 ? '' : ` (${known.map(mdText).join(', ')})`;
+      return `- **${mdText(name)}**${where}: ${mdText(action)}`;
+    });
+  return {
+    id,
+    title,
+    text: [
+      'A member that comes back with old data forms a second cluster. Before anything is started:',
+      lines.join('\n'),
+      'On each of their hosts:',
+      ...formerMembers(plan).steps.flatMap(({ text, command }) => [
+        mdText(text),
+        ...(command === undefined ? [] : [mdBlock([command], 'text').join('\n')]),
+      ]),
+    ],
+    expect: 'each of them is off and cannot start by itself (unit disabled, manifest moved, volume detached)',
+    otherwise: 'do not continue: two clusters with one name are worse than none',
+    gate: 'Is each of them fenced? By whom, how?',
+  };
+}
+
+function agree(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  return [
+    {
+      id: 'read',
+      title: 'Read the plan',
+      text: ['Two people read it.'],
+      commands: [
+        formatCommand(planCommand('recover show', words.plan)),
+        formatCommand(planCommand('recover lint', words.plan)),
+      ],
+      isResumable: true,
+      expect: `\`PLAN ${shortPlanId(plan)}\` in the first line, no error from lint`,
+      otherwise: 'make a new plan; never edit one by hand',
+      gate: `Do two people agree to ${mdText(describeLoss(plan))}? Which two?`,
+    },
+    rehearse(plan, words),
+  ];
+}
+
+/** If no server can be started on the copy, exit 11 is the best possible result, and the operators decide on it. */
+function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
+  const line = formatCommand(planCommand('recover rehearse', words.plan));
+  const step: RunbookStep = {
+    id: 'rehearse',
+    title: 'Rehearse on a copy',
+    text: ['The whole plan runs on copies; the data itself is not touched.'],
+    commands: [line],
+    isResumable: true,
+    expect: 'PASSED, exit 0',
+    otherwise:
+      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with: ' +
+      'decide whether that is enough',
+  };
+  const why = whyRehearsedOffline(plan);
+  if (why === null) return step;
+  const offline: RunbookStep = {
+    ...step,
+    expect: `UNVERIFIABLE, exit 11, because ${mdText(why)}`,
+    otherwise: 'read which phase failed',
+    gate: 'No server was started on the copy. Is the offline check enough? Who decides?',
+  };
+  return { ...offline, pieces: [{ ...offline, commands: [`${line} || test $? -eq 11`] }] };
+}
+
+const LOSSES: Readonly<Record<LossVerdict, string>> = {
+  none: 'this plan, which loses nothing',
+  possible: 'a possible loss',
+  unknown: 'an unknown loss',
+  certain: 'a certain loss',
+};
+
+function describeLoss(plan: RecoveryPlan): string {
+  const { verdict, inDoubt } = plan.why.loss;
+  const doubt = inDoubt === null ? '' : `, and to ${plan.inDoubt} what is in doubt`;
+  return `${LOSSES[verdict]}${doubt}`;
+}
+
+function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const isCopy = plan.dataDir === null;
+  const data = isCopy ? unquoted(DATA_DIRECTORY.typed) : undefined;
+  const preview = withFlags(planCommand('recover apply', words.plan), { data });
+  const apply: RunbookStep = {
+    id: 'apply',
+    title: 'Apply',
+    text: [
+      'It makes and verifies a backup, builds the result beside the data, checks it, and swaps it in. ' +
+        'You can interrupt it at any point.',
+    ],
+    commands: [formatCommand(withFlags(preview, { execute: true, confirm: words.confirm }))],
+    expect: `\`APPLIED  plan ${shortPlanId(plan)}\`, exit 0`,
+    otherwise:
+      'exit 8: run the same command again, it continues where it stopped. ' +
+      `\`${formatCommand(planCommand('recover status', words.plan))}\` shows how far it got`,
+    isResumable: true,
+  };
+  return [
+    {
+      id: 'preview',
+      title: 'Preview',
+      text: isCopy ? ['The plan was made from a copy: fill in the data directory, here and below.'] : [],
+      commands: [formatCommand(preview)],
+      expect: 'PREVIEW, every check ok, exit 0',
+      otherwise: 'see the table of exit codes; what is refused here would be refused below',
+      isResumable: true,
+    },
+    { ...apply, gate: 'Is it applied? At what time?', pieces: [apply] },
+  ];
+}
+
+function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const hints = [
+    ...startHints(plan),
+    ...keptAlarmFindings(plan.alarms).map(({ message, fix }) => `Note that ${message}. ${fix}`),
+  ];
+  const { connection } = words;
+  const source = mdText(plan.source);
+  const start: RunbookStep = {
+    id: 'start',
+    title: `Start ${source}`,
+    text: [hints.length === 0 ? 'Start it as usual.' : hints.map((hint) => `- ${mdText(hint)}`).join('\n')],
+    ...startedBy(plan.source, words),
+    expect: 'it leads alone within seconds',
+    otherwise: 'stop it, keep its log, and go to the section Rollback',
+  };
+  return [
+    { ...start, pieces: [start, ...waitForLeader(words)] },
+    {
+      id: 'verify',
+      title: 'Verify',
+      text: [
+        'Give it a check of your own as well, with `--check`: a command that exits with 0 when the data is right.',
+        ...(connection === null
+          ? [`This tool cannot query a running cluster of this kind. Check with ${mdText(ownTools(plan))}.`]
+          : []),
+      ],
+      commands: verifyCommands(plan, words),
+      isResumable: true,
+      expect: connection === null ? `one leader, ${source} alone, a write accepted and read back` : 'VERIFIED, exit 0',
+      otherwise: 'keep traffic away, stop the server, and go to the section Rollback',
+      gate: 'Is it verified, with a check of your own data? Who looked?',
+    },
+  ];
+}
+
+function restartKubernetes({ kubernetes }: RecoveryPlan): RunbookStep[] {
+  if (kubernetes === undefined) return [];
+  return [
+    {
+      id: 'restart-kubernetes',
+      title: 'Restart the Kubernetes control plane',
+      text: kubernetesSteps(kubernetes).map((step) => `${mdText(step)}.`),
+      expect: 'a new Deployment gets its ReplicaSet',
+      otherwise: 'look for an API server or a controller manager that was not restarted',
+      isDone: 'Are they restarted on every control plane host?',
+    },
+  ];
+}
+
+/** Waits for a leader before the cluster is queried. */
+function waitForLeader({ connection }: RunbookWords): RunbookStep[] {
+  if (connection === null) return [];
+  const wait = commandText('member list', [], connection);
+  return [{ id: 'leads', title: 'It leads', text: [], wait, timeout: '5m' }];
+}
+
+function verifyCommands({ checks }: RecoveryPlan, words: RunbookWords): string[] {
+  if (words.connection === null) return [];
+  const verify = planCommand('recover verify', words.plan);
+  if (checks.length > 0) return [formatCommand(withFlags(verify, { check: checks, ...words.connection }))];
+  // The shell expands the operator's check to a flag with its value, or to nothing.
+  return [
+    formatCommand(shellCommand(unquoted(formatCommand(verify)), unquoted(CHECK.typed), ...flagWords(words.connection))),
+  ];
+}
+
+function finish(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const { connection } = words;
+  const list = connection === null ? [] : [commandText('member list', [], connection)];
+  const shown = connection === null ? '' : 'verify exits with 0; ';
+  const report = `report-${shortPlanId(plan)}-${words.made}.html`;
+  const isGood = connection === null ? 'Is it healthy, by your own check as well' : 'Did verify exit with 0';
+  return [
+    {
+      id: 'reopen',
+      title: 'Reopen traffic',
+      text: ['Only when the cluster is healthy and the data is right.'],
+      commands: [...verifyCommands(plan, words), ...list],
+      isResumable: true,
+      expect: `${shown}${plan.targetMembers} voters, all healthy`,
+      otherwise: 'traffic stays closed',
+      gate: `${isGood}? Who opens the traffic?`,
+    },
+    ...(connection === null ? [] : [saveStep(`after-${shortPlanId(plan)}`, { ...words, connection })]),
+    {
+      id: 'report',
+      title: 'Write it down',
+      text: [
+        connection === null ? 'First make a backup of the new cluster.' : '',
+        'Two people sign the report. Put what you learned into this runbook and into a drill.',
+      ].filter((text) => text !== ''),
+      commands: [
+        `test -e ${report} || ${formatCommand(withFlags(planCommand('recover report', words.plan), { o: report }))}`,
+      ],
+      isResumable: true,
+      expect: 'RECOVERED in the first line',
+      otherwise: 'the report says what is missing',
+    },
+  ];
+}
+
+/** The length of the id prefix that `--confirm` takes. */
+const CONFIRM_CHARS = 8;
+
+/** The blank for a member whose address is not in the plan. */
+function addressBlank(member: string, at: number): Blank {
+  return blank(`ADDRESS_${at + 1}`, '<address>', `where the other members reach ${member}`);
+}
+
+/** Adds the new members one at a time. Each is one step on the page, and up to three steps in a script. */
+function growthSteps(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
+  const { joinsByItself = false, startsBeforeAdd = false } = findProduct(plan)?.membership ?? {};
+  return plan.joins.map((join, at) => {
+    const called = calledIn(plan)(join.member);
+    const name = mdText(called);
+    const id = stepIdSuffix(
+      plan.joins.map(({ member }) => calledIn(plan)(member)),
+      at,
+    );
+    const settings = mdBlock(join.settings, 'text').join('\n');
+    const guesses = joinsByItself ? ['The ports to join at are guesses: the data does not store them.'] : [];
+    const { announce, vote } = joinCommands(plan, at, words);
+    const outcome = {
+      expect: 'it is a voter, healthy and caught up',
+      otherwise: 'leave the cluster as it is and find out why; do not add the next member until then',
+    };
+    const add: RunbookStep = { id: `add-${id}`, title: `Add ${name}`, text: [], commands: announce, isResumable: true };
+    const start: RunbookStep = {
+      id: `start-${id}`,
+      title: `Start ${name}`,
+      text: [
+        'On its host, after its old data was set aside, with these settings; any others stay as they were:',
+        settings,
+        ...guesses,
+      ],
+      ...startedBy(called, words),
+    };
+    const wait: RunbookStep = {
+      id: `vote-${id}`,
+      title: `Make ${name} a voter`,
+      text: [],
+      commands: vote,
+      timeout: WITH_CATCH_UP,
+      ...outcome,
+      isResumable: true,
+    };
+    const inOrder = startsBeforeAdd ? [start, add, wait] : [add, start, wait];
+    const pieces = inOrder.filter((piece) => piece === start || piece.commands?.length !== 0);
+    const order =
+      announce.length === 0
+        ? 'start it, and it joins'
+        : startsBeforeAdd
+          ? 'start it first, then add it'
+          : 'the first command announces it, then start it';
+    return {
+      id: `add-${id}`,
+      title: `Add ${name}`,
+      text: [
+        `One at a time, after its old data was set aside: ${order}. Its settings, on its own host; any others stay as they were:`,
+        settings,
+        ...guesses,
+      ],
+      commands: pieces.flatMap(({ commands = [] }) => commands),
+      ...outcome,
+      pieces,
+    };
+  });
+}
+
+/** Uses the member's name if it is valid in a step id and unique, and otherwise its position. */
+function stepIdSuffix(names: readonly string[], at: number): string {
+  const toId = (name: string, place: number): string =>
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/.test(name) ? name : `member-${place + 1}`;
+  const ids = names.map(toId);
+  return (new Set(ids).size === ids.length ? ids[at] : undefined) ?? `member-${at + 1}`;
+}
+
+/**
+ * The commands that add a member as a learner, and those that promote it once it has caught up. Servers that join by
+ * themselves are only waited for, by their address, because they get a new id with an empty directory.
+ */
+function joinCommands(plan: RecoveryPlan, at: number, words: RunbookWords): { announce: string[]; vote: string[] } {
+  const { connection } = words;
+  const { member = '' } = plan.joins[at] ?? {};
+  if (connection === null) return { announce: [], vote: [] };
+  const wait = (word: Word): string => commandText('member wait', [word], { timeout: CATCH_UP, ...connection });
+  const address = joinAddress(plan, at);
+  if (findProduct(plan)?.membership.joinsByItself === true) return { announce: [], vote: [wait(address)] };
+  const { clusterId } = plan.outcome;
+  // A change that leaves no margin has to be confirmed with the cluster id.
+  const confirm = clusterId?.slice(0, CONFIRM_CHARS);
+  return {
+    announce: [
+      commandText('member add', [member, words.isLab === true ? undefined : address], { execute: true, ...connection }),
+    ],
+    vote: [wait(member), commandText('member promote', [member], { execute: true, confirm, ...connection })],
+  };
+}
+
+/** The member's previous address, or a blank for a new member. */
+function joinAddress({ joins, fences }: RecoveryPlan, at: number): Word {
+  const { member = '', address } = joins[at] ?? {};
+  const known = fences.find((fence) => fence.member === member)?.addresses[0] ?? address;
+  return known ?? unquoted(addressBlank(member, at).typed);
 }

@@ -7,7 +7,7 @@ import { claimCluster } from './claim.ts';
 import { readCommandState, forgetCommand, readOutputTail, runOnce } from '../steps/command-once.ts';
 import { waitUntilRestarted, waitUntilStable, waitForReplication } from './waits.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
-import type { UpgradeRun } from './upgrade-run.ts';
+import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { restartOrder, preflight, type UpgradePlan } from './upgrade-plan.ts';
 import { isTargetVersion, judgeWayBack, upgradeRules } from './version-rules.ts';
 import { type Clock, retry } from '../../system/wait.ts';
@@ -30,6 +30,7 @@ export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readon
  * interrupted run repeats nothing. Between two restarts, all members must stay healthy for a while.
  */
 export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: UpgradeRun): Promise<void> {
+  const upgrade = { cluster, plan, run };
   const { events } = run.journal;
   const { mostMembers = Infinity } = run;
   let isJudged = false;
@@ -38,10 +39,10 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     if (!mayPass(error)) throw error;
   });
   for (;;) {
-    let list = await waitUntilStable(cluster, plan, run);
+    let list = await waitUntilStable(upgrade);
     const begun = list.members.find((member) => isUpgraded(plan, member, events) && isUnfinished(member, events));
     if (begun !== undefined) {
-      await finishRestart(cluster, plan, begun, nameOf(list, begun.id), run);
+      await finishRestart(upgrade, begun, nameOf(list, begun.id));
       continue;
     }
     const rest = restartOrder(list).filter((member) => !isUpgraded(plan, member, events));
@@ -58,14 +59,14 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
           'Run the same command again',
         );
       // The cluster may have changed while the operator was thinking.
-      if (run.nowMs() - askedAt > ANSWER_MS) list = await waitUntilStable(cluster, plan, run);
+      if (run.nowMs() - askedAt > ANSWER_MS) list = await waitUntilStable(upgrade);
     }
-    if (memberOf(list, next.id)?.isLeader === true && (await handOver(cluster, plan, list, run)))
-      list = await waitUntilStable(cluster, plan, run, 'hand-over');
+    if (memberOf(list, next.id)?.isLeader === true && (await handOver(upgrade, list)))
+      list = await waitUntilStable(upgrade, 'hand-over');
     // The leader may just have changed, so transient errors are retried.
     const wait = { timeoutMs: run.settleMs, clock: run, retryOn: mayPass };
     await retry(() => claimCluster(cluster, plan.planId, run.journal.place), wait);
-    await restart(cluster, plan, memberOf(list, next.id) ?? next, list, run);
+    await restart(upgrade, memberOf(list, next.id) ?? next, list);
     if (run.oneStep || list.members.length - rest.length + 1 >= mostMembers) return;
   }
 }
@@ -80,20 +81,13 @@ function isUnfinished({ id }: LiveMember, events: readonly UpgradeEvent[]): bool
  * Completes an interrupted restart of a member that already runs the new version. It waits for the restart command,
  * which may have more to do, and checks that a write arrives.
  */
-async function finishRestart(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
-  member: LiveMember,
-  name: string,
-  run: UpgradeRun,
-): Promise<void> {
-  const file = run.journal.restartFile(member.id);
-  if (plan.hookRestart !== null && ['running', 'ended'].includes(readCommandState(file).state)) {
+async function finishRestart(upgrade: Upgrade, member: LiveMember, name: string): Promise<void> {
+  const { plan, run } = upgrade;
+  if (plan.hookRestart !== null && hasHookRun(run, member)) {
     run.progress(`waiting for the restart command of ${name}`);
-    const subject = { member: name, id: member.id, from: plan.from, to: plan.to };
-    await restartByHook(plan.hookRestart, subject, { file, timeoutMs: run.restartMs });
+    await restartByHook(upgrade, plan.hookRestart, { name, id: member.id, version: plan.from });
   }
-  await waitForReplication(cluster, plan.planId, [member, name], run);
+  await waitForReplication(upgrade, member, name);
   run.journal.add({ event: 'upgraded', member: member.id, isObserved: true });
   run.onDone(name, null, true);
 }
@@ -106,12 +100,8 @@ async function repeatPreflight(cluster: LiveCluster, plan: UpgradePlan, list: Me
 }
 
 /** Moves the leadership to a member in the new version, once, where the product allows it. */
-async function handOver(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
-  list: MemberList,
-  { journal, progress, nowMs, pause }: UpgradeRun,
-): Promise<boolean> {
+async function handOver({ cluster, plan, run }: Upgrade, list: MemberList): Promise<boolean> {
+  const { journal, progress, nowMs, pause } = run;
   // Vault forbids a transfer during an upgrade. Its leader hands over by itself when it is stopped.
   if (cluster.choosesLeader === false) return false;
   const [target] = list.members
@@ -129,27 +119,19 @@ async function handOver(
   return true;
 }
 
-async function restart(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
-  member: LiveMember,
-  list: MemberList,
-  run: UpgradeRun,
-): Promise<void> {
+async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): Promise<void> {
+  const { cluster, plan, run } = upgrade;
   const { journal } = run;
   const name = nameOf(list, member.id);
   const begun = journal.events.findLast(({ event, member: id }) => event === 'restart' && id === member.id);
   // A command that an earlier run began, or the operator, may have restarted the member already.
-  const mayBeDone =
-    begun !== undefined &&
-    (plan.hookRestart === null ||
-      ['running', 'ended'].includes(readCommandState(journal.restartFile(member.id)).state));
+  const mayBeDone = begun !== undefined && (plan.hookRestart === null || hasHookRun(run, member));
   // A run that was killed before it started the command has already journaled the restart.
   const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
   if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
   const { stableMs } = upgradeRules(plan.kind);
   const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: stableMs } : null;
-  const others = await connectThroughOthers(member, list, run);
+  const others = await connectThroughOthers(member.id, list, run);
   const presence = plan.from === plan.to ? await run.watchPresence(member, list, earlier) : null;
   const gap = measureGap(others ?? cluster, run);
   let gapMs: number;
@@ -159,14 +141,10 @@ async function restart(
     if (plan.hookRestart === null) run.askPeople(member, name, () => (isConfirmed = presence !== null));
     else {
       run.progress(`restarting ${name}`);
-      const subject = { member: name, id: member.id, from: member.version ?? plan.from, to: plan.to };
-      await restartByHook(plan.hookRestart, subject, {
-        file: journal.restartFile(member.id),
-        timeoutMs: run.restartMs,
-      });
+      await restartByHook(upgrade, plan.hookRestart, { ...member, name });
     }
     const restarting = { name, mark: list.commitIndex, presence, isConfirmed: () => isConfirmed };
-    isObserved = await waitUntilRestarted(cluster, plan, member, restarting, run);
+    isObserved = await waitUntilRestarted(upgrade, member, restarting);
   } catch (error) {
     if (error instanceof InspectorError) journal.add({ event: 'failed', member: member.id, detail: error.message });
     throw error;
@@ -175,17 +153,13 @@ async function restart(
     gapMs = await gap();
     await others?.close();
   }
-  await waitForReplication(cluster, plan.planId, [member, name], run);
+  await waitForReplication(upgrade, member, name);
   journal.add({ event: 'upgraded', member: member.id, gapMs, isObserved });
   run.onDone(name, gapMs, isObserved);
 }
 
 /** Connects through the other voters. Returns null if their client addresses are unknown or unreachable. */
-async function connectThroughOthers(
-  { id: own }: LiveMember,
-  list: MemberList,
-  run: UpgradeRun,
-): Promise<LiveCluster | null> {
+async function connectThroughOthers(own: string, list: MemberList, run: UpgradeRun): Promise<LiveCluster | null> {
   const others = await run.through(list.members.filter(({ id, role }) => id !== own && role === 'voter'));
   const isReached = await others?.probe({ timeoutMs: PROBE_MS }).then(
     () => true,
@@ -207,41 +181,39 @@ function measureGap(cluster: LiveCluster, { nowMs, pause }: Clock): () => Promis
   };
 }
 
-/** The facts that a restart command finds in its environment. */
-export interface HookSubject {
-  readonly member: string;
-  readonly id: string;
-  readonly from: string;
-  readonly to: string;
+/** Whether a member's restart command is running or has run to its end. */
+function hasHookRun({ journal }: UpgradeRun, { id }: LiveMember): boolean {
+  return ['running', 'ended'].includes(readCommandState(journal.restartFile(id)).state);
 }
 
 /**
  * Runs the operator's restart command once for a member, through `sh -c`.
- * @throws {CheckFailedError} When it fails, or takes longer than `timeoutMs`.
+ * @throws {CheckFailedError} When it fails, or takes longer than `restartMs`.
  */
 async function restartByHook(
+  { plan, run }: Upgrade,
   hook: string,
-  subject: HookSubject,
-  { file, timeoutMs }: { file: string; timeoutMs: number },
+  { name, id, version }: Pick<LiveMember, 'name' | 'id' | 'version'>,
 ): Promise<void> {
+  const [file, timeoutMs] = [run.journal.restartFile(id), run.restartMs];
   const env = {
-    RAFT_INSPECTOR_MEMBER: subject.member,
-    RAFT_INSPECTOR_MEMBER_ID: subject.id,
-    RAFT_INSPECTOR_FROM_VERSION: subject.from,
-    RAFT_INSPECTOR_TO_VERSION: subject.to,
+    RAFT_INSPECTOR_MEMBER: name,
+    RAFT_INSPECTOR_MEMBER_ID: id,
+    RAFT_INSPECTOR_FROM_VERSION: version ?? plan.from,
+    RAFT_INSPECTOR_TO_VERSION: plan.to,
   };
   const end = await runOnce({ command: hook, env, file, timeoutMs });
   if (end.state === 'ended' && end.code === 0) return;
   if (end.state === 'running')
     throw new CheckFailedError(
-      `the restart command for ${subject.member} is still running after ${Math.round(timeoutMs / 1000)} s`,
+      `the restart command for ${name} is still running after ${Math.round(timeoutMs / 1000)} s`,
       `Its output is in ${file}.log. Run the same command again to keep waiting, or end it first: kill -- -${end.pid}`,
     );
   forgetCommand(file); // the next run tries again
   const words = readOutputTail(file);
   const how = end.state === 'ended' ? `ended with ${end.code}` : 'was killed';
   throw new CheckFailedError(
-    `the restart command for ${subject.member} ${how}${words === '' ? '' : `: ${words}`}`,
+    `the restart command for ${name} ${how}${words === '' ? '' : `: ${words}`}`,
     'Fix it, or restart the member by hand, then run the same command again',
   );
 }

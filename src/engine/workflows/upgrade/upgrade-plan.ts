@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { InspectorError, UsageError } from '../../errors.ts';
-import type { ClusterKind, LiveCluster } from '../../live/cluster.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
 import { clusterChecks, compareStates } from '../../live/cluster-checks.ts';
 import { type LiveMember, type MemberList, nameOf, memberOf } from '../../live/member-list.ts';
 import type { Obstacle, Preflight } from '../../live/upgrade-rules.ts';
@@ -76,8 +76,10 @@ export function wantedVersion(list: MemberList, to: string): string {
   return only;
 }
 
+type Refusal = Pick<Obstacle, 'rule' | 'hint'>;
+
 /** The refusal for each failed check of the cluster. */
-const OBSTACLES: Readonly<Record<string, Omit<Obstacle, 'message' | 'canLift'>>> = {
+const OBSTACLES: Readonly<Record<string, Refusal>> = {
   leader: { rule: 'no-leader', hint: `Bring up a majority of the voters first: ${commandText('member list')}` },
   members: {
     rule: 'member-down',
@@ -96,12 +98,7 @@ export async function preflight(
   const { checkCluster } = upgradeRules(cluster.kind);
   const checks: CheckLine[] = [];
   const obstacles: Obstacle[] = [];
-  const addCheck = (
-    name: string,
-    ok: boolean | null,
-    detail: string,
-    obstacle?: Omit<Obstacle, 'message' | 'canLift'>,
-  ) => {
+  const addCheck = (name: string, ok: boolean | null, detail: string, obstacle?: Refusal) => {
     checks.push({ name, ok, detail });
     if (ok === false && obstacle !== undefined) obstacles.push({ ...obstacle, message: detail, canLift: false });
   };
@@ -162,12 +159,7 @@ function describeStep({ members }: MemberList, from: string, to: string): string
   return isSame ? `all run ${to} already, and are restarted in it` : `some still run ${to}: the others go back to it`;
 }
 
-export interface PlanFacts extends Pick<
-  UpgradePlan,
-  'planId' | 'createdAt' | 'tool' | 'to' | 'hookRestart' | 'snapshot' | 'overrides' | 'connection'
-> {
-  readonly kind: ClusterKind;
-}
+export type PlanFacts = Omit<UpgradePlan, 'format' | 'clusterId' | 'from' | 'members' | 'wayBack'>;
 
 export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, to, ...facts }: PlanFacts): UpgradePlan {
   const versions = sortedVersions(list);

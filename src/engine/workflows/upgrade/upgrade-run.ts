@@ -1,6 +1,7 @@
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { UpgradeJournal } from './upgrade-journal.ts';
+import type { UpgradePlan } from './upgrade-plan.ts';
 import type { EarlierMoment, Presence } from './watch-presence.ts';
 import type { Clock } from '../../system/wait.ts';
 
@@ -27,4 +28,11 @@ export interface UpgradeRun extends Clock {
   readonly watchPresence: (member: LiveMember, list: MemberList, earlier: EarlierMoment | null) => Promise<Presence>;
   /** Opens the cluster through these members only. Returns null if their client addresses are unknown. */
   readonly through: (members: readonly LiveMember[]) => Promise<LiveCluster | null>;
+}
+
+/** An upgrade in progress. */
+export interface Upgrade {
+  readonly cluster: LiveCluster;
+  readonly plan: UpgradePlan;
+  readonly run: UpgradeRun;
 }

@@ -5,7 +5,7 @@ import { productNamed } from '../../products/index.ts';
 import { type MemberList, memberOf, type LiveMember, nameOf } from '../../live/member-list.ts';
 import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
 import type { UpgradeEvent } from './upgrade-journal.ts';
-import type { UpgradeRun } from './upgrade-run.ts';
+import type { Upgrade } from './upgrade-run.ts';
 import { upgradeRules, isTargetVersion } from './version-rules.ts';
 import { commandText } from '../../model/command.ts';
 import { type Clock, retry, waitUntil } from '../../system/wait.ts';
@@ -37,11 +37,9 @@ export interface Restarting {
  * @returns False if it is healthy, but nothing shows that its process is a new one.
  */
 export async function waitUntilRestarted(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
+  { cluster, plan, run }: Upgrade,
   { id }: LiveMember,
   { name, mark, presence, isConfirmed }: Restarting,
-  run: UpgradeRun,
 ): Promise<boolean> {
   const startedAt = run.nowMs();
   let wasDown = false;
@@ -96,9 +94,7 @@ function judgeByVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign
  * @throws {RefusedError} `not-settled`, after the timeout.
  */
 export async function waitUntilStable(
-  cluster: LiveCluster,
-  plan: UpgradePlan,
-  run: UpgradeRun,
+  { cluster, plan, run }: Upgrade,
   after: 'restart' | 'hand-over' = 'restart',
 ): Promise<MemberList> {
   const rules = upgradeRules(plan.kind);
@@ -141,11 +137,8 @@ export function readMembersAtStart(
 ): Promise<MemberList> {
   const isMidway = events.findLast(({ event }) => event !== 'run')?.event === 'restart';
   const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
-  return retry(() => cluster.memberList({ timeoutMs: LIST_MS }), {
-    timeoutMs: isMidway ? RESTART_MS : 0,
-    clock,
-    retryOn,
-  });
+  const wait = { timeoutMs: isMidway ? RESTART_MS : 0, clock, retryOn };
+  return retry(() => cluster.memberList({ timeoutMs: LIST_MS }), wait);
 }
 
 /** Reads the member list at the end of a run, giving the last member a moment to answer. Returns null if none answers. */
@@ -195,13 +188,12 @@ function findMissingMember(list: MemberList, plan: UpgradePlan): string | null {
  * @throws {CheckFailedError} When it does not arrive.
  */
 export async function waitForReplication(
-  cluster: LiveCluster,
-  planId: string,
-  [member, name]: readonly [member: LiveMember, name: string],
-  run: UpgradeRun,
+  { cluster, plan, run }: Upgrade,
+  member: LiveMember,
+  name: string,
 ): Promise<void> {
   const own = await run.through([member]);
-  const pair = [trialKey(planId), Buffer.from(crypto.randomUUID())] as const;
+  const pair = [trialKey(plan.planId), Buffer.from(crypto.randomUUID())] as const;
   const wait = { timeoutMs: run.restartMs, clock: run, retryOn: mayPass };
   try {
     if ((await waitUntil(() => writeAndReadBack(cluster, own, pair, member), wait)) === null)
