@@ -4,7 +4,7 @@ import type { Role, RaftState } from '../../src/engine/raft/core/state.ts';
 import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-messages.ts';
 import { SNAPSHOT_DIRECTORY } from '../../src/engine/raft/native/layout.ts';
 import { SNAPSHOT_SUFFIX } from '../../src/engine/raft/native/snapshot-layout.ts';
-import { OlderDiskError, StorageDamagedError, StorageFailedError } from '../../src/engine/raft/ports/damage.ts';
+import { DiskRolledBackError, StorageDamagedError, StorageFailedError } from '../../src/engine/raft/ports/damage.ts';
 import type { Identity } from '../../src/engine/raft/ports/storage.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from '../../src/engine/raft/runtime/contract.ts';
 import { RaftNode } from '../../src/engine/raft/runtime/node.ts';
@@ -358,7 +358,7 @@ export class Host {
     this.state.crash();
     this.disk.crash();
     let needsRestart = true;
-    if (reason instanceof OlderDiskError && this.hasOldImage) {
+    if (reason instanceof DiskRolledBackError && this.hasOldImage) {
       needsRestart = false;
       counters.hit('older-disk-ended');
     } else if (reason instanceof StorageDamagedError) {

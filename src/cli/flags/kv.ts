@@ -12,9 +12,9 @@ export const MAX_VALUE_BYTES = 1536 * 1024;
  * @throws {UsageError} When it is too long, or stdin is a terminal. @throws {UnreadableError} When the file cannot be
  * read.
  */
-export async function valueFrom(word: string, mode: 'styled' | 'literal'): Promise<Uint8Array> {
-  if (mode === 'styled' && word === '-') return readStdin();
-  if (mode === 'styled' && word.startsWith('@')) return readValueFile(word.slice(1));
+export async function valueFrom(word: string, mode: 'expand' | 'literal'): Promise<Uint8Array> {
+  if (mode === 'expand' && word === '-') return readStdin();
+  if (mode === 'expand' && word.startsWith('@')) return readValueFile(word.slice(1));
   return bounded(Buffer.from(word, 'utf8'), 'the value');
 }
 

@@ -33,20 +33,20 @@ export const benchFlags = {
   scratch: textFlag('<dir>', 'Where the members keep their data (default: the directory for temporary files)'),
 };
 
-export const membersFlag = (options: readonly string[], standard: string) =>
-  Flags.string({ options: [...options], aliases: ['nodes'], default: standard, summary: 'Number of members' });
+export const membersFlag = (options: readonly string[], defaultValue: string) =>
+  Flags.string({ options: [...options], aliases: ['nodes'], default: defaultValue, summary: 'Number of members' });
 
-export const runsFlag = (standard: number, summary: string) =>
-  Flags.integer({ min: 1, max: 1000, default: standard, helpValue: '<n>', summary });
+export const runsFlag = (defaultValue: number, summary: string) =>
+  Flags.integer({ min: 1, max: 1000, default: defaultValue, helpValue: '<n>', summary });
 
 /** The products that can be measured beside the embedded engine. */
-const RIVALS = PRODUCTS.flatMap(({ name, title, server }) =>
+const COMPARABLE_PRODUCTS = PRODUCTS.flatMap(({ name, title, server }) =>
   server?.openBench == null || server.binaryVariable === null ? [] : [{ name, title, variable: server.binaryVariable }],
 );
 
 export const againstFlag = Flags.string({
-  options: RIVALS.map(({ name }) => name),
-  summary: `Also measure ${RIVALS.map(({ title, variable }) => `${title}, from ${variable} or PATH`).join(', or ')}`,
+  options: COMPARABLE_PRODUCTS.map(({ name }) => name),
+  summary: `Also measure ${COMPARABLE_PRODUCTS.map(({ title, variable }) => `${title}, from ${variable} or PATH`).join(', or ')}`,
 });
 
 /** The flags of `bench write` and `bench read`. */
@@ -69,7 +69,7 @@ export const loadFlags = {
 };
 
 /** The fraction of the requested rate that a cluster has to reach. */
-const KEPT_RATE = 0.95;
+const MIN_RATE_FRACTION = 0.95;
 
 /** The settings and limits that `loadFlags` give. */
 export function parseLoadFlags(flags: Values<typeof loadFlags>) {
@@ -77,8 +77,8 @@ export function parseLoadFlags(flags: Values<typeof loadFlags>) {
   if (sizeBytes < 1 || sizeBytes > KV_MAX_VALUE_BYTES)
     throw new UsageError(`a value of ${sizeBytes} bytes cannot be written`, 'Use a --size from 1 to 1MiB');
   if (durationMs < 100)
-    throw new UsageError(`a round of ${durationMs} ms measures nothing`, 'Use --duration 100ms or more');
-  const perSecond = flags['min-rate'] ?? (rate === null ? undefined : KEPT_RATE * rate);
+    throw new UsageError(`a round of ${durationMs} ms is too short to measure`, 'Use --duration 100ms or more');
+  const perSecond = flags['min-rate'] ?? (rate === null ? undefined : MIN_RATE_FRACTION * rate);
   return {
     settings: { nodes: Number(flags.members), runs, sizeBytes, clients, rate, durationMs },
     limits: { perSecond, p99Ms: flags['max-p99'], failed: 0 },
@@ -89,29 +89,29 @@ export function parseLoadFlags(flags: Values<typeof loadFlags>) {
 export abstract class BenchCommand extends BaseCommand<BenchRecord> {
   protected async measure(
     settings: BenchSettings,
-    wanted: { readonly [name in Figure]?: number | undefined },
+    requestedLimits: { readonly [name in Figure]?: number | undefined },
     flags: Values<typeof benchFlags & { against: typeof againstFlag }>,
   ): Promise<Answer<BenchRecord>> {
     const { baselineLimits, runBench, thisMachine } = await import('../../engine/workflows/bench/run-bench.ts');
     const { output, baseline, tolerance = 0, scratch = os.tmpdir(), against } = flags;
-    if (output !== undefined) checkNew(output);
+    if (output !== undefined) checkCanCreate(output);
     const machine = thisMachine();
     const limits = [
-      ...Object.entries(wanted).flatMap(([figure, limit]): BenchLimit[] =>
+      ...Object.entries(requestedLimits).flatMap(([figure, limit]): BenchLimit[] =>
         limit === undefined ? [] : [{ figure: figure as Figure, limit }],
       ),
       ...(baseline === undefined ? [] : baselineLimits(baseline, settings, machine, tolerance)),
     ];
     const { quiet, timeout: timeoutMs = Infinity } = this.globals;
-    const [tell, timeWatch] = [phaseLines(quiet), createProgressDisplay({ quiet: true, timeoutMs })];
+    const [printPhase, timeoutCheck] = [phaseLines(quiet), createProgressDisplay({ quiet: true, timeoutMs })];
     const onProgress = (part: string): void => {
-      timeWatch.report(0, 0, part);
-      tell(part);
+      timeoutCheck.report(0, 0, part);
+      printPhase(part);
     };
     const { root, version } = this.config;
     const results = await runBench(settings, { program: toolProgram(root), version, scratch, against, onProgress });
     const record = judgeBench({ settings, machine, results }, limits);
-    if (output !== undefined) keep(output, record);
+    if (output !== undefined) saveRecord(output, record);
     return {
       data: record,
       exits: record.verdict === 'fail' ? [EXIT['objective-missed']] : [],
@@ -121,7 +121,7 @@ export abstract class BenchCommand extends BaseCommand<BenchRecord> {
 }
 
 /** Checks that the result can be saved, before minutes are spent on measuring it. */
-function checkNew(file: string): void {
+function checkCanCreate(file: string): void {
   if (fs.existsSync(file)) throw cannotWrite(file, { code: 'EEXIST' });
   try {
     fs.accessSync(path.dirname(file), fs.constants.W_OK);
@@ -130,7 +130,7 @@ function checkNew(file: string): void {
   }
 }
 
-function keep(file: string, record: BenchRecord): void {
+function saveRecord(file: string, record: BenchRecord): void {
   try {
     fs.writeFileSync(file, `${JSON.stringify(record, null, 2)}\n`, { flag: 'wx', flush: true });
   } catch (cause) {

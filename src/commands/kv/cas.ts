@@ -29,9 +29,9 @@ interface KvCasReport {
 
 export default class KvCas extends BaseCommand<KvCasReport> {
   static override summary = 'Write a key only if it has the expected value or revision';
-  static override description = `Writes immediately, without --execute. State what you expect with one of --value-is,
---revision-is or --absent. If the key does not match, the command writes nothing, shows the current value, and exits
-3.`;
+  static override description = `Writes immediately (no --execute is needed). State what you expect with one of
+--value-is, --revision-is or --absent. If the key does not match, the command writes nothing, shows the current value,
+and exits 3.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> owner me --absent --lab ./lab',
     '<%= config.bin %> <%= command.id %> owner you --value-is me --lab ./lab',
@@ -49,8 +49,8 @@ export default class KvCas extends BaseCommand<KvCasReport> {
   protected async execute(): Promise<Answer<KvCasReport>> {
     const { args, flags } = await this.parse(KvCas);
     const key = keyBytes(args.key);
-    const mode = flags.literal ? 'literal' : 'styled';
-    if (flags['value-is'] === '-' && args.value === '-' && mode === 'styled')
+    const mode = flags.literal ? 'literal' : 'expand';
+    if (flags['value-is'] === '-' && args.value === '-' && mode === 'expand')
       throw new UsageError(
         'stdin cannot be both the expected and the new value',
         'Read one of them from a file: @file',
@@ -86,7 +86,7 @@ export default class KvCas extends BaseCommand<KvCasReport> {
 
 async function expectationFrom(
   flags: { 'value-is'?: string | undefined; 'revision-is'?: number | undefined; absent: boolean },
-  mode: 'styled' | 'literal',
+  mode: 'expand' | 'literal',
 ): Promise<KvExpectation> {
   const given = [flags['value-is'] !== undefined, flags['revision-is'] !== undefined, flags.absent].filter(
     Boolean,

@@ -29,7 +29,7 @@ the write took effect.`;
   protected async execute(): Promise<Answer<KvPutReport>> {
     const { args, flags } = await this.parse(KvPut);
     const key = keyBytes(args.key);
-    const value = await valueFrom(args.value, flags.literal ? 'literal' : 'styled');
+    const value = await valueFrom(args.value, flags.literal ? 'literal' : 'expand');
     return withCluster(flags, async ({ cluster, connection }) => {
       const { revision, existed } = await cluster
         .kv()

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { CorruptDataError, UnknownStoreError, UnreadableError, UsageError } from '../errors.ts';
 import { TruncatedArchiveError } from '../formats/archives/entry.ts';
 import { detectPacking, detectFormat } from '../formats/archives/signature.ts';
-import { type Packing, unpack, type UnpackRoom } from '../formats/archives/unpack.ts';
+import { type Packing, unpack, type UnpackDirectory } from '../formats/archives/unpack.ts';
 import { FileSource, isFile } from '../system/file-source.ts';
 import { isNotData } from '../system/not-data.ts';
 import type { ReadOptions } from '../model/reading.ts';
@@ -29,7 +29,7 @@ export function isArchive(file: string): boolean {
  * @param shown The name of the archive in messages.
  * @throws {UnreadableError} If it is truncated, not an archive, too large, or would write outside its directory.
  */
-export async function unpackArchive(file: string, displayName = file): Promise<UnpackRoom> {
+export async function unpackArchive(file: string, displayName = file): Promise<UnpackDirectory> {
   using source = FileSource.open(file, displayName);
   if (source.size === 0) throw new UnreadableError(displayName, 'is empty, 0 bytes', TRUNCATED_HINT);
   const format = detectFormat(source);

@@ -4,7 +4,7 @@ import os from 'node:os';
 import { CorruptDataError, UnreadableError } from '../errors.ts';
 import { type ArchiveEntry, DISCARD, type EntrySink } from '../formats/archives/entry.ts';
 import { refuseBomb } from '../formats/archives/gzip.ts';
-import type { MakeRoom, UnpackRoom } from '../formats/archives/unpack.ts';
+import type { MakeRoom, UnpackDirectory } from '../formats/archives/unpack.ts';
 import type { FileSource } from '../system/file-source.ts';
 
 const MAX_ENTRIES = 20_000;
@@ -26,7 +26,7 @@ export const dataDirectoryRoom: MakeRoom = (source) => new ScratchRoom(source, '
 export class RefusedEntryError extends CorruptDataError {}
 
 /** A private temporary directory. Nothing is written outside it, and owners and modes in the archive are ignored. */
-class ScratchRoom implements UnpackRoom {
+class ScratchRoom implements UnpackDirectory {
   readonly files: string[] = [];
   readonly directory = scratchDirectory();
   readonly checkSize?: (plainBytes: number) => void;

@@ -9,7 +9,7 @@ import { readZip } from './zip.ts';
 export type Packing = 'zip' | 'gzip' | 'tar' | 'tar.gz';
 
 /** A temporary directory that receives the entries of an archive and enforces the limits. Disposing removes it. */
-export interface UnpackRoom extends Disposable {
+export interface UnpackDirectory extends Disposable {
   readonly directory: string;
   /** The paths of the files, relative to `directory`, in the order of the archive. */
   readonly files: readonly string[];
@@ -24,7 +24,7 @@ export interface UnpackRoom extends Disposable {
 }
 
 /** Creates the directory for one archive. Readers never write, so a caller that may write passes this in. */
-export type MakeRoom = (source: FileSource) => UnpackRoom;
+export type MakeRoom = (source: FileSource) => UnpackDirectory;
 
 /**
  * Unpacks an archive to disk, because a database needs random access and cannot be read as a stream. The caller
@@ -32,7 +32,7 @@ export type MakeRoom = (source: FileSource) => UnpackRoom;
  * @throws {CorruptDataError} If the archive is damaged, truncated or a bomb.
  * @throws {UnreadableError} If it is intact but cannot be unpacked here.
  */
-export async function unpack(source: FileSource, packing: Packing, makeRoom: MakeRoom): Promise<UnpackRoom> {
+export async function unpack(source: FileSource, packing: Packing, makeRoom: MakeRoom): Promise<UnpackDirectory> {
   const room = makeRoom(source);
   try {
     if (packing === 'zip') await readZip(source, room.open, room.checkSize);
@@ -48,7 +48,7 @@ export async function unpack(source: FileSource, packing: Packing, makeRoom: Mak
   return room;
 }
 
-async function unpackSingleFile(source: FileSource, room: UnpackRoom): Promise<void> {
+async function unpackSingleFile(source: FileSource, room: UnpackDirectory): Promise<void> {
   const name = path.basename(source.name).replace(/\.(?:gz|gzip)$/i, '') || 'content';
   const sink = room.open({ name, kind: 'file', size: 0, modifiedMs: null });
   for await (const chunk of readGzip(source).chunks) sink.write(chunk);

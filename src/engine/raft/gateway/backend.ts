@@ -24,7 +24,7 @@ export interface View {
 }
 
 /** The request that the backend is serving. Each call is authorized by the bytes that the state machine receives. */
-export type OnBehalf = Pick<Incoming<unknown, unknown>, 'judge' | 'traceparent' | 'gone'>;
+export type OnBehalf = Pick<Incoming<unknown, unknown>, 'authorize' | 'traceparent' | 'gone'>;
 
 export function markOfRow(key: string): string {
   return `${key}\0`;
@@ -49,9 +49,9 @@ export class Backend {
     this.watch();
   }
 
-  async do(command: JsonObject, { judge, traceparent }: OnBehalf): Promise<JsonObject> {
+  async do(command: JsonObject, { authorize, traceparent }: OnBehalf): Promise<JsonObject> {
     const payload = encodeJson(command);
-    judge('propose', payload);
+    authorize('propose', payload);
     this.checkLimits(payload);
     return decodeAnswer(
       (await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result,
@@ -59,8 +59,8 @@ export class Backend {
     );
   }
 
-  async ask(question: JsonObject, reading: Pick<Reading, 'stale'>, { judge }: OnBehalf): Promise<JsonObject> {
-    judge('query', encodeJson(question));
+  async ask(question: JsonObject, reading: Pick<Reading, 'stale'>, { authorize }: OnBehalf): Promise<JsonObject> {
+    authorize('query', encodeJson(question));
     return await this.askUnjudged(question, reading);
   }
 
@@ -70,9 +70,9 @@ export class Backend {
   }
 
   /** Returns the view once its index is above that of `reading`, the wait has ended, or the caller has disconnected. */
-  async show(view: View, reading: Reading, { judge, gone }: OnBehalf): Promise<Reply> {
+  async show(view: View, reading: Reading, { authorize, gone }: OnBehalf): Promise<Reply> {
     const request = encodeJson(view.question);
-    judge('query', request);
+    authorize('query', request);
     const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.wait ?? WAIT_MS);
     if (!reading.stale) await this.caughtUp();
     if (reading.index === 0) return await this.rendered(view);
@@ -86,7 +86,7 @@ export class Backend {
         if (reply.index > reading.index || leftMs <= 0 || signal.aborted) return reply;
         await change.within(leftMs, signal);
         // The caller may have lost the right during the wait.
-        judge('query', request);
+        authorize('query', request);
       } finally {
         change.forget();
       }

@@ -34,7 +34,7 @@ export function configRoutes(backend: Backend): Route[] {
       const command = { op: 'set', key, value, schema: schema?.revision, expected };
       if (schema !== null) {
         // A refused caller must neither learn the schema nor keep the member busy with it.
-        request.judge('propose', encodeJson(command));
+        request.authorize('propose', encodeJson(command));
         valid(schema, value);
       }
       try {
@@ -73,7 +73,7 @@ export function configRoutes(backend: Backend): Route[] {
       async ({ params, body, ...request }) => {
         const command = { op: 'schema', prefix: params['prefix'], schema: body };
         if (body !== null) {
-          request.judge('propose', encodeJson(command));
+          request.authorize('propose', encodeJson(command));
           valid({ prefix: '', schema: body, revision: -1 }, undefined, 'compile');
         }
         return { body: await backend.do(command, request) };

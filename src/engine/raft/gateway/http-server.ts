@@ -150,7 +150,7 @@ async function serve(
   const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
   const token = parseBearerToken(authorization) ?? consulToken?.toString();
   const incoming = { params, query, body, gone, caller, token, traceparent: traceparent?.toString() };
-  return await route.handle({ ...incoming, judge: refuseUnguarded });
+  return await route.handle({ ...incoming, authorize: refuseUnguarded });
 }
 
 /** `guarded` replaces it. A route that was served without a guard cannot reach the state. */

@@ -35,7 +35,7 @@ export interface Incoming<Query, Body> {
   readonly body: Body;
   readonly caller: Caller;
   /** Checks with the service's `mayCall` that this caller is authorized. @throws {HttpError} 403 if it is not. */
-  readonly judge: (method: CallMethod, request: Uint8Array) => void;
+  readonly authorize: (method: CallMethod, request: Uint8Array) => void;
   readonly token: string | undefined;
   readonly traceparent: string | undefined;
   /** Returns a signal that is aborted when the caller disconnects. It is costly, so only long polls use it. */

@@ -46,8 +46,8 @@ function clusterRoutes(backend: Backend): Route[] {
       '/v1/raft/join',
       'Add a member; it is to be started with `join: true`',
       { body: joining },
-      async ({ body, judge }) => {
-        judge('changeMembership', new Uint8Array(0));
+      async ({ body, authorize }) => {
+        authorize('changeMembership', new Uint8Array(0));
         const { ID: id, Addr: address } = body;
         // The leader checks this too, unless it still runs an older version.
         const problem = memberFieldsProblem({ id, address });
@@ -177,7 +177,7 @@ export interface RouteGuard {
 
 /**
  * The route, for callers whose token allows `method` on the key of the request. `mayCall` needs the bytes for the state
- * machine, so it is asked later, through the `judge` of the request.
+ * machine, so it is asked later, through the `authorize` of the request.
  */
 function guarded(
   route: Route,
@@ -188,7 +188,7 @@ function guarded(
   const judgedAs = (caller: Caller, request: Request): Request => ({
     ...request,
     caller,
-    judge(called, bytes) {
+    authorize(called, bytes) {
       const why = mayCall?.(caller, called, bytes) ?? null;
       if (why === null) return;
       refused('http:rights', caller.name);

@@ -19,7 +19,7 @@ import {
 import { MAX_FENCE_BYTES, parseFence, encodeFence } from '../native/fence-record.ts';
 import { decodeIdentity, decodeSnapshotNames, decodeFormat, encodeFormat } from '../native/named-records.ts';
 import { checkBeforeOpen, storedValue } from '../native/pages/data-file.ts';
-import { StorageDamagedError, OlderDiskError } from '../ports/damage.ts';
+import { StorageDamagedError, DiskRolledBackError } from '../ports/damage.ts';
 import type { KvReader, KvStore } from '../ports/kv-store.ts';
 import type { SnapshotFiles } from '../ports/snapshot-files.ts';
 import type { Identity } from '../ports/storage.ts';
@@ -199,7 +199,7 @@ export function readFounders(dataDir: string, raft: KvReader): Founders {
  * would count its acknowledgements.
  */
 export function fenceForGood(dataDir: string, error: Error): void {
-  if (!(error instanceof OlderDiskError)) return;
+  if (!(error instanceof DiskRolledBackError)) return;
   const fence = { why: error.message, clusterId: null, generation: null, planId: null, at: new Date().toISOString() };
   try {
     replaceDurably(REAL_FILES, path.join(dataDir, FENCE_FILE), encodeFence(fence), 0o600);

@@ -24,7 +24,7 @@ export class StorageDamagedError extends InspectorError {
 }
 
 /** This member lacks entries that it acknowledged to the leader, so its disk was rolled back. */
-export class OlderDiskError extends StorageDamagedError {
+export class DiskRolledBackError extends StorageDamagedError {
   constructor(memberId: string, leader: string) {
     super(
       'older-disk',

@@ -5,7 +5,7 @@ import type { Ready, Refusal, Write } from '../core/ready.ts';
 import { startRaft } from '../core/start.ts';
 import { type RaftState, activeConfiguration } from '../core/state.ts';
 import type { LogPosition, MemberId, Term } from '../core/types.ts';
-import { OlderDiskError } from '../ports/damage.ts';
+import { DiskRolledBackError } from '../ports/damage.ts';
 import {
   CallError,
   type NodeApi,
@@ -314,7 +314,7 @@ export class RaftNode implements NodeApi {
   private heardLeader({ from, term, round, newest, doubtMs, hasAmnesia }: Heartbeat): void {
     const { state, identity } = this.driver;
     if (state.leader !== from || state.term !== term || state.heardRound !== round) return;
-    if (hasAmnesia) this.driver.fail(new OlderDiskError(identity.memberId, from));
+    if (hasAmnesia) this.driver.fail(new DiskRolledBackError(identity.memberId, from));
     else this.reads.heard(newest, doubtMs);
   }
 

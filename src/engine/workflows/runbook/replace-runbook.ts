@@ -90,7 +90,7 @@ function changes(replacement: Replacement, words: RunbookOptions): RunbookStep[]
   const { kind, plan, name, address, old } = replacement;
   const { joinsByItself, startsBeforeAdd } = productNamed(kind).membership;
   const { connection, confirm } = words;
-  const vote: RunbookStep = {
+  const promoteStep: RunbookStep = {
     id: 'vote',
     title: `Make ${mdText(name)} a voter`,
     text: ['Promote it once it has caught up with the others.'],
@@ -123,10 +123,10 @@ function changes(replacement: Replacement, words: RunbookOptions): RunbookStep[]
         }
         case 'wait':
           return joinsByItself
-            ? [start(replacement, words), { ...vote, commands: vote.commands?.slice(0, 1) ?? [] }]
+            ? [start(replacement, words), { ...promoteStep, commands: promoteStep.commands?.slice(0, 1) ?? [] }]
             : [];
         default:
-          return change === 'promote' ? [vote] : [];
+          return change === 'promote' ? [promoteStep] : [];
       }
     });
 }

@@ -8,7 +8,7 @@ import {
 } from '../../disk/snapshots/reader.ts';
 import { UnreadableError } from '../../errors.ts';
 import { type Packed, detectPacking, detectFormat, type Signature } from '../../formats/archives/signature.ts';
-import type { UnpackRoom } from '../../formats/archives/unpack.ts';
+import type { UnpackDirectory } from '../../formats/archives/unpack.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { STORES } from '../../products/index.ts';
 import { FileSource, isDirectory, listDirectory } from '../../system/file-source.ts';
@@ -70,7 +70,7 @@ export class SnapshotFinder {
   }
 
   /** The snapshots in an unpacked archive. A single file is taken to be the snapshot, whatever it contains. */
-  findInArchive({ directory, files }: UnpackRoom, findings: Finding[]): SnapshotLocation[] {
+  findInArchive({ directory, files }: UnpackDirectory, findings: Finding[]): SnapshotLocation[] {
     const [only] = files;
     if (files.length === 1 && only !== undefined)
       return [{ path: path.join(directory, only), name: path.basename(only) }];

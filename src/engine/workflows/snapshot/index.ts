@@ -4,7 +4,7 @@ import { blankReport, CheckList, concluded, type Verified } from '../../disk/sna
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import type { SnapshotLocation, VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { CorruptDataError, UnknownStoreError, UnreadableError } from '../../errors.ts';
-import { type Packing, unpack, type UnpackRoom } from '../../formats/archives/unpack.ts';
+import { type Packing, unpack, type UnpackDirectory } from '../../formats/archives/unpack.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../places/archive.ts';
@@ -13,7 +13,7 @@ import { permissionError, readPermitted } from '../../system/permission.ts';
 import { SnapshotFinder } from './find.ts';
 import { describeUnrecognised } from './stranger.ts';
 
-/** It is common for a backup to be packed by one program and again by another. More layers suggest a bomb. */
+/** Backups are often compressed twice, by different programs. More layers than this suggest a decompression bomb. */
 export const MAX_LAYERS = 3;
 
 export interface Verification {
@@ -156,7 +156,7 @@ async function verifyPacked(source: FileSource, file: string, packing: Packing, 
     list.fail('packed', `is packed more than ${MAX_LAYERS} times`, 0);
     return conclude();
   }
-  let room: UnpackRoom;
+  let room: UnpackDirectory;
   try {
     room = await unpack(source, packing, makeRoom);
   } catch (error) {

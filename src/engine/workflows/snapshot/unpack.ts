@@ -1,6 +1,6 @@
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
 import { FileSource } from '../../system/file-source.ts';
-import { unpack, type UnpackRoom } from '../../formats/archives/unpack.ts';
+import { unpack, type UnpackDirectory } from '../../formats/archives/unpack.ts';
 import { scratchRoom } from '../../places/unpack-room.ts';
 import type { SnapshotLocation } from '../../disk/snapshots/reader.ts';
 import { SnapshotFinder } from './find.ts';
@@ -21,7 +21,7 @@ export interface PlainSnapshot {
 export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainSnapshot> {
   const original: PlainSnapshot = { path: file, isOriginal: true, [Symbol.dispose]() {} };
   const finder = await SnapshotFinder.load();
-  let unpacked: UnpackRoom;
+  let unpacked: UnpackDirectory;
   {
     using source = FileSource.open(file, file);
     const { packed } = finder.identify(source);

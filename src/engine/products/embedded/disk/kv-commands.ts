@@ -36,7 +36,7 @@ export const decodeJsonEntry: EntryDecoder = (entry) => {
     const detail = ['service', 'runner', 'status'].flatMap((name) => text(name) ?? []).join(' ');
     const value = command['value'] ?? command['payload'] ?? command['result'];
     const bytes = value === undefined || whyNotStorable(value) !== null ? null : Buffer.from(JSON.stringify(value));
-    return { op, key, valueBytes: bytes?.length ?? null, detail: detail, ...(bytes === null ? {} : { value: bytes }) };
+    return { op, key, valueBytes: bytes?.length ?? null, detail, ...(bytes === null ? {} : { value: bytes }) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return { ...plain('undecodable', error.message), undecodable: true };

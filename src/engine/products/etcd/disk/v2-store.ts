@@ -43,16 +43,16 @@ export class V2StoreReader {
     return { members: [...this.members.values()], removed: [...this.removed], version: this.version };
   }
 
-  private recordValue([place, kind, id, , part, last]: readonly string[], value: string | null): void {
-    if (place === 'version' && kind === 'Value') this.version = value || null;
+  private recordValue([section, kind, id, , attribute, leaf]: readonly string[], value: string | null): void {
+    if (section === 'version' && kind === 'Value') this.version = value || null;
     if (kind !== 'Children' || id === undefined || !HEX_ID.test(id)) return;
-    if (place === 'removed_members' && this.removed.size < MAX_MEMBERS) this.removed.add(id);
-    if (place !== 'members') return;
+    if (section === 'removed_members' && this.removed.size < MAX_MEMBERS) this.removed.add(id);
+    if (section !== 'members') return;
     const member = this.getOrAddMember(id);
-    if (member === undefined || last !== 'Value' || value === null) return;
+    if (member === undefined || leaf !== 'Value' || value === null) return;
     const { name, clientUrls, peerUrls, isLearner } = memberFacts(tryParseJson(value));
-    if (part === 'raftAttributes') Object.assign(member, { peerUrls, isLearner });
-    if (part === 'attributes') Object.assign(member, { name, clientUrls });
+    if (attribute === 'raftAttributes') Object.assign(member, { peerUrls, isLearner });
+    if (attribute === 'attributes') Object.assign(member, { name, clientUrls });
   }
 
   private getOrAddMember(id: MemberId): StoreMember | undefined {

@@ -2,10 +2,10 @@ import type { FileSource } from '../../../system/file-source.ts';
 
 /**
  * What is at a position in a WAL segment. `end` is a zero length field or the exact end of the file, and `short` is
- * fewer than 8 bytes. `beyond` is a body that exceeds the file or any sane size, and `malformed` is a body that is not
- * a record.
+ * fewer than 8 bytes. `oversized` is a body that exceeds the file or any sane size, and `malformed` is a body that is
+ * not a record.
  */
-export type FrameStatus = 'record' | 'end' | 'short' | 'beyond' | 'malformed';
+export type FrameStatus = 'record' | 'end' | 'short' | 'oversized' | 'malformed';
 
 /** Record types of walpb (etcd v3.6.14, server/storage/wal/wal.go). */
 export const RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
@@ -81,8 +81,8 @@ export class WalFrameReader {
     this.claimedBytes = (high & 0xff_ffff) * 2 ** 32 + low;
     // In a valid length field bits 59 to 62 are clear, and the frame ends where another can start.
     if ((high & 0x7800_0000) !== 0 || (low + padding) % this.step !== 0) return 'malformed';
-    if ((high & 0xff_ffff) !== 0 || low > MAX_RECORD_BYTES || low + padding > left - HEADER_BYTES) return 'beyond';
-    if (!this.load(offset, HEADER_BYTES + low + padding)) return 'beyond';
+    if ((high & 0xff_ffff) !== 0 || low > MAX_RECORD_BYTES || low + padding > left - HEADER_BYTES) return 'oversized';
+    if (!this.load(offset, HEADER_BYTES + low + padding)) return 'oversized';
     this.nextOffset = offset + HEADER_BYTES + low + padding;
     this.buffer = this.window;
     this.bodyFrom = this.cursor + HEADER_BYTES;

@@ -273,7 +273,7 @@ class SegmentScan {
       else resumption = findResumption(this.source, offset + 8, size);
     }
     if (this.isBeingWritten(frame)) return 'changed';
-    const unfinished = status === 'short' || status === 'beyond' || hasZeroSector;
+    const unfinished = status === 'short' || status === 'oversized' || hasZeroSector;
     const hollow = unfinished && !resumption && this.isHollow;
     const kind = this.inNewest && !resumption && unfinished && !hollow ? 'torn' : 'bad-record';
     this.report({
@@ -298,8 +298,8 @@ class SegmentScan {
   private serverOn(frame: WalFrameReader, status: FrameStatus, hasZeroSector: boolean): WalDamage['server'] {
     if (!this.inNewest) return 'refuses';
     if (status === 'short' || hasZeroSector) return 'cuts';
-    if (status === 'beyond' && frame.claimedBytes < SERVER_MAX_RECORD_BYTES) return 'cuts';
-    return status === 'beyond' || frame.nextOffset === frame.offset ? null : 'refuses';
+    if (status === 'oversized' && frame.claimedBytes < SERVER_MAX_RECORD_BYTES) return 'cuts';
+    return status === 'oversized' || frame.nextOffset === frame.offset ? null : 'refuses';
   }
 
   private report(damage: Pick<WalDamage, 'kind' | 'byteOffset' | 'reason' | 'server'> & Partial<WalDamage>): void {
@@ -315,7 +315,7 @@ const HOLLOW =
 
 function reasonFor(status: FrameStatus): string {
   if (status === 'short') return 'the file ends inside a length field';
-  if (status === 'beyond')
+  if (status === 'oversized')
     return `the record is longer than the rest of the file (or than ${MAX_RECORD_BYTES >> 20} MiB)`;
   return 'not a record of the write-ahead log';
 }

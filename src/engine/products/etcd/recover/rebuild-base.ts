@@ -27,8 +27,8 @@ const HARMLESS: Readonly<Record<'kept' | 'rebuilt', ReadonlySet<PageFault>>> = {
 };
 
 /**
- * Why the member's db cannot be used in this way; null if it can. The whole file is read, because a server that finds a
- * bad page later crashes and loses everything that it accepted until then.
+ * Returns why the member's db cannot be kept or rebuilt, as `use` requests, or null if it can. The whole file is read,
+ * because a server would crash when it reached a bad page, and lose everything that it had accepted until then.
  */
 export function dbFault(
   { dataDir, reading }: SourceDirectory,
@@ -38,11 +38,11 @@ export function dbFault(
   if (backend.db === null || backend.name === null || backend.problem !== null)
     return backend.problem ?? 'there is no db';
   const foreign = reading.findings.find(({ rule }) => rule === 'db-of-other-cluster');
-  return foreign?.message ?? pageFault(dataDir, backend.name, use);
+  return foreign?.message ?? findPageDamage(dataDir, backend.name, use);
 }
 
 /** Checks only the pages of a db below the data directory. */
-function pageFault(dataDir: string, name: string, use: 'kept' | 'rebuilt'): string | null {
+function findPageDamage(dataDir: string, name: string, use: 'kept' | 'rebuilt'): string | null {
   try {
     using source = FileSource.open(path.join(dataDir, name), name);
     const bad = BoltFile.open(source)
@@ -180,7 +180,7 @@ function receivedDb(
     const applied = backend.db?.consistentIndex ?? 0;
     if (backend.db === null || applied === 0 || !logContinuesFrom(parts, applied)) continue;
     const members = backend.db.members.map(({ id }) => id);
-    if (!mayBelongToCluster(reading, members) || pageFault(dataDir, name, 'rebuilt') !== null) continue;
+    if (!mayBelongToCluster(reading, members) || findPageDamage(dataDir, name, 'rebuilt') !== null) continue;
     return { db: name, applied, content: backend.db };
   }
   return null;

@@ -28,7 +28,7 @@ export interface FileSnapshot extends Pick<SnapshotReport, 'term' | 'index' | 'b
   mtimeMs: number;
   /** Whether raft lists it. Raft skips a snapshot without a readable meta.json. */
   isListed: boolean;
-  /** It holds only the changes since an older snapshot (rqlite 10 and later). */
+  /** Whether the snapshot holds only the changes since an older one (rqlite 10 and later). */
   needsFull?: boolean;
 }
 

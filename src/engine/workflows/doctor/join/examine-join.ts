@@ -350,7 +350,7 @@ export interface JoinRequest {
   readonly address: string;
   readonly name: string | null;
   readonly dataDir: string | null;
-  /** Its server binary, which is asked for its version. */
+  /** The new member's server binary, which is run to read its version. */
   readonly program: string | null;
   readonly certificate: Omit<CertificateFiles, 'name'> | null;
   readonly timeoutMs: number;

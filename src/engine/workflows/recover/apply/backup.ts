@@ -23,7 +23,7 @@ const digest = z.string().regex(/^[0-9a-f]{64}$/);
 /** The original state of a file or directory. The root has an empty path. */
 const entrySchema = z.object({
   /** An undo writes to this path, so it must not lead out of the data directory. */
-  path: z.string().refine((below) => below === '' || below.split('/').every((part) => !/^\.{0,2}$/.test(part))),
+  path: z.string().refine((file) => file === '' || file.split('/').every((part) => !/^\.{0,2}$/.test(part))),
   kind: z.enum(['file', 'directory']),
   mode: z.int(),
   uid: z.int(),
@@ -79,15 +79,16 @@ export async function makeBackup(
   const total = plan.files.reduce((sum, file) => sum + file.bytes, 0);
   const entries: BackupEntry[] = [toBackupEntry('', dataDir, ops)];
   let bytes = 0;
-  for (const { path: below, facts } of listTree(dataDir, ops)) {
-    const file = facts.kind === 'file' ? planned.get(below) : null;
-    if (file === undefined) throw sourceChangedError(path.join(dataDir, below), 'appeared while the backup was made');
+  for (const { path: relativePath, facts } of listTree(dataDir, ops)) {
+    const file = facts.kind === 'file' ? planned.get(relativePath) : null;
+    if (file === undefined)
+      throw sourceChangedError(path.join(dataDir, relativePath), 'appeared while the backup was made');
     if (file !== null) {
       const kept = path.join(place, file.sha256);
-      await backUpFile(path.join(dataDir, below), kept, mayLink(plan, below) ? 'link' : 'copy', ops);
+      await backUpFile(path.join(dataDir, relativePath), kept, mayLink(plan, relativePath) ? 'link' : 'copy', ops);
       progress?.((bytes += file.bytes), total, 'backup');
     }
-    entries.push(toBackupEntry(below, dataDir, ops, file));
+    entries.push(toBackupEntry(relativePath, dataDir, ops, file));
   }
   syncPath(ops, place);
   const manifest: BackupManifest = { format: FORMAT, version: 1, planId: plan.planId, dataDir, entries };
@@ -147,9 +148,9 @@ export async function restoreFrom(job: RecoveryJob, backup: VerifiedBackup, scop
     scope.some((named) => isInside(`/${file}`, `/${named}`) || isInside(`/${named}`, `/${file}`));
   removeStaging(job);
   ops.makeDirectory(staging, 0o700);
-  for (const { path: below, kind, sha256 } of entries) {
-    if (below === '' || !isInScope(below)) continue;
-    const to = path.join(staging, below);
+  for (const { path: relativePath, kind, sha256 } of entries) {
+    if (relativePath === '' || !isInScope(relativePath)) continue;
+    const to = path.join(staging, relativePath);
     makeDirectories(ops, kind === 'directory' ? to : path.dirname(to), 0o700);
     if (sha256 !== null) await copyVerified(path.join(backup.path, sha256), to, sha256, ops);
   }
@@ -187,13 +188,13 @@ async function backUpFile(file: string, kept: string, how: 'copy' | 'link', ops:
   ops.rename(tempPath, kept);
 }
 
-function toBackupEntry(below: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
-  const facts = ops.facts(path.join(root, below));
-  if (facts === null) throw sourceChangedError(path.join(root, below), 'disappeared while the backup was made');
+function toBackupEntry(relativePath: string, root: string, ops: FileOps, file: TreeFile | null = null): BackupEntry {
+  const facts = ops.facts(path.join(root, relativePath));
+  if (facts === null) throw sourceChangedError(path.join(root, relativePath), 'disappeared while the backup was made');
   const { mode, uid, gid, mtimeNs } = facts;
   const { bytes = null, sha256 = null } = file ?? {};
   const kind = facts.kind === 'directory' ? 'directory' : 'file';
-  return { path: below, kind, mode, uid, gid, mtimeNs: String(mtimeNs), bytes, sha256 };
+  return { path: relativePath, kind, mode, uid, gid, mtimeNs: String(mtimeNs), bytes, sha256 };
 }
 
 function sourceChangedError(file: string, what: string): PartialError {

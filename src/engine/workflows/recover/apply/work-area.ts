@@ -100,7 +100,7 @@ export interface ApplyOptions {
   readonly caseDir: string | null;
   /** The command that undoes this plan, which errors suggest. */
   readonly undo?: ToolCommand<'recover undo'> | undefined;
-  /** Rules that were lifted. */
+  /** The rules that were overridden. */
   readonly overrides: readonly string[];
   readonly progress?: Progress | undefined;
 }

@@ -106,7 +106,7 @@ export interface RecoveryJob<World extends LocalWorld = LocalWorld> extends Loca
   readonly shortId: string;
   readonly options: ApplyOptions;
   readonly world: World;
-  /** The rules that were lifted, either now or when the plan was made. */
+  /** The rules that were overridden, either now or when the plan was made. */
   readonly lifted: ReadonlySet<string>;
 }
 

@@ -342,7 +342,7 @@ export interface ConfigurationView {
  */
 export interface SurveyedMember {
   label: string;
-  /** Its id in configurations. If this is unknown, the member never counts for the proof. */
+  /** The member's id in configurations. If this is unknown, the member never counts for the proof. */
   serverId: MemberId | null;
   /** The position by which it is ranked: its last entry, or else its newest usable snapshot. */
   last: LogPosition;

@@ -466,7 +466,7 @@ export interface PlanRequest {
   /** See `Decision.raftProtocol`. */
   raftProtocol?: 2 | 3 | null;
   targetMembers: 3 | 5;
-  /** Rules the operator lifted. */
+  /** The rules that the operator overrode. */
   overrides: string[];
   /** Version of the tool. */
   tool: string;
