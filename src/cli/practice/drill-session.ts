@@ -14,7 +14,7 @@ import { givenFlags } from '../flags/common.ts';
 import { phaseLines, toolProgram, supervisorScript } from './lab-frame.ts';
 import { showDuration } from '../flags/measure.ts';
 import { writeError } from '../frame/output.ts';
-import { drillScreen, regressionWords } from '../render/drill.ts';
+import { drillScreen, describeRegression } from '../render/drill.ts';
 import { findingLines } from '../render/screen.ts';
 import type { StagingFlags } from './staging-drill.ts';
 
@@ -152,7 +152,7 @@ export class DrillSession {
     const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, flags));
     const regressions = history
       .findRegressions(record, past.records)
-      .map((regression) => finding('drill-regression', 'warn', regressionWords(regression), { fix }));
+      .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
     const openReport =
       flags.output === undefined
         ? command('drill report', [recordFile], { o: 'report.html' })

@@ -71,12 +71,12 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   const shownChecks = style.verbose ? record.checks : failed.filter((check) => check !== problem);
   const named = shownChecks.map(({ ok, name, detail }) => ({ ok, detail: `${name}: ${detail}` }));
   yield* checks(style, named);
-  const worse = history.findRegressions(record, past).map(regressionWords);
+  const worse = history.findRegressions(record, past).map(describeRegression);
   yield* paragraphs(style, [['REGRESSION', worse, style.caution]]);
   yield* grid(style, summaryCells(record));
 }
 
-export function regressionWords({ measure, measured, median, percent }: history.Regression): string {
+export function describeRegression({ measure, measured, median, percent }: history.Regression): string {
   const usual = `the median of earlier runs (${showDuration(median)})`;
   return `${objectiveTitle(measure)} ${showDuration(measured)}, ${percent} % above ${usual}`;
 }
@@ -160,7 +160,7 @@ export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHi
     { header: 'TREND', cell: (row) => formatTrend(row, runs), drop: 1 },
   ]);
   const worse = standings.flatMap((drill) =>
-    drill.regressions.map((each) => `${drill.scenario}: ${regressionWords(each)}`),
+    drill.regressions.map((each) => `${drill.scenario}: ${describeRegression(each)}`),
   );
   yield* paragraphs(style, [['REGRESSION', worse, style.caution]]);
   if (style.verbose)

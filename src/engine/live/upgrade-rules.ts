@@ -43,7 +43,7 @@ export interface UpgradeRules {
    * Returns the reasons against going from one valid version to another.
    * @param worksAs The newest protocol or storage version that any member still uses, or null if that is unknown.
    */
-  judgeStep(step: VersionStep, worksAs: string | null): Obstacle[];
+  checkVersionChange(step: VersionStep, worksAs: string | null): Obstacle[];
   /** Returns how to roll back an upgrade once `upgraded` of the `members` run the new version. */
   wayBack(step: VersionStep, upgraded: number, members: number): WayBack;
   /** Further checks of a cluster that has a leader, or null if the product needs none. */

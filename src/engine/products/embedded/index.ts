@@ -62,7 +62,7 @@ const product: Product = {
     stableMs: 1500,
     stopsAfterHandover: false,
     snapshotFormat: 'native',
-    judgeStep: refuseDowngrade,
+    checkVersionChange: refuseDowngrade,
     wayBack: ({ from }) => openWayBack(`open: install ${from} again and restart, at any time`),
     checkCluster: null,
   },

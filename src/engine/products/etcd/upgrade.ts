@@ -38,7 +38,7 @@ export const upgrade: UpgradeRules = {
   stableMs: 5000,
   stopsAfterHandover: false,
   snapshotFormat: 'etcd-db',
-  judgeStep: (step, worksAs) => [
+  checkVersionChange: (step, worksAs) => [
     ...judgeDowngrade(step, worksAs),
     ...refuseLongStep('etcd', step, 1),
     ...refuseOldPatch(step),

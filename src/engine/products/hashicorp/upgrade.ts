@@ -31,7 +31,7 @@ const NOMAD_WITHDRAWN: WithdrawnReleases = {
   '1.9.2': ['1.9.3', 'it could drop all state'],
 };
 
-const CONSUL_AND_NOMAD: Omit<UpgradeRules, 'snapshotFormat' | 'judgeStep'> = {
+const CONSUL_AND_NOMAD: Omit<UpgradeRules, 'snapshotFormat' | 'checkVersionChange'> = {
   // Matches the time that Autopilot waits before it considers a server stable.
   stableMs: 10_000,
   // An old server receives what the new leader writes, and older releases crash on entries that they do not know.
@@ -47,7 +47,7 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
   consul: {
     ...CONSUL_AND_NOMAD,
     snapshotFormat: 'consul-archive',
-    judgeStep: (step) => [
+    checkVersionChange: (step) => [
       ...refuseDowngrade(step),
       ...(isDocumentedLongStep(step) ? [] : refuseLongStep('consul', step, 2)),
       ...refuseWithdrawn(CONSUL_WITHDRAWN, step),
@@ -56,7 +56,7 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
   nomad: {
     ...CONSUL_AND_NOMAD,
     snapshotFormat: 'nomad-archive',
-    judgeStep: (step) => [
+    checkVersionChange: (step) => [
       ...refuseDowngrade(step),
       ...refuseLongStep('nomad', step, 2),
       ...refuseWithdrawn(NOMAD_WITHDRAWN, step),
@@ -67,7 +67,7 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
     stableMs: 15_000,
     stopsAfterHandover: false,
     snapshotFormat: 'vault-archive',
-    judgeStep: refuseDowngrade,
+    checkVersionChange: refuseDowngrade,
     wayBack: ({ from }, upgraded) =>
       upgraded === 0
         ? openWayBack(`open until an upgraded node is active: install ${from} again and restart`)

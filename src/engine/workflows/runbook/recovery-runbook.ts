@@ -1,7 +1,7 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
 import { type Runbook, type Blank, blank, type RunbookStep } from './runbook.ts';
-import { type RunbookWords, saveStep, startedBy, CATCH_UP, WITH_CATCH_UP } from './words.ts';
+import { type RunbookWords, saveStep, startedBy, CATCH_UP, CATCH_UP_STEP_TIMEOUT } from './words.ts';
 import { undoCommand, planCommand } from '../recover/commands.ts';
 import {
   formatCommand,
@@ -475,7 +475,7 @@ function growthSteps(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
       title: `Make ${name} a voter`,
       text: [],
       commands: vote,
-      timeout: WITH_CATCH_UP,
+      timeout: CATCH_UP_STEP_TIMEOUT,
       ...outcome,
       isResumable: true,
     };

@@ -6,7 +6,7 @@ import { fileNameFor } from '../../model/file-names.ts';
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
-import { CATCH_UP, type LiveWords, type RunbookWords, saveStep, startedBy, WITH_CATCH_UP } from './words.ts';
+import { CATCH_UP, type LiveWords, type RunbookWords, saveStep, startedBy, CATCH_UP_STEP_TIMEOUT } from './words.ts';
 import { command, commandText, formatCommand, withFlags } from '../../model/command.ts';
 
 /** The replacement of a member, planned from the current state of the cluster. */
@@ -99,7 +99,7 @@ function changes(replacement: Replacement, words: RunbookOptions): RunbookStep[]
       commandText('member promote', [name], { execute: true, confirm, ...connection }),
     ],
     isResumable: true,
-    timeout: WITH_CATCH_UP,
+    timeout: CATCH_UP_STEP_TIMEOUT,
     expect: 'it is a voter, healthy and caught up',
     otherwise: 'read its log; the cluster serves without it meanwhile',
   };

@@ -6,7 +6,7 @@ import { commandText, type ConnectionFlags } from '../../model/command.ts';
 
 /** The time that a new member gets to start and catch up, and the timeout of the step that waits for it. */
 export const CATCH_UP = '1h';
-export const WITH_CATCH_UP = '2h';
+export const CATCH_UP_STEP_TIMEOUT = '2h';
 
 /** What the commands of a runbook need in order to reach and change a running cluster. */
 export interface LiveWords {

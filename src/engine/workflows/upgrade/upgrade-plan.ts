@@ -9,7 +9,7 @@ import { commandText, helpText } from '../../model/command.ts';
 import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readClaim } from './claim.ts';
-import { judgeStep, judgeWayBack, upgradeRules } from './version-rules.ts';
+import { checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
 
 const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
 
@@ -104,7 +104,7 @@ export async function preflight(
   };
   const from = sortedVersions(list)[0] ?? to;
   const worksAs = compareVersions(to, from) < 0 ? await newestInUse(cluster, list, timeoutMs) : null;
-  const steps = judgeStep(cluster.kind, from, to, worksAs);
+  const steps = checkVersionChange(cluster.kind, from, to, worksAs);
   obstacles.push(...steps);
   addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(list, from, to));
   for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, OBSTACLES[name]);

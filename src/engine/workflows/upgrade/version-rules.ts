@@ -30,9 +30,14 @@ export function isTargetVersion(version: string, { from, to }: VersionStep): boo
  * Returns the reasons against going from one version of a product to another.
  * @param worksAs The newest protocol or storage version that any member still uses, or null if that is unknown.
  */
-export function judgeStep(kind: ClusterKind, from: string, to: string, worksAs: string | null = null): Obstacle[] {
+export function checkVersionChange(
+  kind: ClusterKind,
+  from: string,
+  to: string,
+  worksAs: string | null = null,
+): Obstacle[] {
   if (parseVersion(from) === null || parseVersion(to) === null) return [];
-  return productNamed(kind).upgrade?.judgeStep({ from, to }, worksAs) ?? [];
+  return productNamed(kind).upgrade?.checkVersionChange({ from, to }, worksAs) ?? [];
 }
 
 /** Returns how to roll back to the old version once `upgraded` of the `members` run the new one. */

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { compareVersions } from '../../../../src/engine/model/version.ts';
-import { judgeStep, judgeWayBack } from '../../../../src/engine/workflows/upgrade/version-rules.ts';
+import { checkVersionChange, judgeWayBack } from '../../../../src/engine/workflows/upgrade/version-rules.ts';
 
-const rules = (...step: Parameters<typeof judgeStep>): string[] => judgeStep(...step).map(({ rule }) => rule);
+const rules = (...step: Parameters<typeof checkVersionChange>): string[] =>
+  checkVersionChange(...step).map(({ rule }) => rule);
 
 describe('steps between versions', () => {
   it('compares by numbers, whatever servers put around them', () => {
@@ -21,11 +22,11 @@ describe('steps between versions', () => {
   });
 
   it('etcd goes back from 3.6 by one minor, once its data has the older form', () => {
-    assert.match(judgeStep('etcd', '3.6.4', '3.5.32')[0]?.hint ?? '', /etcdctl downgrade enable 3\.5/);
+    assert.match(checkVersionChange('etcd', '3.6.4', '3.5.32')[0]?.hint ?? '', /etcdctl downgrade enable 3\.5/);
     assert.deepEqual(rules('etcd', '3.6.4', '3.5.32', '3.6.0'), ['version-older']);
     assert.deepEqual(rules('etcd', '3.6.4', '3.5.32', '3.5.0'), []);
     assert.deepEqual(rules('etcd', '3.7.0', '3.5.32', '3.5.0'), ['version-older']);
-    assert.match(judgeStep('etcd', '3.5.16', '3.4.23', '3.4.0')[0]?.hint ?? '', /restore a snapshot/);
+    assert.match(checkVersionChange('etcd', '3.5.16', '3.4.23', '3.4.0')[0]?.hint ?? '', /restore a snapshot/);
   });
 
   it('Consul and Nomad go two, and further where a guide describes it', () => {

@@ -14,7 +14,7 @@ import { RefusedError, InspectorError, PermissionError } from '../../../errors.t
 import { planMembership } from '../../membership/plan.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import { compareVersions, majorMinor } from '../../../model/version.ts';
-import { judgeStep } from '../../upgrade/version-rules.ts';
+import { checkVersionChange } from '../../upgrade/version-rules.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { command, commandText, helpText } from '../../../model/command.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
@@ -210,7 +210,7 @@ export function judgeVersion(kind: ClusterKind, version: string | null, { member
     return health.joinsNewerCluster
       ? warning(name, `${detail}: it may not read what newer servers wrote`, take)
       : wrong(name, `${detail}: ${title} does not join a newer cluster`, take);
-  const [obstacle] = judgeStep(kind, oldest, version);
+  const [obstacle] = checkVersionChange(kind, oldest, version);
   return obstacle === undefined
     ? warning(name, `${detail}: versions should differ only during an upgrade`, take)
     : wrong(name, obstacle.message, take);
