@@ -85,7 +85,7 @@ describe('drill commands', function () {
       assert.equal(envelope.findings[0]?.rule, 'drill-regression');
       assert.match(
         runCli(['drill', 'history', '--history', directory]).stdout,
-        /REGRESSION {2}quorum-loss-3: RTO 9\.0 s, 125 % above the median 4\.0 s/,
+        /REGRESSION {2}quorum-loss-3: RTO 9\.0 s, 125 % above the median of earlier runs\s+\(4\.0 s\)/,
       );
     });
 
