@@ -241,7 +241,10 @@ describe('disks that are hard to choose from', () => {
     const { report } = await answer('power-loss', ['cp-1', 'cp-2', 'cp-3']);
     assert.deepEqual([report.source, report.loss.verdict, report.nothingToRecover], ['cp-1', 'none', undefined]);
     assert.doesNotMatch(report.loss.why, /whole/);
-    assert.match(report.advice.join('\n'), /^cp-1 cannot be started as it is: .*\nrecover plan turns it into a data directory/);
+    assert.match(
+      report.advice.join('\n'),
+      /^cp-1 cannot be started as it is: .*\nrecover plan turns it into a data directory/,
+    );
   });
 
   it('equal stores are three disks where each bears the id of another server and none is missing', async () => {
