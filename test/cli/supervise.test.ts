@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 /** Takes the place of `inspect log` in a private copy of the tree: it never comes back by itself. */
 const HANGING = `
-import { BaseCommand } from '../../cli/base-command.ts';
+import { BaseCommand } from '../../cli/frame/base-command.ts';
 export default class Hanging extends BaseCommand<unknown> {
   static override strict = false;
   static override summary = 'Hangs';

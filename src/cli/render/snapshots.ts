@@ -57,7 +57,7 @@ function* judgedLines<Row extends Judged>(
     { header: 'LAST ENTRY', cell: formatPosition, align: 'right' },
     { header: 'SIZE', cell: (row) => showSize(row.bytes), align: 'right', drop: 2 },
     { header: 'AGE', cell: showAge, align: 'right', drop: 4 },
-    { header: 'ENTRIES SINCE', cell: (row) => row.entriesPast },
+    { header: 'BEHIND', cell: (row) => row.entriesPast },
     last,
   ]);
 }
@@ -135,7 +135,7 @@ export function* listScreen(
   if (rows.length === 0) yield* head(style, 'NONE', `no snapshot${where}`);
   else
     yield* judgedLines(style, rows, where, names, {
-      header: 'AFTER PREVIOUS',
+      header: 'INTERVAL',
       cell: formatInterval,
       align: 'right',
       drop: 3,
