@@ -100,6 +100,7 @@ export async function waitUntilStable(
   const rules = upgradeRules(plan.kind);
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
   let since = run.nowMs();
+  const endsAt = since + run.settleMs;
   let term: number | null = null;
   let trouble: string | null = null;
   const readIfStable = async (): Promise<MemberList | null> => {
@@ -113,7 +114,8 @@ export async function waitUntilStable(
       if (!(error instanceof UnreachableError)) throw error;
       [trouble, since] = [error.message, run.nowMs()];
     }
-    run.progress(trouble ?? 'checking that all members stay healthy');
+    // After the timeout, reporting progress would throw a general error in place of the refusal below.
+    if (run.nowMs() < endsAt) run.progress(trouble ?? 'checking that all members stay healthy');
     return null;
   };
   const list = await waitUntil(readIfStable, { timeoutMs: run.settleMs, clock: run });
