@@ -21,7 +21,15 @@ const BASE = [
 ];
 /** The files directly in `engine/products`, which are the only way from shared code to a product. */
 const REGISTRY = 'engine/products/*';
-const ENGINE = [...BASE, REGISTRY, 'engine/places', 'engine/report', 'engine/workflows', 'engine/library'];
+const ENGINE = [
+  ...BASE,
+  REGISTRY,
+  'engine/hosts',
+  'engine/places',
+  'engine/report',
+  'engine/workflows',
+  'engine/library',
+];
 
 /** What each folder may import from, besides itself and `engine/errors.ts`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
@@ -65,8 +73,9 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/products': BASE,
 
   'engine/report': ['engine/model', 'engine/raft/core'],
-  'engine/places': [...BASE, REGISTRY],
-  'engine/workflows': [...BASE, REGISTRY, 'engine/places', 'engine/report'],
+  'engine/hosts': BASE,
+  'engine/places': [...BASE, REGISTRY, 'engine/hosts'],
+  'engine/workflows': [...BASE, REGISTRY, 'engine/hosts', 'engine/places', 'engine/report'],
 
   cli: ENGINE,
   commands: ['cli', ...ENGINE],

@@ -1,0 +1,20 @@
+/** Stops and starts a server on its host. Each call does nothing if the server is already in the wanted state. */
+export interface Service {
+  readonly kind: 'systemd' | 'static-pod' | 'commands' | 'unknown';
+  /** For screens, such as `etcd.service`. */
+  readonly title: string;
+  /** Whether a process of the server exists. */
+  isRunning(): Promise<boolean>;
+  /**
+   * Resolves once the process is gone and its supervisor will not start it again.
+   * @throws {InspectorError} If it does not stop, or if the kind is `unknown`.
+   */
+  stop(): Promise<void>;
+  /**
+   * Resolves once the process exists. It does not wait until the server is ready, which may take other members.
+   * @throws {InspectorError} If it does not start, with the last line of its log.
+   */
+  start(): Promise<void>;
+  /** The end of the server's log, or null if it cannot be found. */
+  readLog(lines: number): Promise<string | null>;
+}

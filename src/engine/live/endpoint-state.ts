@@ -1,0 +1,26 @@
+/** What one server says about itself. It needs no leader. A fact that the server does not tell is null. */
+export interface EndpointState {
+  readonly endpoint: string;
+  /**
+   * - `serving`: it knows a leader.
+   * - `no-leader`: it runs, and knows none. This includes a server that takes connections and does not answer yet.
+   * - `sealed`: it has data, and waits for keys.
+   * - `empty`: it runs, and has never been part of a cluster.
+   * - `removed`: it knows that it is no longer a member.
+   * - `denied`: it answers, but the certificates or the token were not accepted.
+   * - `closed`: its host answers, and nothing listens there.
+   * - `silent`: nothing answers.
+   */
+  readonly state: 'serving' | 'no-leader' | 'sealed' | 'empty' | 'removed' | 'denied' | 'closed' | 'silent';
+  readonly memberId: string | null;
+  readonly name: string | null;
+  readonly clusterId: string | null;
+  readonly version: string | null;
+  readonly isLeader: boolean;
+  /** The last entry that it has applied. */
+  readonly index: number | null;
+  readonly revision: number | null;
+  readonly dataBytes: number | null;
+  /** Why it does not serve, as a sentence. */
+  readonly problem: string | null;
+}

@@ -1,0 +1,75 @@
+/** What `recover run` does, from the least to the most invasive. With `conflict`, a person has to decide. */
+export type Situation = 'healthy' | 'start' | 'replace' | 'recover' | 'restore' | 'conflict';
+
+/** What happens on one host. */
+export type HostAction = 'keep' | 'start' | 'recover' | 'restore' | 'rejoin' | 'join' | 'missing';
+
+export interface HostRow {
+  readonly host: string;
+  /** The name of its member, if it has one. */
+  readonly member: string | null;
+  readonly endpoint: string | null;
+  readonly dataDir: string | null;
+  readonly version: string | null;
+  /** What was found there, in a few words. */
+  readonly found: string;
+  readonly action: HostAction;
+}
+
+export type RunStep =
+  | 'stop'
+  | 'backup'
+  | 'plan'
+  | 'rehearse'
+  | 'apply'
+  | 'restore'
+  | 'start'
+  | 'verify'
+  | 'restart-clients'
+  | 'set-aside'
+  | 'remove'
+  | 'join'
+  | 'check';
+
+/** One step on one host. A step that was repeated after an interruption appears once for each attempt. */
+export interface RunEvent {
+  readonly step: RunStep;
+  readonly host: string | null;
+  readonly startedAt: string;
+  /** Null if it was interrupted. */
+  readonly endedAt: string | null;
+  readonly status: 'done' | 'skipped' | 'failed' | 'interrupted';
+  readonly detail: string;
+}
+
+/** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
+export interface RunReport {
+  /** `partial` means that the cluster does not have all its voters yet. */
+  readonly state: 'preview' | 'done' | 'partial' | 'undone';
+  readonly situation: Situation;
+  /** The reason for the situation, as one sentence. */
+  readonly summary: string;
+  /** The word for `--confirm`. */
+  readonly confirm: string;
+  readonly product: string;
+  readonly clusterId: string | null;
+  /** The host or the snapshot whose data is kept, in the situations `recover` and `restore`. */
+  readonly source: string | null;
+  /** What may be lost, as sentences. `verdict` is `none` only if that is proven. */
+  readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
+  /** What else the operator should know before confirming, as sentences. */
+  readonly risks: readonly string[];
+  readonly hosts: readonly HostRow[];
+  readonly caseDir: string;
+  /** The plan in the case, in the situation `recover`. */
+  readonly planFile: string | null;
+  /** Who confirmed it. Empty in a preview. */
+  readonly operators: readonly string[];
+  readonly events: readonly RunEvent[];
+  /** When the first run of this incident began. */
+  readonly startedAt: string;
+  /** When the cluster was first seen to serve again. */
+  readonly servingAt: string | null;
+  readonly fullStrengthAt: string | null;
+  readonly voters: { readonly healthy: number; readonly wanted: number };
+}
