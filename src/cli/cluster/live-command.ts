@@ -1,44 +1,14 @@
-import { Flags } from '@oclif/core';
 import type { LiveCluster, ClusterKind } from '../../engine/live/cluster.ts';
 import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
-import {
-  type ClientEnvironment,
-  clientEnvironment,
-  isNamedIn,
-  readPem,
-  readToken,
-  renewableToken,
-  checkEndpoint,
-  withTls,
-} from './client-environment.ts';
-import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
+import { clientEnvironment, checkEndpoint } from './client-environment.ts';
+import { buildConnection, liveFlags, type LiveFlagValues, profileOf, renewing, withProfile } from './live-flags.ts';
+import { givenFlags, splitCommas } from '../flags/common.ts';
 import type { ConnectionFlags } from '../../engine/model/command.ts';
 
-const { certificates, text, texts } = flagsIn('CLUSTER');
-
-/** The flags of every command that connects to a running cluster. */
-export const liveFlags = {
-  endpoint: texts(
-    '<host:port>',
-    'Members to connect to, separated by commas; also URLs (default: $RAFT_INSPECTOR_ENDPOINTS, ' +
-      '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $VAULT_ADDR)',
-  ),
-  profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
-  lab: text('<dir>', 'Connect to the practice cluster in this directory; needs no endpoints or certificates'),
-  'cluster-kind': Flags.string({
-    helpGroup: 'CLUSTER',
-    options: CLUSTER_KINDS,
-    summary: 'Type of the cluster (default: detected)',
-  }),
-  region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
-  ...certificates,
-  'token-file': text('<file>', 'Token file (default: RAFT_INSPECTOR_TOKEN, or the token variable of the product)'),
-};
-
-export type LiveFlagValues = Values<typeof liveFlags>;
+export { liveFlags, type LiveFlagValues };
 
 /** An open cluster, and how it was named on the command line. */
 export interface OpenedCluster {
@@ -64,14 +34,12 @@ export async function openCluster(
   flags: LiveFlagValues,
   { looks = false, env = process.env }: { looks?: boolean; env?: NodeJS.ProcessEnv } = {},
 ): Promise<OpenedCluster> {
-  const completed = flags.lab === undefined ? await withProfile(flags, env) : flags;
+  const completed = withProfile(flags, await profileOf(flags, env), env);
   const [kind, found] = await (flags.lab === undefined
     ? resolveConnection(completed, env, looks)
     : readLabConnection(flags.lab, flags));
-  const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? flags : completed)['token-file'], env);
   const product = productNamed(kind);
-  const traceparent = env['TRACEPARENT'];
-  const connection = { ...found, traceparent, ...(product.client.token === 'renewable' && { currentToken }) };
+  const connection = { ...found, traceparent: env['TRACEPARENT'], ...renewing(kind, flags, completed, env) };
   return {
     cluster: await product.connect(connection),
     endpoints: connection.endpoints,
@@ -97,26 +65,6 @@ async function readLabConnection(directory: string, flags: LiveFlagValues): Prom
     throw new UsageError(`--lab already says how to connect: leave out --${other}`, 'Use one or the other');
   const { endpoints, clusterId, tls } = (await import('../../engine/workflows/lab/lab-file.ts')).readLab(directory);
   return [DEFAULT_KIND, { endpoints, clusterId, tls }];
-}
-
-/** Flags take precedence over the environment, and the environment over the profile. */
-async function withProfile(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<LiveFlagValues> {
-  const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
-  if (name === undefined || name === '') return flags;
-  const { readProfile } = await import('../../engine/workflows/connect/profile.ts');
-  const profile = await readProfile(name, env);
-  const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
-  const client = kind === undefined ? null : clientEnvironment(kind, env);
-  return {
-    ...flags,
-    'cluster-kind': kind,
-    endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
-    region: flags.region ?? (client?.scope.region == null ? profile.region : undefined),
-    cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
-    cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
-    key: flags.key ?? (client?.key == null ? profile.key : undefined),
-    'token-file': flags['token-file'] ?? (client?.token == null ? profile['token-file'] : undefined),
-  };
 }
 
 /** The kind of the cluster comes from the flags, else from the product whose variables name it, else from probing. */
@@ -174,44 +122,6 @@ function kindInEnvironment(asked: ClusterKind | undefined, env: NodeJS.ProcessEn
       `Say which you mean: --cluster-kind ${kinds[0]}`,
     );
   return kinds[0];
-}
-
-function buildConnection(
-  kind: ClusterKind,
-  named: readonly string[],
-  flags: LiveFlagValues,
-  env: NodeJS.ProcessEnv,
-): Connection {
-  const { needsMutualTls, token } = productNamed(kind).client;
-  const client = clientEnvironment(kind, env);
-  // Without --cluster-kind, the kind may only be a guess.
-  const tls = readCertificates(flags, client, needsMutualTls && flags['cluster-kind'] !== undefined);
-  const endpoints = client.wantsTls ? named.map(withTls) : named;
-  return {
-    endpoints,
-    clusterId: null,
-    tls,
-    requiresTls: endpoints.every((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : tls !== null)),
-    isNamed: true,
-    scope: { ...client.scope, region: flags.region ?? client.scope.region ?? null },
-    user: client.user,
-    token: token === 'fixed' ? readToken(flags['token-file'], client) : null,
-    serverName: client.serverName,
-  };
-}
-
-function readCertificates(flags: LiveFlagValues, fallback: ClientEnvironment, needsAll: boolean): Connection['tls'] {
-  const names = ['cacert', 'cert', 'key'] as const;
-  const files = names.map((name) => flags[name] ?? fallback[name]);
-  const missing = names.filter((_, at) => files[at] === null);
-  if (missing.length === names.length) return null;
-  if (needsAll ? missing.length > 0 : missing.includes('cert') !== missing.includes('key'))
-    throw new UsageError(
-      `certificates are incomplete without ${missing.map((name) => `--${name}`).join(' and ')}`,
-      'Give all three: --cacert, --cert, --key',
-    );
-  const [ca = null, certificate = null, key = null] = files.map((file) => (file === null ? null : readPem(file)));
-  return { ca, certificate, key };
 }
 
 /**

@@ -20,11 +20,18 @@ const PROFILE = z.strictObject({
   cert: z.string().optional(),
   key: z.string().optional(),
   'token-file': z.string().optional(),
+  host: texts.optional(),
+  from: z.string().optional(),
+  'service-stop': z.string().optional(),
+  'service-start': z.string().optional(),
 });
 
 const CONFIG = z.strictObject({ profiles: z.record(z.string(), PROFILE) });
 
-export type Profile = z.output<typeof PROFILE>;
+export type Profile = z.output<typeof PROFILE> & {
+  /** `from` as a path on this machine, for use without hosts. */
+  readonly localFrom?: string | undefined;
+};
 
 /** Returns `~/.config/raft-inspector/config.yaml`, unless XDG_CONFIG_HOME names another directory. */
 export function configFile(env: NodeJS.ProcessEnv): string {
@@ -53,7 +60,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     const [issue] = config.error.issues;
     throw new UsageError(
       `${file}: ${[issue?.path.join('.'), issue?.message].filter(Boolean).join(': ')}`,
-      'A profile holds endpoint, cluster-kind, region, cacert, cert, key and token-file',
+      'A profile holds endpoint, cluster-kind, region, cacert, cert, key, token-file, host, from, service-stop and service-start',
     );
   }
   const { profiles } = config.data;
@@ -63,5 +70,12 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
   const at = (place: string | undefined): string | undefined =>
     place === undefined ? undefined : path.resolve(path.dirname(file), place.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
   const { cacert, cert, key, 'token-file': tokenFile } = profile;
-  return { ...profile, cacert: at(cacert), cert: at(cert), key: at(key), 'token-file': at(tokenFile) };
+  return {
+    ...profile,
+    cacert: at(cacert),
+    cert: at(cert),
+    key: at(key),
+    'token-file': at(tokenFile),
+    localFrom: at(profile.from),
+  };
 }

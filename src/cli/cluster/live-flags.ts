@@ -1,0 +1,112 @@
+import { Flags } from '@oclif/core';
+import { UsageError } from '../../engine/errors.ts';
+import type { ClusterKind } from '../../engine/live/cluster.ts';
+import type { Connection } from '../../engine/live/connection.ts';
+import { CLUSTER_KINDS, productNamed } from '../../engine/products/index.ts';
+import type { Profile } from '../../engine/workflows/connect/profile.ts';
+import { flagsIn, type Values } from '../flags/common.ts';
+import {
+  type ClientEnvironment,
+  clientEnvironment,
+  isNamedIn,
+  readPem,
+  readToken,
+  renewableToken,
+  withTls,
+} from './client-environment.ts';
+
+const { certificates, text, texts } = flagsIn('CLUSTER');
+
+/** The flags of every command that connects to a running cluster. */
+export const liveFlags = {
+  endpoint: texts(
+    '<host:port>',
+    'Members to connect to, separated by commas; also URLs (default: $RAFT_INSPECTOR_ENDPOINTS, ' +
+      '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $VAULT_ADDR)',
+  ),
+  profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
+  lab: text('<dir>', 'Connect to the practice cluster in this directory; needs no endpoints or certificates'),
+  'cluster-kind': Flags.string({
+    helpGroup: 'CLUSTER',
+    options: CLUSTER_KINDS,
+    summary: 'Type of the cluster (default: detected)',
+  }),
+  region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
+  ...certificates,
+  'token-file': text('<file>', 'Token file (default: RAFT_INSPECTOR_TOKEN, or the token variable of the product)'),
+};
+
+export type LiveFlagValues = Values<typeof liveFlags>;
+
+/** The profile that the flags or the environment name. A practice cluster has none. */
+export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<Profile | null> {
+  const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
+  if (name === undefined || name === '' || flags.lab !== undefined) return null;
+  return (await import('../../engine/workflows/connect/profile.ts')).readProfile(name, env);
+}
+
+/** Flags take precedence over the environment, and the environment over the profile. */
+export function withProfile(flags: LiveFlagValues, profile: Profile | null, env: NodeJS.ProcessEnv): LiveFlagValues {
+  if (profile === null) return flags;
+  const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
+  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  return {
+    ...flags,
+    'cluster-kind': kind,
+    endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
+    region: flags.region ?? (client?.scope.region == null ? profile.region : undefined),
+    cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
+    cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
+    key: flags.key ?? (client?.key == null ? profile.key : undefined),
+    'token-file': flags['token-file'] ?? (client?.token == null ? profile['token-file'] : undefined),
+  };
+}
+
+/** The part of a connection that reads the token again for every call, if the product allows that. */
+export function renewing(
+  kind: ClusterKind,
+  given: LiveFlagValues,
+  completed: LiveFlagValues,
+  env: NodeJS.ProcessEnv,
+): Pick<Connection, 'currentToken'> {
+  const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? given : completed)['token-file'], env);
+  return productNamed(kind).client.token === 'renewable' && currentToken !== undefined ? { currentToken } : {};
+}
+
+export function buildConnection(
+  kind: ClusterKind,
+  named: readonly string[],
+  flags: LiveFlagValues,
+  env: NodeJS.ProcessEnv,
+): Connection {
+  const { needsMutualTls, token } = productNamed(kind).client;
+  const client = clientEnvironment(kind, env);
+  // Without --cluster-kind, the kind may only be a guess.
+  const tls = readCertificates(flags, client, needsMutualTls && flags['cluster-kind'] !== undefined);
+  const endpoints = client.wantsTls ? named.map(withTls) : named;
+  return {
+    endpoints,
+    clusterId: null,
+    tls,
+    requiresTls: endpoints.every((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : tls !== null)),
+    isNamed: true,
+    scope: { ...client.scope, region: flags.region ?? client.scope.region ?? null },
+    user: client.user,
+    token: token === 'fixed' ? readToken(flags['token-file'], client) : null,
+    serverName: client.serverName,
+  };
+}
+
+function readCertificates(flags: LiveFlagValues, fallback: ClientEnvironment, needsAll: boolean): Connection['tls'] {
+  const names = ['cacert', 'cert', 'key'] as const;
+  const files = names.map((name) => flags[name] ?? fallback[name]);
+  const missing = names.filter((_, at) => files[at] === null);
+  if (missing.length === names.length) return null;
+  if (needsAll ? missing.length > 0 : missing.includes('cert') !== missing.includes('key'))
+    throw new UsageError(
+      `certificates are incomplete without ${missing.map((name) => `--${name}`).join(' and ')}`,
+      'Give all three: --cacert, --cert, --key',
+    );
+  const [ca = null, certificate = null, key = null] = files.map((file) => (file === null ? null : readPem(file)));
+  return { ca, certificate, key };
+}
