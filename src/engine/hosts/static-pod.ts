@@ -1,0 +1,275 @@
+import path from 'node:path';
+import { PartialError } from '../errors.ts';
+import { waitUntil } from '../system/wait.ts';
+import type { Host } from './host.ts';
+import {
+  findDataDir,
+  listPods,
+  parkedManifestPath,
+  type PodIdentity,
+  readPodIdentity,
+  runPodScript,
+} from './pod-manifest.ts';
+import type { Service } from './service.ts';
+
+export { activeManifestPath, MANIFESTS, parkedManifestPath, parkingDirectory } from './pod-manifest.ts';
+
+export interface StaticPodOptions {
+  /** Where the kubelet keeps the logs of pods. */
+  readonly logs?: string;
+  /** How long the kubelet may take to notice a change. It reads the directory every 20 s if inotify fails. */
+  readonly noticeMs?: number;
+  /** How long a server may take to end after SIGTERM. */
+  readonly graceMs?: number;
+  /** How long a start may take, which can include pulling an image. */
+  readonly startMs?: number;
+}
+
+const DEFAULTS = { logs: '/var/log/pods', noticeMs: 22_000, graceMs: 30_000, startMs: 180_000 };
+
+/**
+ * A static pod is stopped by parking its manifest where the kubelet does not look, and started by returning it.
+ * @param manifestPath Where the manifest belongs, even if it is parked now.
+ */
+export function staticPodService(host: Host, manifestPath: string, options: StaticPodOptions = {}): Service {
+  return new StaticPod(host, manifestPath, { ...DEFAULTS, ...options });
+}
+
+// The scripts that move a manifest get the path where it belongs, and the path where it is parked. A manifest is
+// copied before it is removed, so that it is complete in at least one place at any time, even across file systems.
+// The kubelet ignores names that begin with a dot. `$stopping` exists until a stop has been observed.
+const MOVING = `set -e
+active=$1 parked=$2 name=\${1##*/}
+stopping=\${parked%/*}/.$name.stopping
+flush() { sync "$@" 2>/dev/null || sync; }
+put() { cp -pP "$1" "\${2%/*}/.$name.new"; flush "\${2%/*}/.$name.new"; mv -f "\${2%/*}/.$name.new" "$2"; flush "\${2%/*}"; }
+drop_parked() {
+  if [ ! -e "$parked" ]; then return; fi
+  if [ "$(cksum <"$active")" = "$(cksum <"$parked")" ]; then rm -f "$parked"
+  else mv "$parked" "\${parked%/*}/.$name.replaced-$(date -u +%Y%m%dT%H%M%SZ)"; fi
+}
+`;
+
+const PARK = `${MOVING}
+if [ -e "$active" ]; then
+  mkdir -p -m 700 "\${parked%/*}"
+  : >"$stopping"
+  drop_parked
+  put "$active" "$parked"
+  rm -f "$active"
+  flush "\${active%/*}"
+fi
+if [ -e "$stopping" ]; then echo stopping; fi`;
+
+const MARK_STOPPED = `${MOVING}rm -f "$stopping"`;
+
+const RETURN = `${MOVING}
+if [ ! -e "$active" ]; then put "$parked" "$active"; fi
+drop_parked
+rm -f "$stopping"
+rmdir "\${parked%/*}" 2>/dev/null || true`;
+
+/** Takes the log directory, `namespace_name` and the container. Sets `$log` to the newest log, or to nothing. */
+const FIND_LOG = `log=
+for file in "$1/$2"-*_*/"$3"/*.log; do
+  if [ -f "$file" ] && { [ -z "$log" ] || [ ! "$log" -nt "$file" ]; }; then log=$file; fi
+done
+`;
+
+/** Also takes the program's name as the kernel shortens it, and the manifest. Prints one fact on each line. */
+const LOOK = `${FIND_LOG}
+if [ -n "$log" ]; then echo "log $(stat -L -c '%i %s %Y' "$log" 2>/dev/null)"; fi
+if [ -e "$5" ]; then echo in-place; fi
+for directory in "$1/$2"-*_*; do if [ -d "$directory/$3" ]; then echo "uid \${directory##*_}"; fi; done
+for process in /proc/[0-9]*; do
+  { read -r name <"$process/comm"; } 2>/dev/null || continue
+  case $name in "$4") kind=server ;; kubelet | pause) kind=$name ;; *) continue ;; esac
+  words=$({ tr '\\0\\n' '\\t ' <"$process/cmdline"; } 2>/dev/null)
+  if [ -n "$words" ]; then
+    printf '%s %s %s\\t%s\\n' "$kind" "\${process#/proc/}" "$({ tr '\\n\\t' '  ' <"$process/cgroup"; } 2>/dev/null)" "$words"
+  fi
+done`;
+
+interface PodState {
+  readonly isInPlace: boolean;
+  readonly hasKubelet: boolean;
+  /** Whether the process exists that holds the pod's namespaces. The kubelet ends it after the pod's containers. */
+  readonly hasSandbox: boolean;
+  readonly pids: readonly string[];
+  /** Changes whenever the server writes to its log. */
+  readonly logMark: string | null;
+}
+
+class StaticPod implements Service {
+  readonly kind = 'static-pod';
+  readonly title: string;
+
+  constructor(
+    private readonly host: Host,
+    private readonly manifestPath: string,
+    private readonly options: Required<StaticPodOptions>,
+  ) {
+    this.title = `static pod ${path.posix.basename(manifestPath)}`;
+  }
+
+  async isRunning(): Promise<boolean> {
+    return (await this.look(await this.identify())).pids.length > 0;
+  }
+
+  async stop(): Promise<void> {
+    const { noticeMs, graceMs } = this.options;
+    const pod = await this.identify();
+    await this.refuseCopies(pod);
+    const before = await this.look(pod);
+    const isStopping = (await this.move('park', PARK)) !== '';
+    if (!isStopping && before.pids.length === 0) return;
+
+    // Without a process, the pod may be waiting for its next restart. Only its end shows that the kubelet has noticed.
+    let wasSeen = before.pids.length > 0 || before.hasSandbox;
+    await this.watch(pod, noticeMs, (state) => {
+      const isThere = state.pids.length > 0 || state.hasSandbox;
+      wasSeen ||= isThere;
+      return !state.hasKubelet || (wasSeen && !isThere);
+    });
+
+    // Containers outlive a kubelet that is down. A kubelet that has not reached an API server since it started forgets
+    // the pod, but does not end it.
+    for (const signal of ['TERM', 'KILL', null]) {
+      const { pids } = await this.look(pod);
+      if (pids.length === 0) break;
+      if (signal === null)
+        throw new PartialError(
+          `${this.host.name}: ${pod.program} still runs, although ${this.manifestPath} is parked`,
+          `Find out what starts process ${pids.join(', ')}, then run the same command again`,
+        );
+      await this.host.run('signal=$1; shift; kill -s "$signal" "$@"', [signal, ...pids]);
+      await this.watch(pod, graceMs, (state) => !state.pids.some((pid) => pids.includes(pid)));
+    }
+    await this.move('park', MARK_STOPPED);
+  }
+
+  async start(): Promise<void> {
+    const { noticeMs, startMs } = this.options;
+    const pod = await this.identify();
+    const found = await this.look(pod);
+    if (found.isInPlace && found.pids.length > 0) {
+      await this.move('return', RETURN);
+      return;
+    }
+    // The kubelet waits up to five minutes between the restarts of a pod that keeps failing, but not for a new pod.
+    // This also finishes an interrupted stop, whose process would otherwise be taken for the new one.
+    if (!found.isInPlace || found.hasKubelet) await this.stop();
+    const { logMark, hasKubelet } = await this.look(pod);
+    await this.move('return', RETURN);
+    if (!hasKubelet && !(await this.restartKubelet(pod)))
+      throw new PartialError(
+        `${this.host.name}: ${pod.program} cannot start, because the kubelet is not running`,
+        'Start the kubelet there, then run the same command again',
+      );
+
+    const wasTried = (state: PodState): boolean => state.pids.length > 0 || state.logMark !== logMark;
+    let state = await this.watch(pod, noticeMs, wasTried);
+    // A kubelet that could not end the old pod starts no other with its name, until it is restarted itself.
+    if (state === null && hasKubelet) await this.restartKubelet(pod);
+    state ??= await this.watch(pod, startMs, wasTried);
+    if (state !== null && (state.pids.length > 0 || (await this.watch(pod, noticeMs, isAlive)) !== null)) return;
+
+    const lastLine = state === null ? '' : ((await this.readLog(1)) ?? '').trim();
+    throw new PartialError(
+      state === null
+        ? `${this.host.name}: the kubelet does not start ${this.manifestPath}`
+        : `${this.host.name}: ${pod.program} ended right after its start${lastLine === '' ? '' : `: ${lastLine}`}`,
+      `Read ${state === null ? 'the log of the kubelet' : `its log in ${this.options.logs}`} there, then run the same command again`,
+    );
+  }
+
+  async readLog(lines: number): Promise<string | null> {
+    const { code, stdout } = await this.host.run(`${FIND_LOG}[ -n "$log" ] && tail -n "$4" "$log" | tail -c 262144`, [
+      ...this.logArguments(await this.identify()),
+      String(lines),
+    ]);
+    // The container runtime puts the time, the stream and a tag before each line. `P` tags a line that continues.
+    return code === 0
+      ? stdout.replaceAll(/^\S+ std(?:out|err) (?:P (.*)\n|F ?)/gm, (_all, part?: string) => part ?? '')
+      : null;
+  }
+
+  private identify(): Promise<PodIdentity> {
+    return readPodIdentity(this.host, this.manifestPath);
+  }
+
+  /** The kubelet reads every file of the directory, so a backup of the manifest would keep the pod running. */
+  private async refuseCopies(pod: PodIdentity): Promise<void> {
+    const { dir, base } = path.posix.parse(this.manifestPath);
+    for (const [name, other] of await listPods(this.host, dir))
+      if (name !== base && other.name === pod.name && other.namespace === pod.namespace)
+        throw new PartialError(
+          `${this.host.name}: ${dir}/${name} describes the same pod as ${base}, so the kubelet would keep it running`,
+          `Move one of the two files out of ${dir}, then run the same command again`,
+        );
+  }
+
+  private move(verb: string, script: string): Promise<string> {
+    const paths = [this.manifestPath, parkedManifestPath(this.manifestPath)];
+    return runPodScript(this.host, `${verb} ${this.manifestPath}`, script, paths);
+  }
+
+  /** Containers keep running while the kubelet restarts. Returns whether it runs afterwards. */
+  private async restartKubelet(pod: PodIdentity): Promise<boolean> {
+    const { code } = await this.host.run('systemctl restart kubelet', [], { timeoutMs: 120_000 });
+    return code === 0 && (await this.watch(pod, this.options.noticeMs, (state) => state.hasKubelet)) !== null;
+  }
+
+  private watch(pod: PodIdentity, timeoutMs: number, holds: (state: PodState) => boolean): Promise<PodState | null> {
+    const check = async (): Promise<PodState | null> => {
+      const state = await this.look(pod);
+      return holds(state) ? state : null;
+    };
+    return waitUntil(check, { timeoutMs, intervalMs: 100, maxIntervalMs: 500 });
+  }
+
+  private logArguments(pod: PodIdentity): string[] {
+    return [this.options.logs, `${pod.namespace}_${pod.name}`, pod.container];
+  }
+
+  private async look(pod: PodIdentity): Promise<PodState> {
+    const args = [...this.logArguments(pod), pod.program.slice(0, 15), this.manifestPath];
+    const lines = (await runPodScript(this.host, `look for ${pod.program}`, LOOK, args)).split('\n');
+    const facts = (kind: string): string[] =>
+      lines.filter((line) => line.startsWith(`${kind} `)).map((line) => line.slice(kind.length + 1));
+    const uids = facts('uid');
+    return {
+      isInPlace: lines.includes('in-place'),
+      hasKubelet: facts('kubelet').length > 0,
+      hasSandbox: facts('pause').some((line) => uids.includes(parseProcess(line).podUid ?? '')),
+      pids: facts('server')
+        .map(parseProcess)
+        .filter((process) => belongsTo(pod, process))
+        .map(({ pid }) => pid),
+      logMark: facts('log')[0] ?? null,
+    };
+  }
+}
+
+function isAlive(state: PodState): boolean {
+  return state.pids.length > 0;
+}
+
+interface PodProcess {
+  readonly pid: string;
+  readonly podUid: string | null;
+  readonly words: readonly string[];
+}
+
+function parseProcess(line: string): PodProcess {
+  const [head = '', ...words] = line.split('\t');
+  // The systemd cgroup driver writes the dashes of a uid as underscores.
+  const podUid = [...head.matchAll(/pod([0-9a-f][0-9a-f_-]{31,35})/g)].at(-1)?.[1]?.replaceAll('_', '-') ?? null;
+  return { pid: head.slice(0, head.indexOf(' ')), podUid, words };
+}
+
+/** The same program may run in other pods of a host. Those of an API server have a UUID, and static pods a hash. */
+function belongsTo(pod: PodIdentity, { podUid, words }: PodProcess): boolean {
+  if (podUid !== null && podUid.includes('-') && podUid !== pod.uid) return false;
+  return pod.dataDir === null || findDataDir(words) === pod.dataDir;
+}
