@@ -19,9 +19,23 @@ export interface Host {
    * @throws {HostError}
    */
   forward(address: string): Promise<string>;
+  /**
+   * Whether the host can open a TCP connection to `address`. A forwarded port does not show that: it accepts every
+   * connection, and closes it if the host fails.
+   * @throws {HostError} If the host cannot be asked.
+   */
+  reach(address: string, timeoutMs: number): Promise<Reach>;
+  /**
+   * For `lockHosts`. Until it is set to null, this shell code runs before each script that runs as root, and bars the
+   * script by failing. It defines the function `leave`, which is called after the script.
+   */
+  guard?(script: string | null): void;
   /** Ends the connection. A later call opens a new one. */
   close(): Promise<void>;
 }
+
+/** `closed` means refused. `silent` means no route, an unknown name, or no answer in time. */
+export type Reach = 'open' | 'closed' | 'silent';
 
 export interface HostRunOptions {
   /** Scripts run as root, through `sudo -n` unless the login is root. With this option they run as the login user. */
@@ -29,7 +43,7 @@ export interface HostRunOptions {
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Receives stdout, which is then neither collected nor limited. */
   readonly output?: Writable;
-  /** The limit for stdout; 1 MiB by default. */
+  /** More output than this is an error; 1 MiB by default. */
   readonly maxBytes?: number;
   /** There is no limit by default, since a lost connection is noticed without one. */
   readonly timeoutMs?: number;
@@ -44,10 +58,22 @@ export interface HostResult {
 }
 
 /**
- * Why a host cannot be used. Only `unreachable` leaves open whether the machine exists: with `login`, `host-key` and
- * `sudo` it has answered, so its server may run and its disk may be intact.
+ * Why a host cannot be used. Only `unreachable` and `unknown-name` fit a machine that is lost. With `login`, `host-key`,
+ * `sudo`, `refused` and `forwarding` it has answered, so its server may run and its disk may be intact. The others say
+ * nothing about the machine.
  */
-export type HostFault = 'unreachable' | 'login' | 'host-key' | 'sudo' | 'dropped' | 'timeout' | 'no-ssh';
+export type HostFault =
+  | 'unreachable'
+  | 'unknown-name'
+  | 'login'
+  | 'host-key'
+  | 'sudo'
+  | 'refused'
+  | 'forwarding'
+  | 'jump-host'
+  | 'dropped'
+  | 'timeout'
+  | 'no-ssh';
 
 /** The message is one sentence that names the host. */
 export class HostError extends UnreachableError {
@@ -58,5 +84,10 @@ export class HostError extends UnreachableError {
     hint: string,
   ) {
     super(message, hint);
+  }
+
+  /** Whether the machine may be switched off or gone. */
+  get mayBeLost(): boolean {
+    return this.fault === 'unreachable' || this.fault === 'unknown-name';
   }
 }

@@ -22,6 +22,10 @@ export const APPLYING = {
       remedy: 'Undo the other plan first.',
       overrideNote: 'only if the other plan was applied',
     },
+    'hosts-locked': {
+      cause: 'Another command is changing one of these hosts. The message names who runs it, and since when.',
+      remedy: 'Wait until that command has ended. A lock whose holder has lost the connection ends after 15 seconds.',
+    },
     'others-alive': {
       cause: 'A majority of the voters is running, and a recovered member would stop them.',
       remedy: 'Start this member as it is, or replace it. Use `--into` to build a member separately.',

@@ -1,0 +1,217 @@
+// How a script gets to a shell at the other end of a pipe, and how its output is told apart from everything else that
+// comes back: banners, login files, and the messages of ssh and sudo.
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { type Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { UnreadableError, UsageError } from '../errors.ts';
+import { singleQuoted } from '../model/shell-quote.ts';
+import { HostError, type HostResult, type HostRunOptions } from './host.ts';
+
+/** Runs the first line of its input. It has no character that csh or fish would read differently than sh. */
+export const LINE_RUNNER = `/bin/sh -c 'LC_ALL=C; IFS= read -r line && eval "$line"'`;
+
+const PRELUDE =
+  'export LC_ALL=C PATH="${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; ' +
+  `nl=$(printf '\\n.'); nl=\${nl%.}`;
+const MAX_STDOUT_BYTES = 1024 * 1024;
+const MAX_WORDS_BYTES = 4096;
+/** Begins each mark. Text rarely holds it, so output is almost never held back as the possible start of a mark. */
+const MARK_START = 0x1e;
+
+export interface ScriptCall extends HostRunOptions {
+  readonly script: string;
+  readonly args: readonly string[];
+  readonly usesSudo: boolean;
+  /** See `Host.guard`. */
+  readonly guard: string | null;
+  /** The limit for the time until the script starts. */
+  readonly startMs: number;
+}
+
+/** A call that ended without a result. */
+export interface Unfinished {
+  /** The last thing that is known to have run: nothing, the shell of the login user, or the script. */
+  readonly reached: 'nothing' | 'shell' | 'script';
+  /** The end of what was printed before the script started. */
+  readonly words: string;
+  /** The exit code of the local program. */
+  readonly exitCode: number | null;
+  readonly startError: NodeJS.ErrnoException | null;
+  /** Whether `startMs` ran out. */
+  readonly isLate: boolean;
+}
+
+/** A word for a shell that has run the prelude. It has no line break. */
+function oneLineWord(text: string): string {
+  return singleQuoted(text).replaceAll('\n', `'"$nl"'`);
+}
+
+function request({ script, args, usesSudo, guard }: ScriptCall, id: string): string {
+  const mark = (word: string): string => `printf '\\036${id}%s\\n' ${word}`;
+  const markBoth = (word: string): string => `${mark(word)}; ${mark(word)} >&2`;
+  const call = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}; code=$?`;
+  const guarded =
+    guard === null ? call : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${call}; leave; else code=barred; fi`;
+  const last = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${markBoth('"$code"')}\n`;
+  if (!usesSudo) return last;
+  const elevate = `if [ "$(id -u)" = 0 ]; then exec ${LINE_RUNNER}; else sudo -n ${LINE_RUNNER}; fi`;
+  return `${PRELUDE}; ${markBoth('shell')}; ${elevate}\n${last}`;
+}
+
+/** Splits a stream into its bytes and the words of the marks between them. */
+async function* splitAtMarks(stream: Readable, id: string): AsyncGenerator<Buffer | string> {
+  const prefix = Buffer.concat([Buffer.of(MARK_START), Buffer.from(id)]);
+  let rest: Buffer = Buffer.alloc(0);
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    let at = rest.indexOf(prefix);
+    for (let end; at >= 0 && (end = rest.indexOf('\n', at)) >= 0; at = rest.indexOf(prefix)) {
+      if (at > 0) yield rest.subarray(0, at);
+      yield rest.toString('latin1', at + prefix.length, end);
+      rest = rest.subarray(end + 1);
+    }
+    if (at < 0) {
+      const last = rest.lastIndexOf(MARK_START);
+      const mayBeMark = last >= 0 && prefix.subarray(0, rest.length - last).equals(rest.subarray(last));
+      at = mayBeMark ? last : rest.length;
+    }
+    if (at > 0) yield rest.subarray(0, at);
+    rest = rest.subarray(at);
+  }
+}
+
+/**
+ * Runs a script through a program that leads to `LINE_RUNNER`. It returns as soon as the script has ended, even if a
+ * daemon that the script started keeps the pipes open.
+ * @throws {HostError} `timeout`, or `dropped` if the guard bars the script.
+ * @throws {UnreadableError} If the script prints more than `maxBytes`.
+ * @throws The error of `input` or `output`, or the reason of `signal`.
+ */
+export async function runScript(
+  host: string,
+  start: () => ChildProcessWithoutNullStreams,
+  call: ScriptCall,
+): Promise<HostResult | Unfinished> {
+  const { input = [], maxBytes = MAX_STDOUT_BYTES, timeoutMs, signal } = call;
+  if ([call.script, ...call.args].some((text) => text.includes('\0')))
+    throw new UsageError(`a name or path for ${host} contains a NUL character`, 'Remove that character');
+  signal?.throwIfAborted();
+
+  const id = randomBytes(12).toString('hex');
+  const child = start();
+  const seen = { reached: 'nothing' as Unfinished['reached'], code: null as string | null, isLate: false };
+  let startError: NodeJS.ErrnoException | null = null;
+  child.on('error', (error) => (startError ??= error));
+  const closed = new Promise<number | null>((resolve) => child.once('close', resolve));
+
+  const failures: unknown[] = [];
+  let isStopped = false;
+  const stop = (): void => {
+    isStopped = true;
+    child.kill('SIGKILL');
+    for (const stream of child.stdio) stream?.destroy();
+  };
+  const fail = (error: unknown): void => {
+    if (!isStopped) failures.push(error);
+    stop();
+  };
+  const onAbort = (): void => fail(signal?.reason);
+  signal?.addEventListener('abort', onAbort);
+  const timers = [
+    afterPendingInput(call.startMs, () => {
+      seen.isLate = seen.reached !== 'script';
+      if (seen.isLate) stop();
+    }),
+    timeoutMs === undefined ? undefined : afterPendingInput(timeoutMs, () => fail(tookTooLong(host, timeoutMs))),
+  ];
+
+  const noise = { stdout: '', stderr: '' };
+  async function* scriptBytes(name: 'stdout' | 'stderr'): AsyncGenerator<Buffer> {
+    let isInside = false;
+    for await (const part of splitAtMarks(child[name], id)) {
+      if (typeof part !== 'string') {
+        if (isInside) yield part;
+        else noise[name] = (noise[name] + part.toString()).slice(-MAX_WORDS_BYTES);
+      } else if (part === 'shell' || part === 'script') {
+        isInside = part === 'script';
+        noise[name] = '';
+        if (seen.reached !== 'script') seen.reached = part;
+      } else {
+        if (name === 'stdout') seen.code = part;
+        return;
+      }
+    }
+  }
+  async function* requestAndInput(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(request(call, id));
+    try {
+      yield* input;
+    } catch (error) {
+      fail(error);
+    }
+  }
+  const tooMuch = (): void =>
+    fail(new UnreadableError(host, `a command printed more than ${maxBytes} bytes`, 'Check the paths that you named'));
+  const stdout = collector(maxBytes, tooMuch);
+  const stderr = collector(MAX_WORDS_BYTES);
+  // A script that has read enough closes its input. Its exit code shows whether that was a failure.
+  pipeline(requestAndInput(), child.stdin).catch(() => undefined);
+  await Promise.all([
+    pipeline(scriptBytes('stdout'), call.output ?? stdout.stream).catch(fail),
+    pipeline(scriptBytes('stderr'), stderr.stream).catch(fail),
+  ]);
+  if (seen.code !== null) stop();
+  const exitCode = await closed;
+  stop();
+  for (const timer of timers) clearTimeout(timer);
+  signal?.removeEventListener('abort', onAbort);
+
+  if (failures.length > 0) throw failures[0];
+  if (seen.code === 'barred') throw lockLost(host);
+  if (seen.code !== null) return { code: Number(seen.code), stdout: stdout.text(), stderr: stderr.text() };
+  return {
+    reached: seen.reached,
+    words: `${noise.stdout}\n${noise.stderr}`,
+    exitCode,
+    startError,
+    isLate: seen.isLate,
+  };
+}
+
+/** If this process was busy for the whole time, what has arrived meanwhile is read before `action` is called. */
+function afterPendingInput(ms: number, action: () => void): NodeJS.Timeout {
+  return setTimeout(() => setImmediate(action), ms);
+}
+
+function collector(maxBytes: number, onExcess?: () => void): { stream: Writable; text(): string } {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  const stream = new Writable({
+    write(chunk: Buffer, _encoding, done): void {
+      if (bytes < maxBytes) chunks.push(chunk);
+      bytes += chunk.length;
+      if (bytes > maxBytes) onExcess?.();
+      done();
+    },
+  });
+  return { stream, text: () => Buffer.concat(chunks).toString('utf8', 0, maxBytes) };
+}
+
+function tookTooLong(host: string, ms: number): HostError {
+  return new HostError(
+    host,
+    'timeout',
+    `a command on ${host} did not finish within ${Math.ceil(ms / 1000)} s`,
+    'Check the load and the disks of that host, and run the same command again',
+  );
+}
+
+export function lockLost(host: string): HostError {
+  return new HostError(
+    host,
+    'dropped',
+    `the lock on ${host} was lost with its connection, so another operator may hold it now`,
+    'Run the same command again',
+  );
+}
