@@ -26,6 +26,23 @@ export const product: Product = {
     joinSettings: (_list, { id, address }) => [`--id ${id}`, `--listen ${address}`],
     startCommand: (settings) => [`toy ${settings.join(' ')}`],
   },
+  loadJoinRules: async () => ({
+    identity: async ({ settings }) => ({
+      name: null,
+      id: settings.get('id') ?? null,
+      address: settings.get('listen') ?? null,
+    }),
+    mayFoundCluster: async () => false,
+    newIdentityRisk: async () => null,
+    firstSettings: async () => new Map(),
+    async joinSettings({ settings }) {
+      const id = settings.get('id') ?? '';
+      return { member: { id, name: id, address: settings.get('listen') ?? '' }, changes: new Map() };
+    },
+    initialise: null,
+    introduce: null,
+    seal: null,
+  }),
   upgrade: null,
   health: {
     waitsForEveryEndpoint: false,

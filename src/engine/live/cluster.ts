@@ -18,6 +18,11 @@ export interface ChangeOptions extends CallOptions {
   readonly changeId: string;
   /** The change is refused unless the configuration at this index is still in force. Null skips that check. */
   readonly expectedIndex: LogIndex | null;
+  /**
+   * Set if the caller stops and starts the member's server itself. A removal then does not wait until the cluster has
+   * noticed the stop, and a version without learners may add a voter.
+   */
+  readonly controlsServer?: boolean;
 }
 
 export interface ChangeOutcome {

@@ -5,6 +5,7 @@ import type { ClientConventions } from '../live/client-conventions.ts';
 import type { ClusterKind, LiveCluster } from '../live/cluster.ts';
 import type { Connection } from '../live/connection.ts';
 import type { HealthRules } from '../live/health-rules.ts';
+import type { JoinRules } from '../live/join-rules.ts';
 import type { MembershipRules } from '../live/membership-rules.ts';
 import type { DrillProfile, ServerDriver } from '../live/servers/driver.ts';
 import type { UpgradeRules } from '../live/upgrade-rules.ts';
@@ -39,6 +40,8 @@ export interface Product {
   readonly server: ServerDriver | null;
   readonly drill: DrillProfile;
   readonly recovery: ProductRecovery;
+  /** Loads the rules by which a server on a host is configured to join a cluster. */
+  loadJoinRules(): Promise<JoinRules>;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;
 }

@@ -58,6 +58,7 @@ const product: Product = {
     loadAskVoters: async () => (await import('./live/others.ts')).askNativeVoters,
   },
   membership,
+  loadJoinRules: async () => (await import('./join.ts')).joinRules,
   upgrade: {
     stableMs: 1500,
     stopsAfterHandover: false,

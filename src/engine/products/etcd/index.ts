@@ -77,6 +77,7 @@ const product: Product = {
     loadAskVoters: async () => (await import('./live/others.ts')).askEtcdVoters,
   },
   membership,
+  loadJoinRules: async () => (await import('./join.ts')).joinRules,
   upgrade,
   health,
   server: {

@@ -16,12 +16,29 @@ export const membership: MembershipRules = {
 };
 
 /** etcd compares `--initial-cluster` with its member list, so it must name every member with exactly the stored peer URLs. */
+function initialCluster({ members }: MemberList, { name, address }: NewMember): string {
+  const own = address.split(',');
+  const others = members.filter((member) => !member.addresses.some((url) => own.includes(url)));
+  return [...others, { name, addresses: own }]
+    .flatMap((member) => member.addresses.map((url) => `${member.name}=${url}`))
+    .join(',');
+}
+
+/** The settings that make an installed etcd join. It refuses to start with both a discovery and `--initial-cluster`. */
+export function joinChanges(list: MemberList, member: NewMember): Record<string, string | null> {
+  return {
+    'initial-cluster': initialCluster(list, member),
+    'initial-cluster-state': 'existing',
+    'force-new-cluster': null,
+    discovery: null,
+    'discovery-srv': null,
+    'discovery-endpoints': null,
+    'discovery-token': null,
+  };
+}
+
 function joinSettings(list: MemberList, { name, address }: NewMember): string[] {
   const others = list.members.filter((member) => !member.addresses.includes(address));
-  const all = [
-    ...others.flatMap((other) => other.addresses.map((url) => `${other.name}=${url}`)),
-    `${name}=${address}`,
-  ];
   const clients = guessClientUrl(address, others);
   // The real paths are not known here. These are the file names that etcd's own guide uses.
   const certificates = (prefix: '' | 'peer-'): string[] => [
@@ -32,7 +49,7 @@ function joinSettings(list: MemberList, { name, address }: NewMember): string[] 
   return [
     `--name ${shellQuote(name)}`,
     `--data-dir ${shellQuote(`${name}.etcd`)}`,
-    `--initial-cluster ${shellQuote(all.join(','))}`,
+    `--initial-cluster ${shellQuote(initialCluster(list, { id: name, name, address }))}`,
     '--initial-cluster-state existing',
     `--initial-advertise-peer-urls ${shellQuote(address)}`,
     `--listen-peer-urls ${shellQuote(address)}`,

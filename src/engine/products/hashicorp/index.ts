@@ -26,6 +26,7 @@ function product(name: HashicorpKind, title: string): Product {
     title,
     client: client[name],
     membership: membership[name],
+    loadJoinRules: async () => (await import('./join.ts')).joinRules[name],
     upgrade: upgrade[name],
     health: healthRules(title),
     server: server[name],

@@ -1,4 +1,4 @@
-import { webcrypto } from 'node:crypto';
+import { createPrivateKey, type KeyObject, webcrypto, X509Certificate } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
 import { formatIdentityUri, type Identity } from './grpc/credentials.ts';
 import { provideMetadataReflection } from './metadata-reflection.ts';
@@ -68,6 +68,67 @@ export async function issueClient(
   validity: Validity = {},
 ): Promise<IssuedCertificate> {
   return await issue(authority, { ...client, kind: 'client' }, [], validity);
+}
+
+/**
+ * Issues a copy of a member's certificate under another id, with the same key, host names and end of validity.
+ * @param issuer The trusted certificates, and the private key of one of them or of an intermediate in `present`.
+ * @returns The new certificate with the rest of the chain, or null if the key belongs to no such authority.
+ */
+export async function reissueMember(
+  present: string,
+  { clusterId, memberId }: { clusterId: string; memberId: string },
+  issuer: { authorities: string; authorityKey: string },
+): Promise<string | null> {
+  const x509 = await library();
+  const blocks = (pem: string): string[] =>
+    pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  const [leaf = '', ...chain] = blocks(present);
+  const key = createPrivateKey(issuer.authorityKey);
+  const signer = [...chain, ...blocks(issuer.authorities)].find((pem) => new X509Certificate(pem).checkPrivateKey(key));
+  if (signer === undefined) return null;
+  const [old, parent] = [new x509.X509Certificate(leaf), new x509.X509Certificate(signer)];
+  const algorithm = signingAlgorithmOf(key);
+  const hosts = old.getExtension(x509.SubjectAlternativeNameExtension)?.names.toJSON() ?? [];
+  const parentKeyId = parent.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const certificate = await x509.X509CertificateGenerator.create({
+    serialNumber: serialNumber(),
+    subject: [{ CN: [memberId] }],
+    issuer: parent.subjectName,
+    notBefore: old.notBefore,
+    notAfter: old.notAfter,
+    signingAlgorithm: algorithm,
+    publicKey: old.publicKey,
+    signingKey: await webcrypto.subtle.importKey(
+      'pkcs8',
+      key.export({ type: 'pkcs8', format: 'der' }),
+      algorithm,
+      false,
+      ['sign'],
+    ),
+    extensions: [
+      ...old.extensions.filter(
+        (extension) =>
+          !(
+            extension instanceof x509.SubjectAlternativeNameExtension ||
+            extension instanceof x509.AuthorityKeyIdentifierExtension
+          ),
+      ),
+      new x509.SubjectAlternativeNameExtension([
+        { type: 'url', value: formatIdentityUri({ clusterId, kind: 'member', name: memberId }) },
+        ...hosts.filter(({ type }) => type !== 'url'),
+      ]),
+      ...(parentKeyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(parentKeyId)]),
+    ],
+  });
+  return `${[certificate.toString('pem'), ...chain].join('\n')}\n`;
+}
+
+function signingAlgorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject) {
+  if (asymmetricKeyType === 'rsa') return { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' };
+  if (asymmetricKeyType === 'ed25519') return { name: 'Ed25519' };
+  const bits = /384|521/.exec(asymmetricKeyDetails?.namedCurve ?? '')?.[0] ?? '256';
+  return { ...CURVE, namedCurve: `P-${bits}` };
 }
 
 async function issue(

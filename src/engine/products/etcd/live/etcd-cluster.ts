@@ -30,7 +30,13 @@ import {
   toEtcdMember,
   toEtcdStatus,
 } from './merge-members.ts';
-import { findCompletedChange, refuseWhileVoterDown, refuseOldVersions, staleLearnerFlag } from './membership.ts';
+import {
+  findCompletedChange,
+  findOldVersion,
+  refuseWhileVoterDown,
+  refuseOldVersions,
+  staleLearnerFlag,
+} from './membership.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
 import { sleep } from '../../../system/wait.ts';
@@ -98,7 +104,7 @@ class EtcdCluster implements LiveCluster {
         `${what}: the cluster has no leader; it did not take effect`,
         `A majority of the voters has to answer. See which do: ${commandText('member list')}`,
       );
-    if (change.kind === 'add-learner') refuseOldVersions(state.statuses);
+    if (change.kind === 'add-learner' && options.controlsServer !== true) refuseOldVersions(state.statuses);
     const endpoint = at?.endpoint ?? (state.statuses[0] as EtcdStatus).endpoint;
     const timeoutMs = Math.max(1, endsAt - performance.now());
     const call = <Request, Response>(method: EtcdMethod<Request, Response>, request: Request): Promise<Response> =>
@@ -107,7 +113,8 @@ class EtcdCluster implements LiveCluster {
         throw toEtcdFailure(error, what, method.effect, SAFE_TO_REPEAT);
       });
     if (change.kind === 'add-learner') {
-      const { header, member } = await call(METHODS.memberAdd, { peerUrls: [change.address], isLearner: true });
+      const request = { peerUrls: change.address.split(','), isLearner: findOldVersion(state.statuses) === undefined };
+      const { header, member } = await call(METHODS.memberAdd, request);
       return { index: null, term: header?.raftTerm ?? term, id: toHexId(member?.id ?? '0') };
     }
     const id = toWireId(change.id);

@@ -28,7 +28,7 @@ export function staleLearnerFlag(statuses: readonly EtcdStatus[], name: string):
 export function findCompletedChange(change: MembershipChange, members: readonly EtcdMember[]): MemberId | null {
   switch (change.kind) {
     case 'add-learner':
-      return members.find((member) => member.peerUrls.includes(change.address))?.id ?? null;
+      return members.find((member) => member.peerUrls.includes(change.address.split(',')[0] ?? ''))?.id ?? null;
     case 'promote':
       return members.some((member) => member.id === change.id && !member.isLearner) ? change.id : null;
     case 'remove':
@@ -42,11 +42,16 @@ export function findCompletedChange(change: MembershipChange, members: readonly 
   }
 }
 
+/** Returns a member whose version has no learners. */
+export function findOldVersion(statuses: readonly EtcdStatus[]): EtcdStatus | undefined {
+  return statuses.find(({ version }) => compareVersions(version, '3.4') < 0);
+}
+
 /**
  * Versions before 3.4 ignore the learner flag. The new member would be a voter at once, and the quorum would need it.
  */
 export function refuseOldVersions(statuses: readonly EtcdStatus[]): void {
-  const old = statuses.find(({ version }) => compareVersions(version, '3.4') < 0);
+  const old = findOldVersion(statuses);
   if (old !== undefined)
     throw new RefusedError(
       'learner-unsupported',

@@ -118,7 +118,10 @@ export class HashicorpCluster implements LiveCluster {
     return { leader: list.leader, ...(name === null ? {} : { name }), term: list.term, since: null };
   }
 
-  async changeMembership(change: MembershipChange, { timeoutMs }: ChangeOptions): Promise<ChangeOutcome> {
+  async changeMembership(
+    change: MembershipChange,
+    { timeoutMs, controlsServer }: ChangeOptions,
+  ): Promise<ChangeOutcome> {
     const { product } = this;
     const left = startTimeout(timeoutMs);
     const list = await this.memberList({ timeoutMs });
@@ -137,7 +140,11 @@ export class HashicorpCluster implements LiveCluster {
     const what = `remove ${nameOf(list, change.id)}`;
     const readHealth = async (): Promise<ServerHealth | undefined> => (await this.healths(left())).get(change.id);
     const { beforeRemoval } = membership[this.kind];
-    if (beforeRemoval !== null && (member?.healthy === true || (await isRunning(readHealth))))
+    if (
+      beforeRemoval !== null &&
+      controlsServer !== true &&
+      (member?.healthy === true || (await isRunning(readHealth)))
+    )
       throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
     await this.askAny(what, path, { ...call, ...left() }, 'possible');

@@ -1,0 +1,40 @@
+import { createPrivateKey } from 'node:crypto';
+import { UsageError } from '../../engine/errors.ts';
+import { readTextFile } from '../../engine/system/text-file.ts';
+import { flagsIn, type Values } from './common.ts';
+
+const MAX_KEY_BYTES = 64 * 1024;
+const { text } = flagsIn('HOST');
+
+/** The flags of commands that start servers on hosts. The value of `--unseal-command` may hold keys: never repeat it. */
+export const unsealFlags = {
+  'unseal-command': text(
+    '<command>',
+    'Vault: shell command that unseals the node at $VAULT_ADDR; runs on this machine',
+  ),
+};
+
+/** The flags of commands that also give servers new ids. */
+export const joinFlags = {
+  ...unsealFlags,
+  'ca-key': text('<file>', 'Embedded engine: key of the authority, to issue certificates for new member ids (PEM)'),
+};
+
+/** @throws {UsageError} When `--ca-key` is not a private key. */
+export function joinOptions(flags: Values<typeof joinFlags>): {
+  unsealCommand: string | undefined;
+  authorityKey: string | undefined;
+} {
+  const file = flags['ca-key'];
+  return { unsealCommand: flags['unseal-command'], authorityKey: file === undefined ? undefined : readKey(file) };
+}
+
+function readKey(file: string): string {
+  const pem = readTextFile(file, MAX_KEY_BYTES);
+  try {
+    createPrivateKey(pem);
+    return pem;
+  } catch (cause) {
+    throw new UsageError(`--ca-key ${file} is not a private key`, 'Name a PEM file without a passphrase', { cause });
+  }
+}

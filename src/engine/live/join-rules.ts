@@ -1,0 +1,91 @@
+import type { MemberId } from '../raft/core/types.ts';
+import type { Connection } from './connection.ts';
+import type { MemberList } from './member-list.ts';
+import type { NewMember } from './membership-rules.ts';
+
+/** A server on its host, as the rules of a product see it. All paths are paths on that host. */
+export interface InstalledServer {
+  /** The host's name in sentences. */
+  readonly host: string;
+  /** The file or directory in which the settings were found. */
+  readonly foundIn: string;
+  readonly settings: ReadonlyMap<string, string>;
+  /** The name that the machine gives itself. */
+  hostname(): Promise<string>;
+  /** Returns null if there is no such file. */
+  readFile(path: string): Promise<string | null>;
+  /** Creates a file that everybody may read. */
+  createFile(path: string, text: string): Promise<void>;
+  /** Runs the server's program as the user of its service. @throws {InspectorError} If it fails or is unknown. */
+  runProgram(args: readonly string[]): Promise<void>;
+}
+
+/** What the settings of a server say about it. */
+export interface ConfiguredIdentity {
+  readonly name: string | null;
+  readonly id: MemberId | null;
+  /** The peer address. Several are separated by commas. */
+  readonly address: string | null;
+}
+
+/** New values by the names of the settings. Null removes a setting. */
+export type NewSettings = ReadonlyMap<string, string | null>;
+
+export interface Issuing {
+  /** The private key of the cluster's certificate authority as PEM, for products whose certificates name the member id. */
+  readonly authorityKey?: string | undefined;
+}
+
+/** The running cluster that a server joins. */
+export interface JoinedCluster extends Issuing {
+  /** The members, without an earlier member of the joining host. */
+  readonly list: MemberList;
+  /** Reaches the healthy members. */
+  readonly connection: Connection;
+}
+
+/** How a sealed server gets its keys. */
+export interface SealRules {
+  /** How many keys the server has and needs, or null if it unseals itself or does not answer. */
+  missingKeys(own: Connection): Promise<{ given: number; needed: number } | null>;
+  /** The variables that point the product's own client at one server. */
+  variables(url: string, own: Connection, caFile: string | null): Record<string, string>;
+  /** The command that takes one key, for the server at `url`. */
+  command(url: string): string;
+}
+
+/** How a server that is installed on a host becomes a member of a running cluster. */
+export interface JoinRules {
+  identity(server: InstalledServer): Promise<ConfiguredIdentity>;
+  /** Whether a server that was started empty with these settings may have founded a cluster of its own. */
+  mayFoundCluster(server: InstalledServer): Promise<boolean>;
+  /** What the operator should know before the server gets a new id, as a sentence, or null if there is nothing. */
+  newIdentityRisk(server: InstalledServer, issuing: Issuing): Promise<string | null>;
+  /** The settings to change before a server starts on recovered data as a cluster of one. */
+  firstSettings(
+    server: InstalledServer,
+    first: Issuing & { readonly memberId?: MemberId | null | undefined },
+  ): Promise<NewSettings>;
+  /** The member that an empty server becomes, and the settings to change for that. They also suit every later start. */
+  joinSettings(server: InstalledServer, cluster: JoinedCluster): Promise<{ member: NewMember; changes: NewSettings }>;
+  /** Creates the data directory after the settings were changed. Null if the server does that itself. */
+  readonly initialise: ((server: InstalledServer) => Promise<void>) | null;
+  /**
+   * Brings a running server that has not joined yet in touch with the cluster. It is called again until the server has
+   * joined, and returns what is in the way, if anything. Null if the settings are enough.
+   * @param own Reaches the joining server.
+   */
+  readonly introduce:
+    | ((server: InstalledServer, own: Connection, cluster: JoinedCluster) => Promise<string | null>)
+    | null;
+  /** Null if its servers are never sealed. */
+  readonly seal: SealRules | null;
+}
+
+/** Returns those of `wanted` that differ from the present settings. */
+export function differingSettings(
+  settings: ReadonlyMap<string, string>,
+  wanted: Readonly<Record<string, string | null>>,
+): NewSettings {
+  return new Map(Object.entries(wanted).filter(([name, value]) => (settings.get(name) ?? null) !== value));
+}

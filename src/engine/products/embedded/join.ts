@@ -1,0 +1,143 @@
+import { X509Certificate } from 'node:crypto';
+import path from 'node:path/posix';
+import { UsageError } from '../../errors.ts';
+import type { InstalledServer, Issuing, JoinRules } from '../../live/join-rules.ts';
+import { reissueMember } from '../../raft/adapters/certificates.ts';
+import { formatIdentityUri } from '../../raft/adapters/grpc/credentials.ts';
+import type { MemberId } from '../../raft/core/types.ts';
+import { type NodeConfig, parseNodeConfig } from '../../raft/node/config.ts';
+import { recoveredId } from '../../raft/storage/bootstrap.ts';
+
+export const joinRules: JoinRules = {
+  async identity(server) {
+    const { member, advertise } = await readConfig(server);
+    return { ...member, address: advertise };
+  },
+  mayFoundCluster: async (server) => (await readConfig(server)).initialMembers.length > 0,
+  async newIdentityRisk(server, { authorityKey }) {
+    if (authorityKey !== undefined || (await readConfig(server)).tls === null) return null;
+    return (
+      `The member on ${server.host} gets a new id, and needs a certificate for it. Without --ca-key, ` +
+      'the command stops there and says which certificate to issue.'
+    );
+  },
+  async firstSettings(server, { memberId, ...issuing }) {
+    const config = await readConfig(server);
+    if (memberId == null) return new Map();
+    // Without a generation in the settings, that of the data directory applies.
+    const generation = /-g(\d+)(?:-\d+)?$/.exec(memberId)?.[1] ?? null;
+    return new Map([
+      ...(await identitySettings(server, config, memberId, issuing)),
+      ['generation', generation],
+      ['lineageId', null],
+    ]);
+  },
+  async joinSettings(server, { list, ...issuing }) {
+    const config = await readConfig(server);
+    const { generation = 1, lineageId = null } = list;
+    const used = new Set([...list.removedIds, ...list.members.map(({ id }) => id)]);
+    const id = used.has(config.member.id) ? recoveredId(config.member.id, generation, used) : config.member.id;
+    return {
+      member: { id, name: nameFor(config, id), address: config.advertise },
+      changes: new Map([
+        ...(await identitySettings(server, config, id, issuing)),
+        ['generation', generation > 1 ? String(generation) : null],
+        ['lineageId', generation > 1 ? lineageId : null],
+      ]),
+    };
+  },
+  initialise: (server) => server.runProgram(['node', 'init', '--config', configFile(server)]),
+  introduce: null,
+  seal: null,
+};
+
+function configFile({ settings, foundIn }: InstalledServer): string {
+  return settings.get('config') ?? foundIn;
+}
+
+async function readConfig(server: InstalledServer): Promise<NodeConfig> {
+  const file = configFile(server);
+  const [text, hostname] = await Promise.all([server.readFile(file), server.hostname()]);
+  if (text === null) throw new UsageError(`${server.host} has no file ${file}`, 'Name the configuration with --from');
+  return parseNodeConfig(file, text, hostname);
+}
+
+function nameFor({ member }: NodeConfig, id: MemberId): string {
+  return member.name === member.id ? id : member.name;
+}
+
+/** The settings of a member that is not a founder, under the id `id`. */
+async function identitySettings(
+  server: InstalledServer,
+  config: NodeConfig,
+  id: MemberId,
+  issuing: Issuing,
+): Promise<[string, string | null][]> {
+  return [
+    ['member.id', id],
+    ['member.name', nameFor(config, id)],
+    // The address may have come from initialMembers.
+    ['advertise', config.advertise],
+    ['initialMembers', null],
+    ['join', 'true'],
+    ...(await certificateSettings(server, config, id, issuing)),
+  ];
+}
+
+/**
+ * A certificate names one id. The new one is `<id>.crt` next to the old one, and is either there already or is issued for
+ * the key that the host has. No private key is read from the host.
+ */
+async function certificateSettings(
+  server: InstalledServer,
+  { tls, clusterId }: NodeConfig,
+  id: MemberId,
+  { authorityKey }: Issuing,
+): Promise<[string, string][]> {
+  if (tls === null) return [];
+  const uri = formatIdentityUri({ clusterId, kind: 'member', name: id });
+  const file = path.join(path.dirname(tls.cert), `${id}.crt`);
+  const [present, prepared, authorities] = await Promise.all(
+    [tls.cert, file, tls.ca].map((name) => server.readFile(name)),
+  );
+  if (namesMember(present, uri)) return [];
+  if (namesMember(prepared, uri)) {
+    const hasSameKey = present != null && publicKeyOf(present).equals(publicKeyOf(prepared));
+    return hasSameKey
+      ? [['tls.cert', file]]
+      : [
+          ['tls.cert', file],
+          ['tls.key', file.replace(/crt$/, 'key')],
+        ];
+  }
+  if (authorityKey === undefined || present == null || prepared !== null)
+    throw new UsageError(
+      `the member on ${server.host} gets the id ${id}, and has no certificate for it`,
+      `Run the command again with --ca-key <file>. Or issue a certificate for ${uri}, put it in ${file} on ` +
+        `${server.host} (with a new key in ${id}.key next to it), and run the command again`,
+    );
+  const renewed = await reissueMember(
+    present,
+    { clusterId, memberId: id },
+    { authorities: authorities ?? '', authorityKey },
+  );
+  if (renewed === null)
+    throw new UsageError(
+      `the key of --ca-key belongs to no authority in ${tls.ca} on ${server.host}`,
+      "Name the private key of the authority that issued the members' certificates",
+    );
+  await server.createFile(file, renewed);
+  return [['tls.cert', file]];
+}
+
+function namesMember(pem: string | null | undefined, uri: string): pem is string {
+  try {
+    return new X509Certificate(pem ?? '').subjectAltName?.split(', ').includes(`URI:${uri}`) === true;
+  } catch {
+    return false;
+  }
+}
+
+function publicKeyOf(pem: string): X509Certificate['publicKey'] {
+  return new X509Certificate(pem).publicKey;
+}

@@ -1,0 +1,44 @@
+import { UsageError } from '../../errors.ts';
+import {
+  type ConfiguredIdentity,
+  differingSettings,
+  type InstalledServer,
+  type JoinRules,
+} from '../../live/join-rules.ts';
+import { firstSetting } from '../../model/host-rules.ts';
+import { joinChanges } from './membership.ts';
+
+export const joinRules: JoinRules = {
+  identity: async (server) => identity(server),
+  mayFoundCluster: async ({ settings }) =>
+    settings.get('initial-cluster-state') !== 'existing' || settings.has('force-new-cluster'),
+  newIdentityRisk: async () => null,
+  // With force-new-cluster, the next restart would drop the members that have joined meanwhile.
+  firstSettings: async ({ settings }) => differingSettings(settings, { 'force-new-cluster': null }),
+  async joinSettings(server, { list }) {
+    const { name, address } = identity(server);
+    if (address === null)
+      throw new UsageError(
+        `${server.foundIn} on ${server.host} does not say at which URL the other members reach etcd`,
+        'Set initial-advertise-peer-urls there, and run the command again',
+      );
+    const member = { id: name, name, address };
+    return { member, changes: differingSettings(server.settings, joinChanges(list, member)) };
+  },
+  initialise: null,
+  introduce: null,
+  seal: null,
+};
+
+function identity({ settings }: InstalledServer): ConfiguredIdentity & { name: string } {
+  const urls = firstSetting(settings, 'initial-advertise-peer-urls')?.split(',');
+  return {
+    name: firstSetting(settings, 'name') ?? 'default',
+    id: null,
+    address:
+      urls
+        ?.map((url) => url.trim())
+        .sort()
+        .join(',') ?? null,
+  };
+}

@@ -1,0 +1,224 @@
+import { z } from 'zod';
+import type { Connection } from '../../live/connection.ts';
+import {
+  type ConfiguredIdentity,
+  differingSettings,
+  type InstalledServer,
+  type JoinedCluster,
+  type JoinRules,
+  type SealRules,
+} from '../../live/join-rules.ts';
+import { firstSetting } from '../../model/host-rules.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
+import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
+import { type HashicorpKind, openApi, parseAnswer } from './live/api.ts';
+
+const ASK_MS = 3000;
+const NO_BOOTSTRAP = { bootstrap: null, 'bootstrap-expect': null };
+
+/** Returns the first answer of the endpoints, or null if there is none. */
+async function ask(
+  kind: HashicorpKind,
+  connection: Connection,
+  path: string,
+  request: Partial<HttpRequest> = {},
+): Promise<HttpAnswer | null> {
+  const { client, urls } = openApi(kind, connection);
+  for (const url of urls) {
+    const answer = await client.ask(`${url}${path}`, { timeoutMs: ASK_MS, ...request }).catch(() => null);
+    if (answer !== null) return answer;
+  }
+  return null;
+}
+
+async function read<T>(schema: z.ZodType<T>, answer: Promise<HttpAnswer | null>): Promise<T | null> {
+  return schema.safeParse(parseAnswer((await answer)?.body ?? '')).data ?? null;
+}
+
+function hostOf(address: string): string {
+  return /^\[(.*)\]|^([^:]*):\d+$/.exec(address)?.slice(1).find(Boolean) ?? address;
+}
+
+function withPort(host: string, port: string | number): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`;
+}
+
+/** The first of these settings, unless it is a wildcard or a template that only the server can resolve. */
+function literalAddress({ settings }: InstalledServer, ...names: readonly string[]): string | null {
+  const address = firstSetting(settings, ...names);
+  return address === null || address.includes('{{') || /^(?:0\.0\.0\.0|::)$/.test(hostOf(address)) ? null : address;
+}
+
+const peer = z.object({
+  name: z.string(),
+  addr: z.string(),
+  port: z.number(),
+  tags: z.object({ port: z.string().optional() }),
+});
+const GOSSIP_MEMBERS = z.union([
+  z.array(peer),
+  z.object({ members: z.array(peer) }).transform(({ members }) => members),
+]);
+
+interface Gossip {
+  readonly kind: 'consul' | 'nomad';
+  readonly port: number;
+  identity(server: InstalledServer): Promise<ConfiguredIdentity>;
+  joinPath(address: string): string;
+}
+
+/** Consul and Nomad servers meet by gossip. The leader then adds the new one, and gives it a vote once it is stable. */
+function gossipRules(gossip: Gossip): JoinRules {
+  /** The healthy members as gossip knows them. A token may lack the right to list them, so the usual port is the fallback. */
+  const findMembers = async ({ list, connection }: JoinedCluster): Promise<{ name: string; address: string }[]> => {
+    const known = (await read(GOSSIP_MEMBERS, ask(gossip.kind, connection, '/v1/agent/members'))) ?? [];
+    return list.members
+      .filter(({ healthy, isLeader }) => healthy || isLeader)
+      .map(({ name, addresses: [address = ''] }) => {
+        const found = known.find((other) => other.name === name);
+        return { name, address: withPort(found?.addr ?? hostOf(address), found?.port ?? gossip.port) };
+      });
+  };
+  const mayFoundCluster = async ({ settings }: InstalledServer): Promise<boolean> =>
+    settings.get('bootstrap') === 'true' || Number(settings.get('bootstrap-expect') ?? 0) > 0;
+  return {
+    identity: gossip.identity,
+    mayFoundCluster,
+    newIdentityRisk: async () => null,
+    // A server with data ignores bootstrap_expect.
+    firstSettings: async () => new Map(),
+    async joinSettings(server, cluster) {
+      const [{ name, address }, members] = await Promise.all([gossip.identity(server), findMembers(cluster)]);
+      const changes = new Map((await mayFoundCluster(server)) ? differingSettings(server.settings, NO_BOOTSTRAP) : []);
+      // A server that leaves when it is stopped forgets the others, so the settings must name one that lives.
+      const named = (server.settings.get('retry-join') ?? '').split(',').map((entry) => hostOf(entry.trim()));
+      const isNamed = (member: (typeof members)[number]): boolean =>
+        named.includes(hostOf(member.address)) || named.includes(member.name);
+      if (!members.some(isNamed)) changes.set('retry-join', members.map((member) => member.address).join(','));
+      return { member: { id: name ?? '', name: name ?? '', address: address ?? '' }, changes };
+    },
+    initialise: null,
+    // retry_join tries its addresses in turn, and waits 10 s for each host that is off the network.
+    async introduce(_server, own, cluster) {
+      const [first] = await findMembers(cluster);
+      if (first !== undefined) await ask(gossip.kind, own, gossip.joinPath(first.address), { method: 'PUT' });
+      return null;
+    },
+    seal: null,
+  };
+}
+
+const consul = gossipRules({
+  kind: 'consul',
+  port: 8301,
+  async identity(server) {
+    const { settings } = server;
+    const host = literalAddress(server, 'advertise', 'advertise-addr', 'bind', 'bind-addr');
+    return {
+      name: firstSetting(settings, 'node', 'node-name') ?? (await server.hostname()),
+      id: firstSetting(settings, 'node-id')?.toLowerCase() ?? null,
+      address:
+        host === null ? null : withPort(hostOf(host), firstSetting(settings, 'server-port', 'ports.server') ?? 8300),
+    };
+  },
+  joinPath: (address) => `/v1/agent/join/${address}`,
+});
+
+const nomad = gossipRules({
+  kind: 'nomad',
+  port: 4648,
+  async identity(server) {
+    const { settings } = server;
+    const address = literalAddress(server, 'advertise.rpc', 'addresses.rpc', 'bind', 'bind-addr');
+    const name = firstSetting(settings, 'node', 'name') ?? (await server.hostname());
+    const hasPort = address !== null && /(?:^[^:]*|\]):\d+$/.test(address);
+    return {
+      name: `${name}.${firstSetting(settings, 'region') ?? 'global'}`,
+      id: null,
+      address: address === null || hasPort ? address : withPort(hostOf(address), settings.get('ports.rpc') ?? 4647),
+    };
+  },
+  joinPath: (address) => `/v1/agent/join?address=${encodeURIComponent(address)}`,
+});
+
+const SEAL_STATUS = z.object({ sealed: z.boolean(), recoveryseal: z.boolean(), t: z.number(), progress: z.number() });
+const LEADER = z.object({ leaderaddress: z.string().min(1) });
+const ERRORS = z.object({ errors: z.array(z.string()) });
+
+const seal: SealRules = {
+  async missingKeys(own) {
+    const status = await read(SEAL_STATUS, ask('vault', { ...own, token: null }, '/v1/sys/seal-status'));
+    return status === null || !status.sealed || status.recoveryseal
+      ? null
+      : { given: status.progress, needed: status.t };
+  },
+  variables: (url, { serverName }, caFile) => ({
+    VAULT_ADDR: url,
+    // Vault's client prefers this one.
+    VAULT_AGENT_ADDR: '',
+    ...(caFile !== null && { VAULT_CACERT: caFile }),
+    ...(serverName != null && { VAULT_TLS_SERVER_NAME: serverName }),
+  }),
+  command: (url) => `vault operator unseal -address=${shellQuote(url)}`,
+};
+
+async function vaultIdentity({ settings }: InstalledServer): Promise<ConfiguredIdentity> {
+  const id = firstSetting(settings, 'name');
+  const address = firstSetting(settings, 'cluster-addr')?.replace(/^\w+:\/\/|\/$/g, '') ?? null;
+  return { name: id, id, address: address?.includes('{{') === true ? null : address };
+}
+
+/** Does what `vault operator raft join` does. retry_join may be missing, or name only hosts that are lost. */
+async function joinVault(
+  server: InstalledServer,
+  own: Connection,
+  { connection }: JoinedCluster,
+): Promise<string | null> {
+  const leader = await read(LEADER, ask('vault', connection, '/v1/sys/leader'));
+  if (leader === null) return 'the cluster names no active node';
+  const join = async (extra: Record<string, string | null>): Promise<string | null> => {
+    const body = JSON.stringify({
+      leader_api_addr: leader.leaderaddress,
+      leader_ca_cert: connection.tls?.ca ?? '',
+      ...extra,
+    });
+    const request = { method: 'POST', body, timeoutMs: 15_000 } as const;
+    const answer = await ask('vault', { ...own, token: null }, '/v1/sys/storage/raft/join', request);
+    if (answer === null) return 'it does not answer the request to join';
+    if (answer.status === 200) return null;
+    const reason = ERRORS.safeParse(parseAnswer(answer.body)).data?.errors.join('; ') ?? `HTTP ${answer.status}`;
+    return `it cannot join ${leader.leaderaddress}: ${reason}`;
+  };
+  const problem = await join({});
+  if (problem === null || !leader.leaderaddress.startsWith('https:')) return problem;
+  // The active node may want a client certificate, or have a certificate for another name. The key of the joining
+  // server only goes back to that server.
+  const { settings } = server;
+  const [certificate, key] = await Promise.all(
+    ['tls-cert-file', 'tls-key-file'].map(async (name) => {
+      const file = firstSetting(settings, name);
+      return file === null || own.tls === null ? null : await server.readFile(file);
+    }),
+  );
+  return await join({
+    ...(certificate != null && key != null && { leader_client_cert: certificate, leader_client_key: key }),
+    ...(connection.serverName != null && { leader_tls_servername: connection.serverName }),
+  });
+}
+
+const vault: JoinRules = {
+  identity: vaultIdentity,
+  // Only `vault operator init` founds a cluster.
+  mayFoundCluster: async () => false,
+  newIdentityRisk: async () => null,
+  firstSettings: async () => new Map(),
+  async joinSettings(server) {
+    const { id, address } = await vaultIdentity(server);
+    return { member: { id: id ?? '', name: id ?? '', address: address ?? '' }, changes: new Map() };
+  },
+  initialise: null,
+  introduce: joinVault,
+  seal,
+};
+
+export const joinRules: Readonly<Record<HashicorpKind, JoinRules>> = { consul, nomad, vault };

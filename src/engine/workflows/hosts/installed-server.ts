@@ -1,0 +1,42 @@
+import { CheckFailedError, UsageError } from '../../errors.ts';
+import type { InstalledServer } from '../../live/join-rules.ts';
+import type { HostServer } from './find-server.ts';
+
+const MISSING = 3;
+const READ_FILE = `[ -e "$1" ] || exit ${MISSING}; cat -- "$1"`;
+const CREATE_FILE = 'umask 022; cat >"$1.new" && { sync "$1.new" 2>/dev/null || sync; } && mv -f "$1.new" "$1"';
+const RUN_AS = 'user=$1; shift; cd /; [ -n "$user" ] || exec "$@"; exec sudo -n -u "$user" -- "$@"';
+
+/** Gives the rules of a product their view of a server on a host. */
+export function installedServer({ host, foundIn, settings, program, data }: HostServer): InstalledServer {
+  const failure = (what: string, { stderr }: { stderr: string }): CheckFailedError =>
+    new CheckFailedError(
+      `${what} on ${host.name}: ${stderr.trim().split('\n')[0]?.trim() || 'no reason was given'}`,
+      'Correct that, and run the command again',
+    );
+  return {
+    host: host.name,
+    foundIn,
+    settings,
+    hostname: async () => (await host.run('uname -n', [], { asLoginUser: true })).stdout.trim(),
+    async readFile(file) {
+      const result = await host.run(READ_FILE, [file]);
+      if (result.code === MISSING) return null;
+      if (result.code !== 0) throw failure(`${file} cannot be read`, result);
+      return result.stdout;
+    },
+    async createFile(file, text) {
+      const result = await host.run(CREATE_FILE, [file], { input: [Buffer.from(text)] });
+      if (result.code !== 0) throw failure(`${file} cannot be written`, result);
+    },
+    async runProgram(args) {
+      if (program === null)
+        throw new UsageError(
+          `${foundIn} on ${host.name} does not say which program runs the server, so "${args.join(' ')}" cannot be run`,
+          'Name the systemd unit with --from',
+        );
+      const result = await host.run(RUN_AS, [data.owner ?? '', ...program, ...args]);
+      if (result.code !== 0) throw failure(`"${args.join(' ')}" failed`, result);
+    },
+  };
+}
