@@ -1,4 +1,5 @@
 import crypto from 'node:crypto';
+import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
@@ -10,7 +11,7 @@ import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
 import { lastDirectory } from '../../engine/workflows/recover/apply/status.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
-import { readPlanText } from '../../engine/workflows/recover/case/case-files.ts';
+import { caseDirectories, planFiles, readPlanText } from '../../engine/workflows/recover/case/case-files.ts';
 import {
   type CaseRecord,
   readCase,
@@ -19,7 +20,12 @@ import {
 } from '../../engine/workflows/recover/report/case-record.ts';
 import { buildRecoveryPage } from '../../engine/workflows/recover/report/page.ts';
 import { VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { buildRunPage } from '../../engine/workflows/recover/report/run-page.ts';
+import { readRunRecord, RUN_FILE } from '../../engine/workflows/recover/report/run-record.ts';
+import type { RunReport } from '../../engine/model/run-report.ts';
+import { isFile } from '../../engine/system/file-source.ts';
 import { renderHtml } from '../../engine/report/html.ts';
+import { verdictTone } from '../../engine/report/words.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
@@ -60,10 +66,7 @@ The HTML report is a single printable file without scripts.`;
     const { args, flags } = await this.parse(RecoverReportCommand);
     const format =
       this.globals.json && flags.output === undefined ? 'json' : reportFormat(flags.format, flags.output, FORMATS);
-    const { plan, file, caseDir, name } = await this.openPlan(args.plan, flags.case);
-    const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
-    const page = buildRecoveryPage(record, this.config.version, formatCommand(undoCommand(plan, name)));
-    const next = await nextFor(page, record, name);
+    const { page, next } = await this.buildPage(args.plan, flags.case);
     const text =
       format === 'json'
         ? `${escapeJson(JSON.stringify(page, null, 2))}\n`
@@ -88,13 +91,46 @@ The HTML report is a single printable file without scripts.`;
       next,
       markdown: () => [`${page.verdict}: report written to ${escapeControl(output.path)}`],
       screen: (style) => [
-        style.strong((page.verdict === 'RECOVERED' ? style.good : style.bad)(page.verdict)) +
+        style.strong(style[verdictTone(page.verdict)](page.verdict)) +
           `  ${escapeControl(page.title)}  report in ${escapeControl(output.path)}  ${showSize(output.bytes)}`,
         ...(page.failure === null ? [] : [`  ${escapeControl(page.failure.text)}`]),
         `  ${style.dim(`sha256 ${output.sha256}`)}`,
       ],
     };
   }
+
+  /** A plan that is named is reported by itself, unless it is the plan of the case's run. */
+  private async buildPage(
+    word: string | undefined,
+    given: string | undefined,
+  ): Promise<{ page: ReportPage; next: Command[] }> {
+    const { version } = this.config;
+    const run = word === undefined ? findRun(given) : null;
+    if (run !== null) return { page: await buildRunPage(run, version), next: [] };
+    const { plan, file, caseDir, name } = await this.openPlan(word, given);
+    const own = readRunRecord(caseDir);
+    if (own?.planFile != null && path.basename(own.planFile) === path.basename(file))
+      return { page: await buildRunPage(own, version), next: [] };
+    const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
+    const page = buildRecoveryPage(record, version, formatCommand(undoCommand(plan, name)));
+    return { page, next: await nextFor(page, record, name) };
+  }
+}
+
+/**
+ * The record of `recover run` in the given case, or in the only case here. Such a case may have no plan.
+ * @throws {UsageError} If there are several cases.
+ */
+function findRun(given: string | undefined): RunReport | null {
+  if (given !== undefined) return readRunRecord(given);
+  const hasRun = (caseDir: string): boolean => isFile(path.join(caseDir, RUN_FILE));
+  const all = caseDirectories();
+  const first = all.find(hasRun);
+  if (first === undefined) return null;
+  const cases = all.filter((caseDir) => hasRun(caseDir) || planFiles(caseDir).length > 0);
+  if (cases.length > 1)
+    throw new UsageError(`there are several cases here: ${cases.join(', ')}`, `Choose one: --case ${first}`);
+  return readRunRecord(first);
 }
 
 /** What stands between this case and a good report. */

@@ -25,6 +25,12 @@ export function showDuration(ms: number): string {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
+/** Formats a time as `2026-03-14 02:21:07 UTC`. The end of a range is rounded `up`, so that it stays a bound. */
+export function showTime(at: string | number, round: 'down' | 'up' = 'down'): string {
+  const seconds = (round === 'up' ? Math.ceil : Math.floor)(new Date(at).getTime() / 1000);
+  return `${new Date(seconds * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+}
+
 /** Parses `250ms`, `5s`, `2m`, `1h30m` or `7d` into milliseconds. A number without a unit is refused as ambiguous. */
 export function parseDuration(text: string): number {
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/gy)];

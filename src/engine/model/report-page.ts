@@ -12,6 +12,32 @@ export interface ReportTile {
   ok: boolean | null;
   /** Since the last run: `-0.6 s`; null without one. */
   change: string | null;
+  /** What the figure counts, in a few words. */
+  note?: string;
+}
+
+/** A machine or member that took part. A fact that is not known is null. */
+export interface ReportHost {
+  host: string | null;
+  member: string | null;
+  address: string | null;
+  dataDir: string | null;
+  version: string | null;
+  /** Its state at the beginning. */
+  found: string | null;
+  /** Its part in the recovery or the drill. */
+  role: string | null;
+}
+
+/** A step that the tool took by itself. */
+export interface ReportEvent {
+  /** RFC 3339. */
+  at: string;
+  durationMs: number | null;
+  host: string | null;
+  what: string;
+  status: 'done' | 'skipped' | 'failed' | 'interrupted';
+  detail: string;
 }
 
 /** A past run of the same scenario. */
@@ -30,7 +56,7 @@ export const APPLIED = 'APPLIED, not verified by this tool';
 /** The content of a drill or recovery report. HTML, Markdown, JUnit and terminal output are all rendered from it. */
 export interface ReportPage {
   kind: 'drill' | 'recovery';
-  verdict: 'PASS' | 'FAIL' | 'COULD NOT RUN' | 'RECOVERED' | 'NOT RECOVERED' | typeof APPLIED;
+  verdict: 'PASS' | 'FAIL' | 'COULD NOT RUN' | 'RECOVERED' | 'PARTLY RECOVERED' | 'NOT RECOVERED' | typeof APPLIED;
   title: string;
   id: string;
   /** With zone, for people. */
@@ -41,6 +67,10 @@ export interface ReportPage {
   failure: { text: string; step: number | null } | null;
   tiles: ReportTile[];
   statement: string[];
+  /** The recovery time and the data loss, as sentences. */
+  measures?: { name: string; value: string }[];
+  hosts?: ReportHost[];
+  events?: ReportEvent[];
   timeline: DrillTimeline | null;
   objectives: DrillObjective[];
   decision: string[];

@@ -4,30 +4,26 @@ import { timelineChart } from './chart.ts';
 import { clip, type Markup, markup, NOTHING, when, capped, round } from './markup.ts';
 import { buildSections, type Block, type Cell, type Section, type Table } from './sections.ts';
 import { styleSheet } from './style.ts';
-import { headFacts, tileWord, verdictTone } from './words.ts';
+import { headFacts, summaryOf, tileWord, verdictTone } from './words.ts';
 import { printableLines } from '../model/control-characters.ts';
 
 /** Longer texts are truncated on the page. The record keeps them in full. */
 const MAX_CHARACTERS = 400;
-
-const STATEMENT_HEADS: Readonly<Record<ReportPage['kind'], readonly string[]>> = {
-  drill: ['What broke', 'What was done', 'What is proven', 'Not tested', 'Objectives'],
-  recovery: ['What broke', 'What was done', 'What is proven', 'Not proven', 'What remains'],
-};
+/** The summary is what most people read, so it gets more room. */
+const MAX_SUMMARY_CHARACTERS = 1500;
 
 /**
  * Renders a report as one self-contained file without scripts, in which every string from the data is escaped. The
  * content security policy allows only the embedded style sheet, by its hash. Long lists and texts are truncated.
  */
 export function renderHtml(given: ReportPage): string {
-  const { source } = given;
-  const page: ReportPage = { ...truncateStrings({ ...given, source: null }), source };
+  const page: ReportPage = { ...truncateStrings({ ...given, source: null }, MAX_CHARACTERS), source: given.source };
   const { kind, verdict, title, failure, timeline } = page;
   const tone = verdictTone(verdict);
   const step = failure?.step == null ? NOTHING : markup` <a href="#step-${failure.step}">Step ${failure.step}</a>`;
   const sections = buildSections(page);
   const chart = timeline === null ? NOTHING : timelineChart(timeline);
-  const sentences = page.statement.map((value, at) => pair({ name: STATEMENT_HEADS[kind][at] ?? '', value }));
+  const sentences = truncateStrings(summaryOf(given), MAX_SUMMARY_CHARACTERS).map(pair);
   const css = styleSheet(`${kind} ${page.id}`);
   const hash = crypto.createHash('sha256').update(css).digest('base64');
   const policy = `default-src 'none'; style-src 'sha256-${hash}'; base-uri 'none'; form-action 'none'`;
@@ -44,7 +40,7 @@ export function renderHtml(given: ReportPage): string {
   const body = markup`</head>
 <body>
 <header class="band v-${tone}">
-<div class="head"><p class="stamp${when(verdict === APPLIED, () => markup` long`)}">${verdict}</p>
+<div class="head"><p class="stamp${when(verdict === APPLIED || verdict === 'PARTLY RECOVERED', () => markup` long`)}">${verdict}</p>
 <div><p class="kind">Recovery ${kind === 'drill' ? 'drill' : 'report'}</p><h1>${title}</h1></div></div>
 ${failure === null ? NOTHING : markup`<p class="failure">${failure.text}${step}</p>`}
 <dl class="facts">${headFacts(page).map(pair)}</dl>
@@ -64,8 +60,8 @@ ${sections.map((part) => section(part, part.id === 'timeline' ? chart : NOTHING)
 
 /** Renders one headline figure: the number, its unit, and how much of its limit it used. */
 function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
-  const { name, measured, ratio, change } = figures;
-  const [, number = measured, unit] = /^([−+-]?[\d.]+)\s+(\S.*)$/.exec(measured) ?? [];
+  const { name, measured, ratio, change, note } = figures;
+  const [, number = measured, unit] = /^([−+-]?[\d.]+)\s+(of \d+|\D+)$/.exec(measured) ?? [];
   const word = tileWord(figures);
   const limit = figures.limit === null ? 'no limit' : `limit ${figures.limit}`;
   const earlier = kind === 'drill' ? 'no earlier value' : '';
@@ -74,17 +70,17 @@ function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
   const hasBar = kind === 'drill' || figures.limit !== null;
   return markup`<div class="tile t-${word.split(' ')[0] ?? ''}"><h2>${name}</h2>
 <p class="measured">${number}${unit === undefined ? NOTHING : markup`<small>${unit}</small>`}</p>
-${hasBar ? limitBar(ratio, `${name}: ${measured}, ${limit}`) : NOTHING}
+${note === undefined ? NOTHING : markup`<p class="change">${note}</p>`}${hasBar ? limitBar(ratio, `${name}: ${measured}, ${limit}`) : NOTHING}
 ${when(hasBar, () => markup`<p class="limit">${limit} <b>${word}</b></p>`)}
 ${when(since !== '', () => markup`<p class="change">${since}</p>`)}</div>`;
 }
 
 /** Truncates every string in a value to a length that fits on a page. */
-function truncateStrings<T>(value: T): T {
-  if (typeof value === 'string') return clip(value, MAX_CHARACTERS) as T;
-  if (Array.isArray(value)) return value.map(truncateStrings) as T;
+function truncateStrings<T>(value: T, most: number): T {
+  if (typeof value === 'string') return clip(value, most) as T;
+  if (Array.isArray(value)) return value.map((item: unknown) => truncateStrings(item, most)) as T;
   if (value === null || typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, truncateStrings(field)])) as T;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, truncateStrings(field, most)])) as T;
 }
 
 /** The number of lines of a file or a screen that a page shows. */

@@ -1,7 +1,7 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
 import type { ReportPage } from '../model/report-page.ts';
 import { type Block, type Cell, buildSections } from './sections.ts';
-import { headFacts, tileWord } from './words.ts';
+import { headFacts, summaryOf, tileWord } from './words.ts';
 
 /**
  * Renders a report as Markdown for a ticket or a repository. It has the order of the HTML page, but is not truncated.
@@ -34,7 +34,7 @@ function head(page: ReportPage): string[] {
     '',
     ...mdTable(['', 'measured', 'limit', '', 'since the last run'], tiles, [1, 2, 4]),
     '',
-    ...page.statement.map((sentence) => `- ${mdText(sentence)}`),
+    ...summaryOf(page).map(({ name, value }) => `- ${name === '' ? '' : `**${mdText(name)}.** `}${mdText(value)}`),
     '',
   ];
 }

@@ -1,5 +1,6 @@
 import type { DrillTimeline } from '../model/drill-record.ts';
-import type { ReportPage } from '../model/report-page.ts';
+import { showTime } from '../model/measure-words.ts';
+import type { ReportHost, ReportPage } from '../model/report-page.ts';
 import {
   counted,
   NOT_MEASURED,
@@ -60,10 +61,11 @@ const MOST_SPANS = 10;
 /** Returns the sections of a report that are not empty, in reading order. */
 export function buildSections(page: ReportPage): Section[] {
   const sections: Section[] = [
+    { id: 'hosts', title: 'Hosts', blocks: [hosts(page)] },
     { id: 'timeline', title: 'Timeline', blocks: page.timeline === null ? [] : timeline(page.timeline) },
     { id: 'objectives', title: 'Objectives', blocks: [objectives(page)] },
     { id: 'decision', title: 'Decision', blocks: [{ kind: 'lines', title: null, text: page.decision.join('\n') }] },
-    { id: 'steps', title: 'Steps', blocks: [steps(page)] },
+    { id: 'steps', title: 'Steps', blocks: [steps(page), events(page)] },
     { id: 'checks', title: 'Checks', blocks: checks(page) },
     { id: 'follow-ups', title: 'Follow-ups', blocks: [followUps(page)] },
     { id: 'trend', title: 'Trend', blocks: page.trend === null ? [] : trend(page.trend) },
@@ -114,7 +116,7 @@ function timeline(given: DrillTimeline): Block[] {
   ];
   return [
     { kind: 'text', text: `Times are relative to ${given.zeroAt} (${given.zeroIs}).` },
-    table('stretches', 'stretches', ['stretch', 'from', 'to', 'length'], [1, 2, 3], stretches, 24),
+    table('stretches', 'periods', ['period', 'from', 'to', 'length'], [1, 2, 3], stretches, 24),
     table('ticks', 'commands and faults', ['no.', 'at', 'kind', 'what'], [0, 1], ticks, 24),
     table('lanes', 'members', ['member', 'states'], [], lanes, 12),
   ];
@@ -144,6 +146,44 @@ function steps(page: ReportPage): Table {
     step.ok ? good('ok') : bad('FAIL'),
   ]);
   return table('steps', 'steps', ['no.', 'start', 'took', 'command', 'exit', 'run', ''], [0, 1, 2, 4], rows);
+}
+
+/** A column that is empty for every host is left out. */
+function hosts({ hosts: all = [] }: ReportPage): Table {
+  const columns: [string, (host: ReportHost) => (string | null)[]][] = [
+    ['host', ({ host }) => [host]],
+    ['member', ({ member, version }) => [member, version]],
+    ['address', ({ address, dataDir }) => [address, dataDir]],
+    ['at the beginning', ({ found }) => [found]],
+    ['part', ({ role }) => [role]],
+  ];
+  const shown = columns.filter(([, read]) => all.some((host) => read(host).some((text) => text !== null)));
+  const rows = all.map((host) =>
+    shown.map(([, read]): Cell => {
+      const [text, note] = read(host);
+      return { text: text ?? '-', ...(note == null ? {} : { note }) };
+    }),
+  );
+  return table(
+    'hosts',
+    'hosts',
+    shown.map(([name]) => name),
+    [],
+    rows,
+  );
+}
+
+function events({ events: all = [] }: ReportPage): Table {
+  const words = { done: good('ok'), skipped: caution('skipped'), failed: bad('FAIL'), interrupted: bad('interrupted') };
+  const isOneDay = new Set(all.map(({ at }) => showTime(at).slice(0, 10))).size === 1;
+  const rows = all.map(({ at, durationMs, host, what, status, detail }) => [
+    showTime(at).slice(isOneDay ? 11 : 0, 19),
+    durationMs === null ? '-' : secondsWords(durationMs),
+    host ?? '-',
+    { text: what, ...(detail === '' ? {} : { note: detail }) },
+    words[status],
+  ]);
+  return table('events', 'steps', ['time (UTC)', 'took', 'host', 'step', ''], [1], rows, 60);
 }
 
 function checks({ checks: all }: ReportPage): Block[] {

@@ -52,7 +52,7 @@ border-radius:0 6px 6px 0;font-weight:560}
 .facts dt{font-size:.78rem;color:var(--soft)}.facts dd{font-size:.95rem;font-weight:520}
 .tiles{display:grid;grid-template-columns:repeat(4,minmax(0,1fr));gap:16px;margin-top:28px}
 .tile{--tone:var(--soft);background:var(--paper);border:1px solid var(--rule);border-radius:10px;padding:16px 18px 14px}
-.t-held{--tone:var(--good)}.t-missed{--tone:var(--bad);border-color:var(--bad);box-shadow:inset 0 0 0 1px var(--bad)}
+.t-met{--tone:var(--good)}.t-missed{--tone:var(--bad);border-color:var(--bad);box-shadow:inset 0 0 0 1px var(--bad)}
 .tile h2{font-size:.86rem;font-weight:560;color:var(--soft)}
 .measured{font-size:2.05rem;font-weight:660;letter-spacing:-.02em;line-height:1.2;margin-top:2px}
 .t-missed .measured{color:var(--bad)}
@@ -70,7 +70,7 @@ padding:9px max(40px,calc((100% - 960px)/2));background:var(--ground);border-blo
 .links a{color:var(--soft);text-decoration:none;margin-left:8px}
 .links a:hover{color:var(--ink);text-decoration:underline}
 #statement{padding-top:30px}#statement dl{display:grid;gap:10px}
-#statement dl>div{display:grid;grid-template-columns:9.2rem minmax(0,68ch);gap:14px}
+#statement dl>div{display:grid;grid-template-columns:10.4rem minmax(0,68ch);gap:14px}
 #statement dt{color:var(--soft);font-size:.92rem;padding-top:.06em}
 figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;padding:18px 18px 12px}
 .scroll{overflow-x:auto}
@@ -104,6 +104,7 @@ pre span{display:block;padding-left:12ch;text-indent:-12ch}
 #timeline table,#trend table,.artefacts-table table{font-size:.84rem}
 .stretches-table td:has(small),.lanes-table td:first-child,.objectives-table td:first-child{font-weight:560}
 .steps-table td:nth-child(4){width:100%}.steps-table tr:target>*{background:var(--caution-wash)}
+.events-table td:nth-child(4){width:100%}.hosts-table td:first-child{font-weight:560}
 .missed code{color:var(--bad)}
 .checks-table td:nth-child(2){min-width:12rem}
 .runs-table .bar{display:inline-block;width:5rem;margin:0 8px 0 0;vertical-align:-2px}

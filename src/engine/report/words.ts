@@ -7,11 +7,14 @@ export type Tone = 'good' | 'bad' | 'caution';
 /** Returns the colour of a verdict. A page never uses colour without the word. */
 export function verdictTone(verdict: ReportPage['verdict']): Tone {
   if (verdict === 'PASS' || verdict === 'RECOVERED') return 'good';
-  return verdict === 'COULD NOT RUN' || verdict === APPLIED ? 'caution' : 'bad';
+  return verdict === 'COULD NOT RUN' || verdict === 'PARTLY RECOVERED' || verdict === APPLIED ? 'caution' : 'bad';
 }
 
 /** Shown in place of a figure that could not be measured. */
 export const NOT_MEASURED = '–';
+
+export const RTO_TITLE = 'Recovery time (RTO)';
+export const RPO_TITLE = 'Data loss (RPO)';
 
 /** The title and unit of each objective, and the sentence for a value that missed its limit. */
 const OBJECTIVES: Readonly<
@@ -85,6 +88,17 @@ export { counted };
 /** Returns the facts that identify a report, beginning with its date and id. */
 export function headFacts(page: ReportPage): ReportPage['facts'] {
   return [{ name: 'date', value: page.date }, { name: page.kind, value: page.id }, ...page.facts];
+}
+
+const STATEMENT_HEADS: Readonly<Record<ReportPage['kind'], readonly string[]>> = {
+  drill: ['What broke', 'What was done', 'What is proven', 'Not tested', 'Objectives'],
+  recovery: ['What broke', 'What was done', 'What is proven', 'Not tested', 'What remains'],
+};
+
+/** Returns the paragraphs at the top of a report with their headings. The measures follow what was done. */
+export function summaryOf({ kind, statement, measures = [] }: ReportPage): ReportPage['facts'] {
+  const rows = statement.map((value, at) => ({ name: STATEMENT_HEADS[kind][at] ?? '', value }));
+  return rows.toSpliced(2, 0, ...measures);
 }
 
 /** Summarises the writes of a run, including the longest gap between acknowledgements. Null if there were none. */

@@ -8,8 +8,12 @@ import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
 import { findWorkArea } from '../apply/work-area.ts';
-import { CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
+import { CASE_EVIDENCE, CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
 import { REHEARSAL_FILE } from '../case/case-results.ts';
+import { RUN_FILE } from './run-record.ts';
+
+/** The report that `recover run` keeps in its case. */
+export const RUN_PAGE = 'report.html';
 
 const MAX_RESULT_BYTES = 8 * 1024 ** 2;
 const MAX_LINES_BYTES = 64 * 1024 ** 2;
@@ -65,7 +69,7 @@ const rehearsalSchema = z.object({
 });
 
 const verificationSchema = z.object({
-  verdict: z.enum(['verified', 'failed']),
+  verdict: z.enum(['verified', 'failed', 'unverifiable']),
   checks,
   voters: maybeCount,
   failuresTolerated: maybeCount,
@@ -157,9 +161,13 @@ function readCaseFile(caseDir: string, name: string, most: number, problems: str
 }
 
 /** Hashes the files of the case. Two of them grow with each command, so their names say how many bytes were hashed. */
-async function hashArtefacts(caseDir: string, planFile: string, problems: string[]): Promise<CaseRecord['artefacts']> {
+export async function hashArtefacts(
+  caseDir: string,
+  planFile: string | null,
+  problems: string[],
+): Promise<CaseRecord['artefacts']> {
   const artefacts: CaseRecord['artefacts'] = [];
-  const isElsewhere = path.relative(caseDir, planFile).startsWith('..');
+  const isElsewhere = planFile !== null && path.relative(caseDir, planFile).startsWith('..');
   const files = isElsewhere ? [{ name: planFile, file: planFile, bytes: REAL_FILES.facts(planFile)?.bytes ?? 0 }] : [];
   for (const found of namesIn(caseDir, problems))
     files.push({ name: found.path, file: path.join(caseDir, found.path), bytes: found.facts.bytes });
@@ -185,7 +193,11 @@ async function hashArtefacts(caseDir: string, planFile: string, problems: string
 
 function namesIn(caseDir: string, problems: string[]): TreeName[] {
   try {
-    return REAL_FILES.facts(caseDir)?.kind === 'directory' ? listFiles(caseDir) : [];
+    if (REAL_FILES.facts(caseDir)?.kind !== 'directory') return [];
+    const all = listFiles(caseDir);
+    if (!all.some((file) => file.path === RUN_FILE)) return all;
+    // The other folders of a run hold copies of the data, for which the plan has digests.
+    return all.filter(({ path: name }) => name !== RUN_PAGE && ['.', CASE_EVIDENCE].includes(path.dirname(name)));
   } catch (error) {
     problems.push(`The files of the case are not hashed: ${(error as Error).message}.`);
     return [];

@@ -48,7 +48,7 @@ export function buildRecoveryPage(
     objectives: [],
     decision: describeDecision(plan),
     steps: listSteps(record, moments),
-    checks: listChecks(record, moments),
+    checks: listResultChecks(record, wasUndone(moments)),
     followUps: wasUndone(moments) ? [] : listFollowUps(plan, now),
     trend: null,
     provenance: listProvenance(record, tool),
@@ -89,23 +89,25 @@ function describeFailure(record: CaseRecord, moments: Milestones): ReportPage['f
       failed === undefined ? '' : `: ${[failed.name, failed.detail].filter((part) => part !== '').join(', ')}`;
     return { text: `The running result did not pass its checks${why}.`, step: at };
   }
+  if (verification.verdict === 'unverifiable') {
+    const open = verification.checks.filter((check) => check.ok === null).map((check) => check.name);
+    return { text: `The plan was applied, but these checks could not be made: ${open.join(', ')}.`, step: at };
+  }
   return verifiedMs === null
     ? { text: 'The last good recover verify is older than the last apply: run it again.', step: null }
     : null;
+}
+
+/** A figure without a limit. */
+export function plainTile(name: string, measured: string, ok: boolean | null, note?: string): ReportTile {
+  return { name, measured, limit: null, ratio: null, ok, change: null, ...(note === undefined ? {} : { note }) };
 }
 
 function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): ReportTile[] {
   const { beganMs, applyMs, appliedMs, verifiedMs } = moments;
   const { loss } = plan.why;
   const isBack = wasUndone(moments);
-  const tile = (name: string, measured: string, ok: boolean | null): ReportTile => ({
-    name,
-    measured,
-    limit: null,
-    ratio: null,
-    ok,
-    change: null,
-  });
+  const tile = plainTile;
   const mayFail = isBack ? null : (verification?.failuresTolerated ?? null);
   return [
     tile('Recovered in', verifiedMs === null ? '–' : showDuration(verifiedMs - beganMs), null),
@@ -118,7 +120,7 @@ function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): Re
 }
 
 /** The facts and decisions at the time of planning, as the screens show them. */
-function describeDecision(plan: RecoveryPlan): string[] {
+export function describeDecision(plan: RecoveryPlan): string[] {
   const { loss, ranking, quorum } = plan.why;
   const width = Math.max(6, ...ranking.map((member) => member.label.length));
   const rows = ranking.map((member) => {
@@ -167,7 +169,8 @@ function listSteps({ transcript }: CaseRecord, { beganMs }: Milestones): DrillSt
   }));
 }
 
-function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Milestones): CheckLine[] {
+/** The checks of the running result, the steps of the apply, and the checks of the rehearsal. */
+export function listResultChecks({ rehearsal, verification, events }: CaseRecord, isUndone: boolean): CheckLine[] {
   const prefixed = (prefix: string, checks: readonly CheckLine[]): CheckLine[] =>
     checks.map((check) => ({ ...check, name: `${prefix}: ${check.name}` }));
   const steps = lastRun(events)
@@ -191,7 +194,7 @@ function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Mi
           ...prefixed('rehearsal', rehearsal.checks),
         ];
   // After an undo, earlier checks of the running result no longer apply.
-  const verified: CheckLine[] = wasUndone(moments)
+  const verified: CheckLine[] = isUndone
     ? []
     : verification === null
       ? [{ name: 'verify', ok: null, detail: 'recover verify was not run' }]
@@ -199,26 +202,31 @@ function listChecks({ rehearsal, verification, events }: CaseRecord, moments: Mi
   return [...verified, ...steps, ...rehearsed];
 }
 
-/** The tasks that are left to people. A case does not show whether they were done. */
-function listFollowUps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
-  const called = calledIn(plan);
-  const openedAt = plan.createdAt.slice(0, 10);
-  const ageDays = Math.max(0, Math.floor((now.getTime() - Date.parse(plan.createdAt)) / DAY_MS));
-  const row = (id: string, text: string): ReportPage['followUps'][number] => ({
+function openTask({ createdAt }: RecoveryPlan, now: Date, id: string, text: string): ReportPage['followUps'][number] {
+  return {
     id,
     text,
     owner: null,
-    openedAt,
+    openedAt: createdAt.slice(0, 10),
     due: null,
     state: 'open',
-    ageDays,
+    ageDays: Math.max(0, Math.floor((now.getTime() - Date.parse(createdAt)) / DAY_MS)),
     fate: 'to be confirmed by a person',
-  });
+  };
+}
+
+export function listKubernetesSteps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
+  const steps = plan.kubernetes === undefined ? [] : kubernetesSteps(plan.kubernetes);
+  return steps.map((step, at) => openTask(plan, now, `kubernetes-${at + 1}`, step));
+}
+
+/** The tasks that are left to people. A case does not show whether they were done. */
+function listFollowUps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
+  const called = calledIn(plan);
+  const row = (id: string, text: string): ReportPage['followUps'][number] => openTask(plan, now, id, text);
   return [
     ...plan.fences.map((fence, at) => row(`fence-${at + 1}`, `${called(fence.member)}: ${fence.action}`)),
-    ...(plan.kubernetes === undefined ? [] : kubernetesSteps(plan.kubernetes)).map((step, at) =>
-      row(`kubernetes-${at + 1}`, step),
-    ),
+    ...listKubernetesSteps(plan, now),
     ...plan.joins.map((join, at) =>
       row(`join-${at + 1}`, `${called(join.member)} joins with an empty directory, one member at a time`),
     ),
@@ -360,13 +368,13 @@ function voterNames(plan: RecoveryPlan): string[] {
 }
 
 /** `8 of 8 checks`, `7 of 8 checks; 1 could not be made`. */
-function passed(checks: readonly CheckLine[]): string {
+export function passed(checks: readonly CheckLine[]): string {
   const open = checks.filter((check) => check.ok === null).length;
   const held = checks.filter((check) => check.ok === true).length;
   return `${held} of ${checks.length} checks${open === 0 ? '' : `; ${open} could not be made`}`;
 }
 
-function sentence(text: string): string {
+export function sentence(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 
