@@ -6,19 +6,19 @@ import path from 'node:path';
 import { type Host, HostError, type Reach } from '../../src/engine/hosts/host.ts';
 import { LINE_RUNNER, runScript } from '../../src/engine/hosts/script.ts';
 
-let locks: string | undefined;
+let scratch: string | undefined;
 
-function lockDirectory(name: string): string {
-  if (locks === undefined) {
-    const made = (locks = fs.mkdtempSync(path.join(os.tmpdir(), 'local-host-')));
+function scratchPath(name: string, purpose: string): string {
+  if (scratch === undefined) {
+    const made = (scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'local-host-')));
     process.once('exit', () => fs.rmSync(made, { recursive: true, force: true }));
   }
-  return path.join(locks, name);
+  return path.join(scratch, name, purpose);
 }
 
 /**
  * A stand-in for a host: its scripts run in the `sh` of this machine, as this user, without ssh or sudo. Stand-ins of
- * one name share their lock. `close` kills the scripts that still run, as if their connection had been cut.
+ * one name share their lock and state. `close` kills the scripts that still run, as if their connection had been cut.
  * @param env Added to the environment of the scripts, such as a `PATH` with stand-ins for programs.
  */
 export function localHost(name = 'local', env: Readonly<Record<string, string>> = {}): Host {
@@ -26,7 +26,12 @@ export function localHost(name = 'local', env: Readonly<Record<string, string>> 
   let guard: string | null = null;
   const start = () => {
     const child = spawn('/bin/sh', ['-c', `exec ${LINE_RUNNER}`], {
-      env: { ...process.env, RAFT_INSPECTOR_LOCK_DIR: lockDirectory(name), ...env },
+      env: {
+        ...process.env,
+        RAFT_INSPECTOR_LOCK_DIR: scratchPath(name, 'lock'),
+        RAFT_INSPECTOR_STATE: scratchPath(name, 'state'),
+        ...env,
+      },
       detached: true,
     });
     const { pid } = child;
