@@ -4,7 +4,7 @@ import { readTextFile } from '../../engine/system/text-file.ts';
 import { flagsIn, type Values } from './common.ts';
 
 const MAX_KEY_BYTES = 64 * 1024;
-const { text } = flagsIn('HOST');
+const { text } = flagsIn('HOSTS');
 
 /** The flags of commands that start servers on hosts. The value of `--unseal-command` may hold keys: never repeat it. */
 export const unsealFlags = {

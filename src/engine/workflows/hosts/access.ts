@@ -16,6 +16,8 @@ export interface ClusterAccess {
   endpoint(server: HostServer): string;
   /** Asks one server about itself. A server that does not answer is a result, and not an error. */
   ask(server: HostServer, timeoutMs: number): Promise<EndpointState>;
+  /** What `open` connects with: the endpoints of these servers as this machine reaches them, and the credentials. */
+  connection(servers: readonly HostServer[]): Promise<Connection>;
   /** Opens the cluster through these servers. The caller closes it. */
   open(servers: readonly HostServer[]): Promise<LiveCluster>;
   /** Asks the voters in a member's data whether they run, as the host of `server` reaches them. */

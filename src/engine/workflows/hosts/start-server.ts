@@ -1,0 +1,169 @@
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { CheckFailedError, UnreachableError } from '../../errors.ts';
+import type { Connection } from '../../live/connection.ts';
+import type { EndpointState } from '../../live/endpoint-state.ts';
+import type { Issuing, SealRules } from '../../live/join-rules.ts';
+import { runShell } from '../../system/process.ts';
+import { sleep } from '../../system/wait.ts';
+import type { ClusterAccess } from './access.ts';
+import type { HostServer } from './find-server.ts';
+
+export interface StartOptions extends Issuing {
+  readonly access: ClusterAccess;
+  /** The operator's command that unseals a server. It runs on this machine. Without it, the operator is waited for. */
+  readonly unsealCommand?: string | undefined;
+  readonly timeoutMs: number;
+  /** How long an operator may take to unseal a server; `timeoutMs` by default. */
+  readonly unsealTimeoutMs?: number | undefined;
+  /** Says what is being waited for. */
+  readonly progress?: ((text: string) => void) | undefined;
+}
+
+/** A server that was started is no longer running. */
+export class ServerEndedError extends CheckFailedError {}
+
+export const POLL_MS = 100;
+export const ASK_MS = 2000;
+const PROCESS_CHECK_MS = 500;
+const INTRODUCE_MS = 2000;
+/** A joining server stays sealed after the last key, until it has the cluster's data. */
+const UNSEAL_AGAIN_MS = 15_000;
+const UNSEAL_ATTEMPTS = 3;
+const LOG_LINES = 60;
+const REASON_LENGTH = 300;
+
+/** Returns a check for a polling loop, which asks the host at most twice a second. It throws a `ServerEndedError`. */
+export function watchProcess(server: HostServer): () => Promise<void> {
+  const { host, service, product } = server;
+  let checkedAt = performance.now();
+  return async () => {
+    if (performance.now() - checkedAt < PROCESS_CHECK_MS) return;
+    const isRunning = await service.isRunning();
+    checkedAt = performance.now();
+    if (isRunning) return;
+    const reason = findReason(await service.readLog(LOG_LINES));
+    throw new ServerEndedError(
+      `${product.title} on ${host.name} ended after its start${reason === null ? '' : `: ${reason}`}`,
+      `${reason === null ? `Read its log on ${host.name}. ` : ''}Correct the cause, and run the command again`,
+    );
+  };
+}
+
+/** The line of a log that most likely says why the server ended. A stack trace or a supervisor's lines may follow it. */
+export function findReason(log: string | null): string | null {
+  const lines = (log ?? '').split('\n').filter((line) => line.trim() !== '' && !/\bsystemd\[\d+\]:/.test(line));
+  const line =
+    lines.findLast((text) => /"level":"(?:fatal|panic)"|^panic: | [CF] \| /.test(text)) ??
+    lines.slice(-10).findLast((text) => /\b(?:error|refused|failed|fatal)\b/i.test(text)) ??
+    lines.at(-1);
+  if (line === undefined) return null;
+  const fields = [...line.matchAll(/"(?:msg|error)":"((?:[^"\\]|\\.)*)"/g)].map(([, text]) => text);
+  return (fields.length > 0 ? fields.join(': ') : line.trim()).slice(0, REASON_LENGTH);
+}
+
+/**
+ * Waits until a server that was started is unsealed and knows a leader.
+ * @param introduce Is called now and then while the server has no cluster, and returns what is in the way.
+ * @throws {InspectorError} Naming the host.
+ */
+export async function waitUntilServing(
+  server: HostServer,
+  options: StartOptions,
+  { introduce, signal }: { introduce?: (() => Promise<string | null>) | undefined; signal?: AbortSignal } = {},
+): Promise<EndpointState> {
+  const { host, product } = server;
+  const { seal } = await product.loadJoinRules();
+  const checkProcess = watchProcess(server);
+  const unseal = seal === null ? null : unsealer(server, seal, options);
+  let endsAt = performance.now() + options.timeoutMs;
+  let keysEndAt: number | null = null;
+  let introducedAt = Number.NEGATIVE_INFINITY;
+  let obstacle: string | null = null;
+  for (;;) {
+    const own = await options.access.ask(server, ASK_MS);
+    if (own.state === 'serving' || signal?.aborted === true) return own;
+    await checkProcess();
+    const hasNoCluster = own.state === 'empty' || (own.state === 'no-leader' && seal === null);
+    if (!hasNoCluster) obstacle = null;
+    else if (introduce !== undefined && performance.now() - introducedAt > INTRODUCE_MS) {
+      obstacle = await introduce();
+      introducedAt = performance.now();
+    }
+    const request = own.state === 'sealed' ? ((await unseal?.()) ?? null) : null;
+    const problem = obstacle ?? own.problem ?? 'it knows no leader yet';
+    options.progress?.(request ?? `waiting for ${product.title} on ${host.name}: ${problem}`);
+    if (request !== null) {
+      keysEndAt ??= performance.now() + (options.unsealTimeoutMs ?? options.timeoutMs);
+      if (performance.now() >= keysEndAt)
+        throw new UnreachableError(request, 'Then run the command again, or give it --unseal-command');
+      endsAt = performance.now() + options.timeoutMs;
+    }
+    if (performance.now() >= endsAt)
+      throw new UnreachableError(
+        `${product.title} on ${host.name} does not serve after ${Math.round(options.timeoutMs / 1000)} s: ${problem}`,
+        `Read its log on ${host.name}, and run the command again`,
+      );
+    await sleep(request === null ? POLL_MS : PROCESS_CHECK_MS);
+  }
+}
+
+/** The operator's command may ask a person or a hardware token, so it runs for one server at a time. */
+let unsealing: Promise<unknown> = Promise.resolve();
+
+/** Returns a step for a sealed server, which runs the operator's command or returns what the operator has to type. */
+function unsealer(server: HostServer, seal: SealRules, options: StartOptions): () => Promise<string | null> {
+  const { access, unsealCommand } = options;
+  const where = `${server.product.title} on ${server.host.name}`;
+  let attempts = 0;
+  let ranAt = Number.NEGATIVE_INFINITY;
+  return async () => {
+    const own = await access.connection([server]);
+    const keys = await seal.missingKeys(own);
+    if (keys === null) return null;
+    const count = `${keys.given} of ${keys.needed} ${keys.needed === 1 ? 'key' : 'keys'}`;
+    if (unsealCommand === undefined)
+      return `${where} is sealed (${count}). Type in another terminal, once for each key: ${seal.command(toUrl(access.endpoint(server), own))}`;
+    if (performance.now() - ranAt < UNSEAL_AGAIN_MS && keys.given === 0) return null;
+    if (attempts++ === UNSEAL_ATTEMPTS)
+      throw new CheckFailedError(
+        `${where} is still sealed after --unseal-command, with ${count}`,
+        'The command must give the server all the keys that it needs. Correct it, and run the command again',
+      );
+    options.progress?.(`unsealing ${where}`);
+    const run = unsealing.then(() => runUnsealCommand(unsealCommand, server, seal, own, options));
+    unsealing = run.catch(() => undefined);
+    await run;
+    ranAt = performance.now();
+    return null;
+  };
+}
+
+function toUrl(endpoint: string, { tls }: Connection): string {
+  return endpoint.includes('://') ? endpoint : `${tls === null ? 'http' : 'https'}://${endpoint}`;
+}
+
+/** Neither the command nor its output is ever shown or stored, because both may hold keys. */
+async function runUnsealCommand(
+  command: string,
+  { host }: HostServer,
+  seal: SealRules,
+  own: Connection,
+  { timeoutMs, unsealTimeoutMs = timeoutMs }: StartOptions,
+): Promise<void> {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-unseal-'));
+  try {
+    const caFile = own.tls?.ca == null ? null : path.join(directory, 'ca.crt');
+    if (caFile !== null) fs.writeFileSync(caFile, own.tls?.ca ?? '');
+    const env = { ...seal.variables(toUrl(own.endpoints[0] ?? '', own), own, caFile), RAFT_INSPECTOR_HOST: host.name };
+    const { code, timedOut } = await runShell(command, { env, timeoutMs: unsealTimeoutMs });
+    if (code !== 0)
+      throw new CheckFailedError(
+        `--unseal-command ${timedOut ? 'did not end in time' : `failed with exit code ${code ?? 'none'}`} for ${host.name}`,
+        'Its output is not shown, because it may hold keys. Correct it or leave it out, and run the command again',
+      );
+  } finally {
+    fs.rmSync(directory, { recursive: true, force: true });
+  }
+}
