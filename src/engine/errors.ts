@@ -122,6 +122,9 @@ export class UsageError extends InspectorError {
   readonly exitCode = EXIT.usage;
 }
 
+/** A configuration is that of a server which keeps its data elsewhere than in Raft. */
+export class NoRaftStorageError extends UsageError {}
+
 /** A safety rule stands in the way. `rule` is its id, and `reason` is the message without that id in front. */
 export class RefusedError extends InspectorError {
   readonly code = 'REFUSED';

@@ -58,6 +58,24 @@ export interface ServerProfile {
   /** Whether the configured CA must have issued the server's own certificate. */
   readonly caIssuesServerCertificate: boolean;
   readonly timing: RaftTiming;
+  /** Null if `--host` cannot manage this server. Otherwise `kind` is the name of its product. */
+  readonly installation: Installation | null;
+}
+
+/** How a server is found on a host. It is run by the first of the profile's programs. */
+export interface Installation {
+  /** Where kubeadm and its like put the manifest of its static pod. */
+  readonly manifests: readonly string[];
+  /** Where packages and guides put its environment file, and then its configuration file or directory. */
+  readonly usualSettings: readonly string[];
+  /** Whether these are the settings of such a server, when no command line names the program. */
+  recognises(settings: ReadonlyMap<string, string>): boolean;
+  /** Whether the program is a Raft member with these settings, and not only a client or an agent. */
+  isMember(settings: ReadonlyMap<string, string>): boolean;
+  /** The names in the data directory that belong to the member, or null if all do. */
+  memberFiles(settings: ReadonlyMap<string, string>): readonly string[] | null;
+  /** The arguments with which the program prints its version. */
+  readonly versionArguments: readonly string[];
 }
 
 /** An executable that runs a server. */
@@ -66,6 +84,8 @@ export interface ServerProgram {
   readonly name: string;
   /** The word that starts a server, if the program has other commands too. */
   readonly subcommand: string | null;
+  /** The words that make it do something else, if a server needs no word. */
+  readonly otherCommands: readonly string[];
   /** Matches the path of the script, if an interpreter runs the program. */
   readonly script: RegExp | null;
   /** The prefix of the environment variables that stand for flags. */
@@ -124,6 +144,7 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
   return {
     name,
     subcommand: null,
+    otherCommands: [],
     script: null,
     variablePrefix: null,
     configFiles: 'merged',

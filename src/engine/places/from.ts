@@ -2,11 +2,11 @@ import path from 'node:path';
 import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import { withoutCredentials } from '../model/secrets.ts';
-import { isDirectory, isFile } from '../system/file-source.ts';
 import { readPermitted } from '../system/permission.ts';
 import { firstSetting, type Settings } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
-import { extractSettings, parseDocument, readConfiguration, readSettingsFiles } from './from/documents.ts';
+import { extractSettings, parseDocument, readSettingsFiles } from './from/documents.ts';
+import { LOCAL_FILES, type ServerFiles } from './from/files.ts';
 import {
   findSetting,
   type Launch,
@@ -21,12 +21,12 @@ import {
 } from './from/launch.ts';
 import {
   findTemplate,
-  foreignRoot,
   isUnit,
   openUnit,
   parseEnvironmentFile,
   readUnitLaunch,
   underRoot,
+  type UnitFile,
 } from './from/systemd.ts';
 import { orElse } from '../system/or-else.ts';
 
@@ -61,10 +61,26 @@ export interface ServerSettings {
   readonly program?: string;
 }
 
+export interface TracedSettings extends ServerSettings {
+  readonly origin: SettingsOrigin;
+}
+
+/** Where the settings of a server come from. */
+export interface SettingsOrigin {
+  readonly form: 'unit' | 'environment' | 'manifest' | 'process' | 'configuration';
+  /** Null for a configuration that was read by itself. */
+  readonly launch: Launch | null;
+  readonly unit: UnitFile | null;
+  /** The configuration files and directories of the server, in the order in which it reads them. */
+  readonly configurations: readonly string[];
+  /** Whether the server ignores its flags and variables, because it has a configuration file. */
+  readonly isFileOnly: boolean;
+}
+
 /** Reads the settings of a running server, or returns null if this user may not see them. @throws {UsageError} */
 export async function readProcessSettings(pid: number, proc?: string): Promise<ServerSettings | null> {
   const launch = readProcessLaunch(pid, proc);
-  return launch === null ? null : fromLaunch(launch);
+  return launch === null ? null : fromLaunch(launch, 'process', LOCAL_FILES);
 }
 
 /**
@@ -73,7 +89,11 @@ export async function readProcessSettings(pid: number, proc?: string): Promise<S
  * @throws {UsageError} When the data directory cannot be determined. No other directory is tried instead.
  */
 export async function serverFrom(file: string): Promise<ServerFacts> {
-  const { settings, locate } = await readSettings(file);
+  return serverFacts(await readSettings(file), file);
+}
+
+/** @throws {UsageError} When the data directory cannot be determined. */
+export function serverFacts({ settings, locate }: ServerSettings, file: string): ServerFacts {
   const dataDir = firstSetting(settings, 'data-dir');
   if (dataDir === null) throw new UsageError(`${file} names no data directory`, NAME_IT);
   const walDir = findSetting(settings, 'walDir');
@@ -130,32 +150,33 @@ function splitList(value: string | null): string[] {
  * environment file, or the server's own configuration (YAML, JSON or HCL, or a directory of such files).
  * @throws {UsageError}
  */
-export async function readSettings(file: string): Promise<ServerSettings> {
-  const root = foreignRoot(file);
+export async function readSettings(file: string, files = LOCAL_FILES): Promise<TracedSettings> {
+  const root = files.foreignRoot(file);
+  const isDirectory = files.kind(file) === 'directory';
   // A relative path starts at the directory of the configuration.
   const locate = (named: string): string =>
-    path.isAbsolute(named)
-      ? underRoot(root, named)
-      : path.resolve(isDirectory(file) ? file : path.dirname(file), named);
-  if (isDirectory(file)) return { settings: await readSettingsFiles(file), locate };
-  const text = readConfiguration(findTemplate(file) ?? file);
+    path.isAbsolute(named) ? underRoot(root, named) : path.resolve(isDirectory ? file : path.dirname(file), named);
+  const origin = { form: 'configuration', launch: null, unit: null, configurations: [file], isFileOnly: true } as const;
+  if (isDirectory) return { settings: await readSettingsFiles(file, files), locate, origin };
+  const text = files.read(findTemplate(file, files) ?? file);
   if (isUnit(text)) {
-    const unit = openUnit(file, text);
+    const unit = openUnit(file, text, files);
     const user = unit.values('User').at(-1);
-    return { ...(await fromLaunch(readUnitLaunch(unit))), ...(user === undefined ? {} : { user }) };
+    const read = await fromLaunch(readUnitLaunch(unit), 'unit', files);
+    return { ...read, origin: { ...read.origin, unit }, ...(user === undefined ? {} : { user }) };
   }
   if (isEnvironment(text)) {
     const environment = parseEnvironmentFile(text);
     const words = [...environment.values()].filter((value) => value.startsWith('-')).flatMap(splitWords);
-    const launch = { ...parseCommand(words), file, environment, missing: [], hasWorkingDirectory: false, locate };
-    return fromLaunch(launch);
+    const launch = { ...parseCommand(words), file, environment, environmentFiles: [file], missing: [], locate };
+    return fromLaunch({ ...launch, hasWorkingDirectory: false, isContained: false }, 'environment', files);
   }
   const document = await parseDocument(text, file);
   if (isRecord(document) && typeof document['kind'] === 'string' && isRecord(document['spec'])) {
     const launch = readPodLaunch(document, file, (text) => underRoot(root, text));
-    return launch === null ? { settings: new Map(), locate } : fromLaunch(launch);
+    return launch === null ? { settings: new Map(), locate, origin } : fromLaunch(launch, 'manifest', files);
   }
-  return { settings: extractSettings(document, file), locate };
+  return { settings: extractSettings(document, file), locate, origin };
 }
 
 /** Whether the first line that is not a comment is `NAME=value`, as in /etc/default/etcd. */
@@ -167,28 +188,46 @@ function isEnvironment(text: string): boolean {
 const CONFIG_FLAGS: readonly string[] = ['config', 'config-dir', 'config-file'];
 
 /** Combines flags, variables and configuration files by the rules of the program. */
-async function fromLaunch(launch: Launch): Promise<ServerSettings> {
-  const { program, file, locate } = launch;
+export async function fromLaunch(
+  launch: Launch,
+  form: SettingsOrigin['form'],
+  files: ServerFiles,
+): Promise<TracedSettings> {
+  const { program, locate } = launch;
   const given = launch.flags.filter(({ value }) => value !== '');
   const flags: Settings = new Map(given.map(({ name, value }) => [name, value]));
-  const files = given.filter(({ name }) => CONFIG_FLAGS.includes(name));
+  const named = given.filter(({ name }) => CONFIG_FLAGS.includes(name));
   // If the program is unknown, as in an environment file, its flags show which kind of configuration it has.
-  const style = program?.configFiles ?? (files.every(({ name }) => name === 'config-file') ? 'exclusive' : 'merged');
-  if (style === 'self-contained' && files[0] !== undefined)
-    return readSettings(requireExisting(locate(files[0].value), file));
-  const settings =
-    style === 'exclusive' ? await readFileOrFlags(launch, flags) : await mergeFilesAndFlags(launch, flags, files);
+  const style = program?.configFiles ?? (named.every(({ name }) => name === 'config-file') ? 'exclusive' : 'merged');
+  const known = program === null ? {} : { program: program.name };
+  if (style === 'self-contained' && named[0] !== undefined) {
+    const read = await readSettings(findConfiguration(launch, named[0].value, files), files);
+    return { ...read, ...known, origin: { ...read.origin, form, launch } };
+  }
+  const { settings, configurations } =
+    style === 'exclusive'
+      ? await readFileOrFlags(launch, flags, files)
+      : await mergeFilesAndFlags(launch, flags, named, files);
   program?.addImpliedSettings(settings, launch);
-  return { settings, locate, ...(program === null ? {} : { program: program.name }) };
+  const isFileOnly = style === 'exclusive' && configurations.length > 0;
+  return { settings, locate, ...known, origin: { form, launch, unit: null, configurations, isFileOnly } };
+}
+
+interface Combined {
+  readonly settings: Settings;
+  readonly configurations: readonly string[];
 }
 
 /** Reads only the configuration file if there is one. Otherwise flags override variables. */
-async function readFileOrFlags(launch: Launch, flags: Settings): Promise<Settings> {
-  const settings = new Map([...variableSettings(launch), ...flags]);
+async function readFileOrFlags(launch: Launch, flags: Settings, files: ServerFiles): Promise<Combined> {
+  const settings = new Map([...variableSettings(launch), ...flags, ...switchSettings(launch)]);
   const configFile = settings.get('config-file');
-  if (configFile !== undefined) return readSettingsFiles(requireExisting(launch.locate(configFile), launch.file));
-  refuseMissing(launch, flags);
-  return settings;
+  if (configFile === undefined) {
+    refuseMissing(launch, flags);
+    return { settings, configurations: [] };
+  }
+  const place = findConfiguration(launch, configFile, files);
+  return { settings: await readSettingsFiles(place, files), configurations: [place] };
 }
 
 /** Returns the variables that stand for flags of the program, or of any program if it is unknown. */
@@ -202,22 +241,33 @@ function variableSettings({ program, environment }: Launch): Settings {
   return settings;
 }
 
-async function mergeFilesAndFlags(launch: Launch, flags: Settings, files: Launch['flags']): Promise<Settings> {
+async function mergeFilesAndFlags(
+  launch: Launch,
+  flags: Settings,
+  named: Launch['flags'],
+  files: ServerFiles,
+): Promise<Combined> {
   const settings: Settings = new Map();
-  for (const { value } of files) {
+  const configurations: string[] = [];
+  for (const { value } of named) {
     try {
-      for (const [name, text] of await readSettingsFiles(requireExisting(launch.locate(value), launch.file)))
-        settings.set(name, text);
+      const place = findConfiguration(launch, value, files);
+      for (const [name, text] of await readSettingsFiles(place, files)) settings.set(name, text);
+      configurations.push(place);
     } catch (error) {
       // A flag for the data directory overrides the files, so they are not needed to find the data.
       if (!flags.has('data-dir')) throw error;
     }
   }
   refuseMissing(launch, flags);
-  for (const [name, value] of flags) settings.set(name, value);
-  for (const { name, value } of launch.flags)
-    if (SWITCHES.includes(name)) settings.set(name, String(value !== 'false'));
-  return settings;
+  for (const [name, value] of [...flags, ...switchSettings(launch)]) settings.set(name, value);
+  return { settings, configurations };
+}
+
+function switchSettings({ flags }: Launch): [string, string][] {
+  return flags
+    .filter(({ name }) => SWITCHES.includes(name))
+    .map(({ name, value }) => [name, String(value !== 'false')]);
 }
 
 /** @throws {UsageError} When a missing environment file could set the data directory. */
@@ -231,8 +281,9 @@ function refuseMissing({ missing, file }: Launch, flags: Settings): void {
 }
 
 /** @throws {UsageError} When the configuration that a server is started with does not exist. */
-function requireExisting(place: string, file: string): string {
+function findConfiguration({ locate, file }: Launch, named: string, files: ServerFiles): string {
+  const place = locate(named);
   // A file that this user may not access is reported as such, and not as missing.
-  if (readPermitted(() => isFile(place) || isDirectory(place))) return place;
+  if (readPermitted(() => ['file', 'directory'].includes(files.kind(place) ?? ''))) return place;
   throw new UsageError(`${file} starts the server with ${place}, which does not exist`, NAME_IT);
 }

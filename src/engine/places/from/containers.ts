@@ -55,6 +55,8 @@ export function readPodLaunch(
       environment: new Map([...environment, ...command.assigned]),
       missing: [],
       hasWorkingDirectory: false,
+      environmentFiles: [],
+      isContained: true,
       locate: (name) => toHost(onHost(path.posix.resolve(from, name), mounts, file)),
     };
   });

@@ -1,36 +1,36 @@
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
-import { readTextFile } from '../../system/text-file.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import type { Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
-import { isDirectory, listDirectory } from '../../system/file-source.ts';
 import { readPermitted } from '../../system/permission.ts';
+import type { ServerFiles } from './files.ts';
 import { parseHcl } from './hcl.ts';
 import { HOST_RULES, NAME_IT, SWITCHES, toKey } from './launch.ts';
 
-const MAX_BYTES = 1024 ** 2;
 const MAX_FILES = 1000;
 const MAX_BLOCK_RECORDS = 16;
 
-export function readConfiguration(file: string): string {
-  return readPermitted(() => readTextFile(file, MAX_BYTES));
+/**
+ * Returns a configuration file, or all `.hcl` and `.json` files in a directory. As in Consul, Nomad and Vault, they are
+ * in the order of their names, and subdirectories and editors' backups are skipped.
+ */
+export function listSettingsFiles(place: string, files: ServerFiles): string[] {
+  if (files.kind(place) !== 'directory') return [place];
+  const found = readPermitted(() => files.list(place))
+    .filter((name) => /\.(?:hcl|json)$/.test(name) && !/^\.?#/.test(name))
+    .map((name) => path.join(place, name));
+  if (found.length > MAX_FILES)
+    throw new UsageError(`${place} holds ${found.length} configuration files, at most ${MAX_FILES} are read`, NAME_IT);
+  return found.filter((file) => files.kind(file) !== 'directory');
 }
 
-/**
- * Reads a configuration file, or all `.hcl` and `.json` files in a directory. As in Consul, Nomad and Vault, the files
- * are read in the order of their names, a later one wins, and subdirectories and editors' backups are skipped.
- */
-export async function readSettingsFiles(place: string): Promise<Settings> {
-  if (!isDirectory(place)) return extractSettings(await parseDocument(readConfiguration(place), place), place);
-  const names = readPermitted(() => listDirectory(place)).filter(
-    (name) => /\.(?:hcl|json)$/.test(name) && !/^\.?#/.test(name) && !isDirectory(path.join(place, name)),
-  );
-  if (names.length > MAX_FILES)
-    throw new UsageError(`${place} holds ${names.length} configuration files, at most ${MAX_FILES} are read`, NAME_IT);
+/** Reads a configuration file or directory. A later file wins. */
+export async function readSettingsFiles(place: string, files: ServerFiles): Promise<Settings> {
   const settings: Settings = new Map();
-  for (const name of names)
-    for (const [key, value] of await readSettingsFiles(path.join(place, name))) settings.set(key, value);
+  for (const file of listSettingsFiles(place, files))
+    for (const [key, value] of extractSettings(await parseDocument(files.read(file), file), file))
+      settings.set(key, value);
   return settings;
 }
 

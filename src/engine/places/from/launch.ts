@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
+import type { HostProcess } from '../../hosts/processes.ts';
 import { firstSetting, type ServerCommand, type ServerProgram, type SettingRole } from '../../model/host-rules.ts';
 import { FAMILIES } from '../../products/index.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
@@ -22,6 +23,12 @@ export interface Launch extends ServerCommand {
   readonly file: string;
   /** Null if the command line names no known program. */
   readonly program: ServerProgram | null;
+  /** The words up to and including the program. Empty if the command line names no known program. */
+  readonly start: readonly string[];
+  /** The files from which the environment was read. A later one wins. */
+  readonly environmentFiles: readonly string[];
+  /** Whether the server runs in a container. */
+  readonly isContained: boolean;
   /** Required environment files that do not exist. */
   readonly missing: readonly string[];
   /** Translates a path of the server into a path on this host. @throws {UsageError} When that is not possible. */
@@ -65,14 +72,14 @@ export function resolved(name: string | null): string | null {
   return name === null || name.includes(UNRESOLVED_MARK) ? null : name;
 }
 
-export interface ParsedCommand extends Pick<Launch, 'program' | 'flags' | 'words'> {
+export interface ParsedCommand extends Pick<Launch, 'program' | 'flags' | 'words' | 'start'> {
   /** The variables that the command line sets for the program. */
   readonly assigned: readonly (readonly [string, string])[];
 }
 
 /** Finds the server program in a command line and parses its flags. `--a=b`, `--a b` and `-a b` are equivalent. */
 export function parseCommand(words: readonly string[]): ParsedCommand {
-  const at = words.findIndex((word) => findProgram(word) !== null);
+  const at = words.findIndex((word) => findProgram(scriptToProgram(word)) !== null);
   // `env ETCD_NAME=n1 etcd`, or the same in a shell.
   const assigned = parseAssignments(words.slice(0, Math.max(0, at))).filter(([name]) => /^[A-Za-z_]\w*$/.test(name));
   const own = words.slice(at + 1);
@@ -90,7 +97,13 @@ export function parseCommand(words: readonly string[]): ParsedCommand {
     flags.push({ name: toKey(match[1]), value: match[2] ?? (takesNext ? following : '') });
     if (takesNext) next += 1;
   }
-  return { program: at === -1 ? null : findProgram(words[at] ?? ''), flags, words: rest, assigned };
+  return {
+    program: at === -1 ? null : findProgram(scriptToProgram(words[at] ?? '')),
+    flags,
+    words: rest,
+    assigned,
+    start: words.slice(0, at + 1),
+  };
 }
 
 /** Recognises a path such as `/usr/local/bin/etcd-3.5`, or an image such as `quay.io/coreos/etcd:v3.5.1`. */
@@ -192,29 +205,54 @@ export function readProcessLaunch(pid: number, proc = '/proc'): Launch | null {
   const words = readStrings(path.join(known, 'cmdline'));
   if (words === null || words.length === 0) return null;
   const environment = new Map(parseAssignments(readStrings(path.join(known, 'environ')) ?? []));
-  const root = tryReadLink(known, 'root') ?? '/';
-  const workingDirectory = tryReadLink(known, 'cwd');
+  const isContained = (tryReadLink(known, 'root') ?? '/') !== '/';
+  return processLaunch({ pid, words, environment, workingDirectory: tryReadLink(known, 'cwd'), isContained }, proc);
+}
+
+/** Describes how a process was started. */
+export function processLaunch(
+  {
+    pid,
+    words,
+    environment,
+    workingDirectory,
+    isContained,
+  }: Pick<HostProcess, 'pid' | 'words' | 'environment' | 'workingDirectory' | 'isContained'>,
+  proc = '/proc',
+): Launch {
   return {
     file: `process ${pid}`,
-    ...parseCommand(words.map(scriptToProgram)),
+    ...parseCommand(words),
+    environmentFiles: [],
+    isContained,
     environment,
     missing: [],
     hasWorkingDirectory: workingDirectory !== null,
     locate(name) {
       const inside = path.resolve(workingDirectory ?? '/', name);
-      return root === '/' ? inside : path.join(known, 'root', inside);
+      return isContained ? path.join(proc, String(pid), 'root', inside) : inside;
     },
   };
 }
 
 /** Returns the server program that a process runs, or null for anything else, such as `consul members`. */
 export function processProgram(pid: number, proc = '/proc'): ServerProgram | null {
-  const [executable = '', ...words] = readStrings(path.join(proc, String(pid), 'cmdline')) ?? [];
-  const interpreted = findProgram(scriptToProgram(words[0] ?? ''));
+  return commandProgram(readStrings(path.join(proc, String(pid), 'cmdline')) ?? []);
+}
+
+/** The same for the words of a command line. */
+export function commandProgram([executable = '', ...words]: readonly string[]): ServerProgram | null {
+  // The options of an interpreter come before its script.
+  const at = words.findIndex((word) => !word.startsWith('-'));
+  const interpreted = findProgram(scriptToProgram(words[at] ?? ''));
   const isScript = interpreted?.script != null;
   const program = isScript ? interpreted : findProgram(executable);
-  const subcommand = program?.subcommand ?? null;
-  return subcommand === null || words.slice(isScript ? 1 : 0).includes(subcommand) ? program : null;
+  return program !== null && startsServer(program, words.slice(isScript ? at + 1 : 0)) ? program : null;
+}
+
+/** Whether the program runs a server when it gets these arguments. */
+export function startsServer({ subcommand, otherCommands }: ServerProgram, words: readonly string[]): boolean {
+  return (subcommand === null || words.includes(subcommand)) && !otherCommands.includes(words[0] ?? '');
 }
 
 /** Replaces the path of a program's script by the name of the program. */

@@ -1,12 +1,8 @@
-import fs from 'node:fs';
 import path from 'node:path';
-import os from 'node:os';
 import { UsageError } from '../../errors.ts';
-import { isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
-import { readProcFile } from '../../system/proc.ts';
 import { readPermitted } from '../../system/permission.ts';
 import { parseContainerRun } from './containers.ts';
-import { readConfiguration } from './documents.ts';
+import type { ServerFiles } from './files.ts';
 import {
   type Launch,
   NAME_IT,
@@ -31,7 +27,11 @@ export function readUnitLaunch(unit: UnitFile): Launch {
   const expand = (text: string): string => expandSpecifiers(text, unit);
   const environment = new Map(parseAssignments(unit.values('Environment').flatMap(splitWords).map(expand)));
   const missing: string[] = [];
-  for (const named of unit.values('EnvironmentFile')) readEnvironmentFile(environment, missing, unit, named);
+  const environmentFiles = unit
+    .values('EnvironmentFile')
+    .flatMap((named) => findEnvironmentFiles(missing, unit, named));
+  for (const file of environmentFiles)
+    for (const [key, value] of parseEnvironmentFile(unit.files.read(file))) environment.set(key, value);
   const commands = unit.values('ExecStart').flatMap((line) => splitCommands(line, expand, environment));
   const launches = commands.map((words) => parseCommand(expandShell(words, environment)));
   const known =
@@ -51,6 +51,8 @@ export function readUnitLaunch(unit: UnitFile): Launch {
         ? missing
         : [],
     hasWorkingDirectory: inContainer === null,
+    environmentFiles,
+    isContained: inContainer !== null,
     locate(name) {
       const outside = inContainer === null ? name : inContainer.onHost(name, unit.file);
       refuseUnresolved(unit.file, outside);
@@ -75,31 +77,32 @@ function usesUnsetVariable(unit: UnitFile, environment: ReadonlyMap<string, stri
 function resolveRelative(unit: UnitFile, name: string): string {
   const beside = path.resolve(path.dirname(unit.file), name);
   const inRoot = underRoot(unit.root, path.join('/', name));
-  return !fs.existsSync(inRoot) && fs.existsSync(beside) ? beside : inRoot;
+  const { files } = unit;
+  return files.mayBeCopies && files.kind(inRoot) === null && files.kind(beside) !== null ? beside : inRoot;
 }
 
 /**
- * Reads an EnvironmentFile=, whose name may contain wildcards. With a leading dash the file may be missing, but a file
+ * Returns the files of an EnvironmentFile=, whose name may contain wildcards. With a leading dash the file may be missing, but a file
  * that exists and cannot be read is always an error.
  */
-function readEnvironmentFile(environment: Map<string, string>, missing: string[], unit: UnitFile, named: string): void {
+function findEnvironmentFiles(missing: string[], unit: UnitFile, named: string): string[] {
   const name = expandSpecifiers(named.replace(/^-/, ''), unit);
   const isNeeded = !named.startsWith('-');
   const place = path.isAbsolute(name) ? underRoot(unit.root, name) : path.resolve(path.dirname(unit.file), name);
-  const files = readPermitted(() => (/[*?[]/.test(place) ? matching(place) : isFile(place) ? [place] : []));
+  const files = readPermitted(() =>
+    (/[*?[]/.test(place) ? matching(place, unit.files) : [place]).filter((file) => unit.files.kind(file) === 'file'),
+  );
   if (files.length === 0 && isNeeded) missing.push(place);
-  for (const file of files)
-    for (const [key, value] of parseEnvironmentFile(readConfiguration(file))) environment.set(key, value);
+  return files;
 }
 
 /** Returns the sorted files that match a path with wildcards in its last part. */
-function matching(place: string): string[] {
+function matching(place: string, files: ServerFiles): string[] {
   const directory = path.dirname(place);
-  if (!isDirectory(directory)) return [];
-  return listDirectory(directory)
+  return files
+    .list(directory)
     .filter((name) => path.matchesGlob(name, path.basename(place)) && !name.startsWith('.'))
-    .map((name) => path.join(directory, name))
-    .filter(isFile);
+    .map((name) => path.join(directory, name));
 }
 
 /** Splits one ExecStart= line into its commands, which a `;` separates. */
@@ -183,32 +186,16 @@ function parseValue(text: string, from: number): [string, number] {
   return [value.slice(0, keep), at + 1];
 }
 
-/**
- * Returns the root of the file system that a file belongs to, or null if that is this machine's root. An example is the
- * disk of a dead server mounted at /mnt. A configuration there names paths as that server saw them, and the same path
- * on this machine would be another server's data.
- */
-export function foreignRoot(file: string): string | null {
-  for (let at = path.dirname(path.resolve(file)); at !== path.dirname(at); at = path.dirname(at))
-    if (['etc/os-release', 'usr/lib/os-release'].some((name) => exists(path.join(at, name)))) return at;
-  return null;
-}
-
-/** Translates an absolute path of that root into a path on this machine. */
+/** Translates an absolute path of another root into a path on this machine. */
 export function underRoot(root: string | null, name: string): string {
   return root === null || name === root || name.startsWith(`${root}/`) ? name : path.join(root, name);
-}
-
-/** Does not follow links, because an absolute link in another root points to the wrong place. */
-function exists(file: string): boolean {
-  return fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined;
 }
 
 /**
  * The directories in which systemd looks for units, in order of priority.
  * @see man 5 systemd.unit, UNIT FILE LOAD PATH
  */
-const LOAD_PATH = [
+export const LOAD_PATH = [
   'etc/systemd/system.control',
   'run/systemd/system.control',
   'run/systemd/transient',
@@ -233,6 +220,9 @@ export interface UnitFile {
   readonly file: string;
   /** The root of the unit's file system, if that is not the root of this machine. */
   readonly root: string | null;
+  readonly files: ServerFiles;
+  /** In the order in which systemd reads them. */
+  readonly dropIns: readonly string[];
   values(key: string): string[];
 }
 
@@ -241,19 +231,22 @@ export function isUnit(text: string): boolean {
 }
 
 /** An instance (`etcd@n1.service`) has no file of its own, only its template `etcd@.service`. */
-export function findTemplate(file: string): string | null {
-  if (!/@[^/@]+\.service$/.test(file) || exists(file)) return null;
+export function findTemplate(file: string, files: ServerFiles): string | null {
+  if (!/@[^/@]+\.service$/.test(file) || files.kind(file) !== null) return null;
   return file.replace(/@[^/@]+\.service$/, '@.service');
 }
 
 /** @param text The contents of `file`. */
-export function openUnit(file: string, text: string): UnitFile {
-  const name = unitName(file, text);
-  const lines = [text, ...dropIns(file, name).map(readConfiguration)].flatMap(serviceLines);
+export function openUnit(file: string, text: string, files: ServerFiles): UnitFile {
+  const name = unitName(file, text, files);
+  const dropIns = findDropIns(file, name, files);
+  const lines = [text, ...dropIns.map((dropIn) => files.read(dropIn))].flatMap(serviceLines);
   return {
     name,
     file,
-    root: foreignRoot(file),
+    root: files.foreignRoot(file),
+    files,
+    dropIns,
     values(key) {
       const values: string[] = [];
       for (const [name, value] of lines) {
@@ -290,23 +283,24 @@ function serviceLines(text: string): [string, string][] {
  * The output of `systemctl cat` names the unit in a comment. A symbolic link has the name of its target, unless it is
  * an instance of a template.
  */
-function unitName(file: string, text: string): string {
+function unitName(file: string, text: string, files: ServerFiles): string {
   const cat = /^# \/\S*\/([^/\s]+\.service)\r?$/m.exec(text.slice(0, 4096))?.[1];
   if (cat !== undefined && !file.endsWith('.service')) return cat;
   const name = path.basename(file);
   if (/@[^@]+\.service$/.test(name)) return name;
-  return orElse(() => path.basename(fs.realpathSync(file)), name);
+  return path.basename(files.realPath(file));
 }
 
 /** Returns the drop-ins sorted by name. If two have the same name, the directory with the higher priority wins. */
-function dropIns(file: string, name: string): string[] {
+function findDropIns(file: string, name: string, files: ServerFiles): string[] {
   const chosen = new Map<string, string>();
   for (const directory of dropInDirectories(file, name))
-    for (const entry of listDirectory(directory))
+    for (const entry of files.list(directory))
       if (entry.endsWith('.conf') && !chosen.has(entry)) chosen.set(entry, path.join(directory, entry));
-  const files = [...chosen.entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, dropIn]) => dropIn);
-  if (files.length > 1000) throw new UsageError(`${name} has ${files.length} drop-ins`, NAME_IT);
-  return files.filter((file) => !isMasked(file));
+  const sorted = [...chosen.entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, dropIn]) => dropIn);
+  if (sorted.length > 1000) throw new UsageError(`${name} has ${sorted.length} drop-ins`, NAME_IT);
+  // A link to /dev/null disables a drop-in of the same name.
+  return sorted.filter((dropIn) => !['other', 'directory'].includes(files.kind(dropIn) ?? ''));
 }
 
 function dropInDirectories(file: string, name: string): string[] {
@@ -324,18 +318,12 @@ function dropInDirectories(file: string, name: string): string[] {
   return names.flatMap((name) => directories.map((directory) => path.join(directory, `${name}.d`)));
 }
 
-/** A link to /dev/null, or an empty file, disables a drop-in of the same name. */
-function isMasked(file: string): boolean {
-  const stat = orElse(() => fs.statSync(file), null);
-  return stat !== null && (!stat.isFile() || stat.size === 0);
-}
-
 /**
  * Expands the specifiers (`%` and a letter) in a unit. Those that depend on the running machine or on a user are known
  * only for this machine.
  * @see man 5 systemd.unit, SPECIFIERS
  */
-function expandSpecifiers(text: string, unit: UnitFile): string {
+export function expandSpecifiers(text: string, unit: UnitFile): string {
   return text.replaceAll(/%(.)/gs, (all, letter: string) => specifier(letter, unit) ?? unresolved(all));
 }
 
@@ -378,7 +366,7 @@ function specifier(letter: string, unit: UnitFile): string | null {
     H: () => hostName(unit),
     l: () => hostName(unit)?.split('.')[0] ?? null,
     m: () => readFirstLine(unit, '/etc/machine-id'),
-    v: () => (unit.root === null ? os.release() : null),
+    v: () => (unit.root === null ? unit.files.kernelRelease() : null),
     y: () => file,
     Y: () => path.dirname(file),
   };
@@ -396,11 +384,11 @@ function userSpecifier(letter: string, unit: UnitFile): string | null {
 }
 
 function hostName(unit: UnitFile): string | null {
-  return unit.root === null ? os.hostname() : readFirstLine(unit, '/etc/hostname');
+  return unit.root === null ? unit.files.hostName() : readFirstLine(unit, '/etc/hostname');
 }
 
 function readFirstLine(unit: UnitFile, file: string): string | null {
-  const [line = ''] = (readProcFile(unit.root ?? '/', file) ?? '').split('\n');
+  const [line = ''] = orElse(() => unit.files.read(path.join(unit.root ?? '/', file)), '').split('\n');
   return line.trim() || null;
 }
 

@@ -17,6 +17,14 @@ const server: ServerProfile = {
   wrongModeEffect: null,
   caIssuesServerCertificate: true,
   timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
+  installation: {
+    manifests: [],
+    usualSettings: ['/etc/raft-inspector/node.yaml', '/etc/raft-inspector/member.yaml'],
+    recognises: (settings) => settings.has('cluster-id') && settings.has('listen'),
+    isMember: () => true,
+    memberFiles: () => null,
+    versionArguments: ['--version'],
+  },
 };
 
 export const host: HostRules = {
@@ -29,7 +37,7 @@ export const host: HostRules = {
     cert: ['cert'],
     key: ['key'],
   },
-  switches: [],
+  switches: ['join'],
   addNestedSettings(settings, document) {
     // The file lists the other members too, but `member` is this one.
     for (const [name, value] of document.readBlock('member')) if (!settings.has(name)) settings.set(name, value);

@@ -12,6 +12,7 @@ const QUOTA = 'quota-backend-bytes';
 const OWN_SETTINGS = ['initial-cluster', 'initial-advertise-peer-urls', 'listen-peer-urls', 'listen-client-urls'];
 
 const program = serverProgram('etcd', {
+  otherCommands: ['gateway', 'grpc-proxy'],
   variablePrefix: 'ETCD_',
   configFiles: 'exclusive', // server/etcdmain/config.go
   hasPriorityInPod: true,
@@ -54,6 +55,26 @@ const server: ServerProfile = {
   caIssuesServerCertificate: false,
   // etcd's defaults, and the sync time that its tuning guide and FAQ ask for.
   timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
+  installation: {
+    manifests: ['/etc/kubernetes/manifests/etcd.yaml'],
+    usualSettings: [
+      '/etc/default/etcd',
+      '/etc/sysconfig/etcd',
+      '/etc/etcd.env',
+      '/etc/etcd/etcd.env',
+      '/etc/etcd/etcd.conf',
+      '/etc/conf.d/etcd',
+      '/etc/etcd/etcd.conf.yml',
+      '/etc/etcd/etcd.conf.yaml',
+      '/etc/etcd/etcd.yml',
+      '/etc/etcd/etcd.yaml',
+      '/etc/etcd/conf.yml',
+    ],
+    recognises: (settings) => firstSetting(settings, ...OWN_SETTINGS, 'advertise-client-urls') !== null,
+    isMember: (settings) => (settings.get('proxy') ?? 'off') === 'off',
+    memberFiles: () => null,
+    versionArguments: ['--version'],
+  },
 };
 
 function bootstrap(settings: ReadonlyMap<string, string>, programName: string | undefined): Bootstrap | null {
@@ -93,7 +114,7 @@ export const host: HostRules = {
     heartbeatMs: ['heartbeat-interval'],
     electionMs: ['election-timeout'],
   },
-  switches: ['cluster-init'],
+  switches: ['cluster-init', 'force-new-cluster'],
   addNestedSettings(settings, document) {
     for (const [name, value] of document.readBlock('client-transport-security')) settings.set(name, value);
     for (const [name, value] of document.readBlock('peer-transport-security')) settings.set(`peer-${name}`, value);

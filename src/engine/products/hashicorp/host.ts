@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { UsageError } from '../../errors.ts';
+import { NoRaftStorageError } from '../../errors.ts';
 import {
   type Bootstrap,
   type ConfigurationDocument,
@@ -28,6 +28,7 @@ const other: ServerProfile = {
   caIssuesServerCertificate: true,
   // hashicorp/raft sends heartbeats independently of writes, so a slow disk only makes writes slow.
   timing: { wantedSyncMs: 50, worstSyncMs: 500, heartbeatMs: null, electionMs: null },
+  installation: null,
 };
 
 const consul: ServerProfile = {
@@ -37,15 +38,41 @@ const consul: ServerProfile = {
   account: 'consul',
   usualDataDirs: ['/opt/consul', '/var/lib/consul'],
   usualPorts: [8300, 8301, 8500],
+  installation: {
+    manifests: [],
+    usualSettings: ['/etc/consul.d', '/etc/consul', '/opt/consul/config'],
+    recognises: (settings) => settings.get('server') === 'true',
+    isMember: (settings) => settings.get('server') === 'true',
+    // The agent's own services, checks and tokens stay where they are.
+    memberFiles: () => ['raft', 'serf', 'node-id'],
+    versionArguments: ['version'],
+  },
 };
 
 const nomad: ServerProfile = {
   ...other,
   kind: 'nomad',
-  programs: [serverProgram('nomad', { subcommand: 'agent' })],
+  programs: [
+    serverProgram('nomad', {
+      subcommand: 'agent',
+      addImpliedSettings(settings) {
+        const own = firstSetting(settings, 'server.data-dir');
+        if (own !== null) settings.set('data-dir', own);
+      },
+    }),
+  ],
   account: 'nomad',
   usualDataDirs: ['/opt/nomad/data', '/var/lib/nomad'],
   usualPorts: [4646, 4647, 4648],
+  installation: {
+    manifests: [],
+    usualSettings: ['/etc/nomad.d', '/etc/nomad', '/opt/nomad/config'],
+    recognises: (settings) => settings.get('server.enabled') === 'true',
+    isMember: (settings) => settings.get('server.enabled') === 'true' || settings.get('server') === 'true',
+    // The same agent may be a client too, with client/ and alloc/ beside server/.
+    memberFiles: (settings) => (settings.has('server.data-dir') ? null : ['server']),
+    versionArguments: ['version'],
+  },
 };
 
 const vault: ServerProfile = {
@@ -63,24 +90,35 @@ const vault: ServerProfile = {
   account: 'vault',
   usualDataDirs: ['/opt/vault/data'],
   usualPorts: [8200, 8201],
+  installation: {
+    manifests: [],
+    usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config'],
+    recognises: (settings) => settings.get('storage') === 'raft',
+    isMember: (settings) => settings.get('storage') === 'raft',
+    memberFiles: () => ['vault.db', 'raft', 'node-id'],
+    versionArguments: ['version'],
+  },
 };
 
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
   // Nomad's server block has its own data_dir if the server's data is not below the agent's.
   for (const [name, value] of document.readBlock('server', ['data-dir', 'bootstrap-expect'])) settings.set(name, value);
+  for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled']))
+    settings.set(`server.${name}`, value);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, document.content[name], document.file);
 }
 
-/** @throws {UsageError} When Vault uses another storage than Raft, so that this host has no data to read. */
+/** @throws {NoRaftStorageError} When Vault uses another storage than Raft, so that this host has no data to read. */
 function addVaultStorage(settings: Settings, block: unknown, file: string): void {
   const storage: unknown = Array.isArray(block) ? block[0] : block;
   if (!isRecord(storage)) return;
   const raft: unknown = Array.isArray(storage['raft']) ? storage['raft'][0] : storage['raft'];
   if (!isRecord(raft))
-    throw new UsageError(
+    throw new NoRaftStorageError(
       `${file} keeps the data in storage "${Object.keys(storage)[0]}", which is not Raft storage`,
       'Look at the store that it names; for Consul, name the data directory of Consul',
     );
+  settings.set('storage', 'raft');
   if (typeof raft['path'] === 'string') settings.set('data-dir', raft['path']);
   if (typeof raft['node_id'] === 'string') settings.set('name', raft['node_id']);
 }
@@ -109,7 +147,7 @@ export const host: HostRules = {
     cert: ['cert-file'],
     key: ['key-file'],
   },
-  switches: ['bootstrap'],
+  switches: ['bootstrap', 'server', 'enabled'],
   addNestedSettings,
   bootstrap,
   identify,

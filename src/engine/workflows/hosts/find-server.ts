@@ -1,9 +1,32 @@
+import path from 'node:path';
+import { InspectorError, UnreadableError, UsageError } from '../../errors.ts';
+import { commandService, unknownService } from '../../hosts/command-service.ts';
 import type { HostData } from '../../hosts/data.ts';
-import type { Host } from '../../hosts/host.ts';
+import { type Host, HostError } from '../../hosts/host.ts';
+import { activeManifestPath, parkedManifestPath } from '../../hosts/pod-manifest.ts';
+import { type FindProcesses, listProcesses } from '../../hosts/processes.ts';
+import { runTask, splitRecords } from '../../hosts/task.ts';
 import type { Service } from '../../hosts/service.ts';
+import { staticPodService } from '../../hosts/static-pod.ts';
+import { systemdService } from '../../hosts/systemd-service.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { ServerFacts } from '../../places/from.ts';
+import { HostFiles } from '../../places/from/host-files.ts';
+import { productNamed } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
+import {
+  type Candidate,
+  type Candidates,
+  findCandidates,
+  isSameServer,
+  readNamed,
+  type Survey,
+  usesFile,
+} from './find/candidates.ts';
+import { takeInventory } from './find/inventory.ts';
+import { SERVER_KINDS } from './find/kinds.ts';
+import { ownProcesses } from './find/own-processes.ts';
+import { type SettingsSource, writeNote } from './find/source.ts';
 
 /** What the operator says about the servers. The rest is detected. */
 export interface ServerHints {
@@ -21,11 +44,15 @@ export interface HostServer {
   /** The file or directory in which its settings were found. */
   readonly foundIn: string;
   readonly settings: ReadonlyMap<string, string>;
+  /** Translates a path in the settings into a path on the host. @throws {UsageError} When that is not possible. */
+  readonly locate: (path: string) => string;
   readonly facts: ServerFacts;
   /** The words that start the program, without its subcommand and flags. Null if it runs in a container or is unknown. */
   readonly program: readonly string[] | null;
   readonly data: HostData;
   readonly service: Service;
+  /** What its settings can be read from again, if that is more than `foundIn`. */
+  readonly source?: SettingsSource;
 }
 
 /**
@@ -33,4 +60,219 @@ export interface HostServer {
  * @throws {HostError} If the host cannot be used.
  * @throws {UsageError} If there is no server, or there are several.
  */
-export declare function findServer(host: Host, hints: ServerHints): Promise<HostServer>;
+export async function findServer(host: Host, hints: ServerHints): Promise<HostServer> {
+  const survey = await surveyHost(host, hints);
+  const { chosen, others } = await survey.files
+    .resolve(async () => {
+      const candidates = await findCandidates(survey);
+      const chosen =
+        survey.from === null
+          ? chooseServer(host, survey, candidates)
+          : await chooseNamed(survey.from, survey, candidates);
+      return { chosen, others: candidates.found.filter((other) => isSameServer(other, chosen)) };
+    })
+    .catch((error: unknown) => {
+      throw onHost(host, error);
+    });
+  const { kind, facts, read, source } = chosen;
+  const all = [chosen, ...others];
+  const { program, owner } = await findProgramAndOwner(host, all);
+  const findProcesses = ownProcesses(host, kind, facts.dataDir);
+  const detected = detectService(host, all, survey, findProcesses);
+  const { serviceStop: stop, serviceStart: start } = hints;
+  const service =
+    stop === undefined && start === undefined
+      ? detected
+      : commandService(host, { program: kind.program.name, stop, start, detected }, findProcesses);
+  return {
+    host,
+    product: productNamed(kind.profile.kind),
+    foundIn: survey.from ?? describeSource(chosen),
+    settings: withConfiguration(chosen),
+    locate: read.locate,
+    facts,
+    program,
+    data: {
+      host,
+      dataDir: path.resolve(facts.dataDir),
+      walDir: facts.walDir,
+      only: kind.installation.memberFiles(read.settings),
+      owner,
+    },
+    service: {
+      kind: service.kind,
+      title: service.title,
+      isRunning: () => service.isRunning(),
+      start: () => service.start(),
+      readLog: (lines) => service.readLog(lines),
+      async stop() {
+        // Without its process, a server may not be found again, or another one may be taken for it.
+        const unit = detected.kind === 'systemd' ? detected.title : null;
+        if (service.kind !== 'unknown' && ('command' in source || unit !== null))
+          await writeNote(host, kind, { notedAt: Date.now(), source, unit, user: owner ?? 'root' });
+        await service.stop();
+      },
+    },
+    source,
+  };
+}
+
+async function surveyHost(host: Host, { kind, from }: ServerHints): Promise<Survey> {
+  const kinds = SERVER_KINDS.filter(({ profile }) => kind === undefined || profile.kind === productNamed(kind).name);
+  const files = new HostFiles(host);
+  const usual = kinds.flatMap(({ installation }) => [
+    ...installation.manifests.flatMap((file) => [file, parkedManifestPath(file)]),
+    ...installation.usualSettings,
+  ]);
+  const [inventory, processes] = await Promise.all([
+    takeInventory(host),
+    listProcesses(
+      host,
+      kinds.map(({ program }) => program.name),
+    ),
+    files.fetch(from?.startsWith('/') === true ? [from, ...usual] : usual),
+  ]);
+  const named =
+    from === undefined
+      ? null
+      : (inventory.findUnit(from)?.file ?? activeManifestPath(path.resolve(inventory.directory, from)));
+  return { files, inventory, processes, kinds, from: named };
+}
+
+/** @throws {UsageError} If there is no server, or there are several. */
+function chooseServer(host: Host, { kinds }: Survey, { found, broken }: Candidates): Candidate {
+  // A server whose settings are broken must not be passed over for a less likely one.
+  const blocking = broken.filter(({ kind, rank }) => !found.some((other) => other.kind === kind && other.rank >= rank));
+  const failure = blocking.toSorted((a, b) => b.rank - a.rank).find(({ rank }) => rank > 0 || found.length === 0);
+  if (failure !== undefined) throw failure.error;
+  const best = found
+    .filter(({ kind, rank }) => rank === found.find((other) => other.kind === kind)?.rank)
+    .filter((candidate, at, list) => list.findIndex((other) => isSameServer(other, candidate)) === at);
+  const [first, second] = best;
+  if (first === undefined) {
+    const wanted = kinds.length === 1 ? `${productNamed(kinds[0]?.profile.kind ?? '').title} server` : 'server';
+    throw new NoServerError(
+      `no ${wanted} was found on ${host.name}: it has no such unit, static pod or process, and no settings in the usual places`,
+      NAME_THE_SOURCE,
+    );
+  }
+  if (second === undefined) return first;
+  const listed = best.map((candidate) => `${candidate.kind.profile.kind} (${describeSource(candidate)})`);
+  const differ = new Set(best.map(({ kind }) => kind)).size === best.length;
+  throw new ChoiceError(
+    `${host.name} has ${best.length} servers: ${listed.join(', ')}`,
+    differ ? 'Choose one with --cluster-kind or --from' : 'Choose one with --from',
+  );
+}
+
+/** The file that the operator names may be only a part of the settings, so the unit or process that uses it is preferred. */
+async function chooseNamed(file: string, survey: Survey, { found }: Candidates): Promise<Candidate> {
+  const users = found.filter((candidate) => candidate.rank > 0 && usesFile(candidate, file, survey.files));
+  const [first] = users;
+  if (first !== undefined && users.every((other) => other.rank < first.rank || isSameServer(other, first)))
+    return first;
+  const named = await readNamed(file, survey);
+  if (named !== null) return named;
+  const [only, ...more] = survey.kinds;
+  if (only !== undefined && more.length === 0)
+    throw new UsageError(`${file} does not hold the settings of a server of the kind ${only.profile.kind}`, '');
+  throw new ChoiceError(
+    `on ${survey.files.host.name}, ${file} does not show which kind of server it is for`,
+    'Name the unit, manifest, environment file or configuration of a server with --from, or add --cluster-kind',
+  );
+}
+
+const NAME_THE_SOURCE = 'Name its unit, manifest, environment file or configuration on the host with --from';
+
+/** The operator has to say which server is meant. */
+class ChoiceError extends UsageError {}
+
+/** The host can be used, but no server is installed on it. */
+export class NoServerError extends ChoiceError {}
+
+/** The parsers know nothing of hosts, and their advice is for a data directory on this machine. */
+function onHost(host: Host, error: unknown): unknown {
+  if (error instanceof HostError || error instanceof ChoiceError || !(error instanceof InspectorError)) return error;
+  const message = error instanceof UnreadableError ? error.message : `on ${host.name}, ${error.message}`;
+  return new UsageError(message, `Correct the server's settings, or name the right file on the host with --from`, {
+    cause: error,
+  });
+}
+
+/** The file of a self-contained program is its setting `config`, however the file was found. */
+function withConfiguration({ kind, read: { settings, origin } }: Candidate): ReadonlyMap<string, string> {
+  const [file] = origin.configurations;
+  return kind.program.configFiles === 'self-contained' && file !== undefined
+    ? new Map([...settings, ['config', file]])
+    : settings;
+}
+
+function describeSource({ source, read: { origin } }: Candidate): string {
+  if ('file' in source) return source.file;
+  const { environmentFile, executable, words } = source.command;
+  return origin.configurations[0] ?? environmentFile ?? executable ?? words[0] ?? '';
+}
+
+/** @param candidates The descriptions of one server, the best first. */
+function detectService(
+  host: Host,
+  candidates: readonly Candidate[],
+  { inventory }: Survey,
+  findProcesses: FindProcesses,
+): Service {
+  const name = candidates[0]?.kind.program.name ?? '';
+  for (const { source, read, unit } of candidates) {
+    if (read.origin.form === 'manifest' && 'file' in source) return staticPodService(host, source.file);
+    if (unit !== null) return systemdService(host, unit, findProcesses);
+  }
+  // A unit that starts a script does not show which settings it uses, so it is known only by its name.
+  const unit = candidates[0]?.read.origin.form === 'process' ? null : inventory.findUnit(`${name}.service`);
+  const isUsual = candidates.some(
+    ({ source, kind }) => 'file' in source && kind.installation.usualSettings.includes(source.file),
+  );
+  return unit?.isEnabled === true && isUsual
+    ? systemdService(host, unit.name, findProcesses)
+    : unknownService(host, name, findProcesses);
+}
+
+const PROGRAM_AND_OWNER = String.raw`
+PATH=$PATH:/usr/local/bin:/usr/local/sbin:/usr/bin:/usr/sbin
+owner=$(stat -L -c '%U %u' -- "$2" 2>/dev/null)
+printf '%s\0' "$(command -v -- "$1")" "$owner" "$([ -z "$3" ] || id -un -- "$3" 2>/dev/null)"`;
+
+/** Where neither a unit nor a process tells the user, it is the owner of the data, or else the package's account. */
+async function findProgramAndOwner(
+  host: Host,
+  candidates: readonly Candidate[],
+): Promise<{ program: string[] | null; owner: string | null }> {
+  const [{ kind, facts, read }] = candidates as [Candidate];
+  const isContained = read.origin.launch?.isContained === true;
+  const [first = kind.program.name, ...rest] = candidates.map(startWords).find((words) => words.length > 0) ?? [];
+  const args = [first, facts.dataDir, isContained ? '' : (kind.profile.account ?? '')];
+  const [[found = '', owned = '', account = ''] = []] = splitRecords(
+    await runTask(host, 'look for the program', PROGRAM_AND_OWNER, args),
+    3,
+  );
+  const [name = '', uid = ''] = owned.split(' ');
+  const dataOwner = uid === '' || uid === '0' ? null : name === 'UNKNOWN' ? uid : name;
+  const user = candidates.find(({ user }) => user !== null)?.user ?? dataOwner ?? account;
+  return {
+    program: isContained || found === '' ? null : [found, ...rest],
+    owner: ['', 'root', '0'].includes(user) ? null : user,
+  };
+}
+
+/** Returns the program, or the interpreter and the script, without wrappers such as `env` or `sh -c`. */
+function startWords({ source, read: { origin } }: Candidate): string[] {
+  const start = origin.launch?.start ?? [];
+  const last = start.at(-1);
+  if (last === undefined) return [];
+  if ('command' in source) {
+    const { executable, workingDirectory } = source.command;
+    if (start.length > 1) return [executable ?? start[0] ?? '', path.resolve(workingDirectory ?? '/', last)];
+    // The path on the command line may be a link that an upgrade turns to another program.
+    return [last.startsWith('/') ? last : (executable ?? last)];
+  }
+  const interpreter = start.slice(0, -1).findLast((word) => /(?:^|\/)node(?:js)?$/.test(word));
+  return interpreter === undefined ? [last] : [interpreter, last];
+}

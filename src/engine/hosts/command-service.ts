@@ -1,0 +1,148 @@
+import { randomBytes } from 'node:crypto';
+import { UsageError } from '../errors.ts';
+import { sleep, waitUntil } from '../system/wait.ts';
+import type { Host } from './host.ts';
+import type { FindProcesses } from './processes.ts';
+import { runTask } from './task.ts';
+import { reasonInLog } from './server-log.ts';
+import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
+import type { Service } from './service.ts';
+import { MAKE_STATE_DIRECTORY, STATE_DIRECTORY } from './state.ts';
+
+// The command may never end, or leave a server behind that keeps its output open. So it gets a session of its own and
+// writes to a file, and its exit code is picked up later. Under systemd it also leaves the scope of the login, whose
+// processes may be killed at the logout.
+const LAUNCH = `${MAKE_STATE_DIRECTORY}
+base=$state/$1
+rm -f -- "$base.log" "$base".*.exit
+(umask 077; : >"$base.log") || exit
+set -- sh -c 'sh -c "$1"; echo $? >"$2"' sh "$3" "$base.$2.exit"
+if command -v setsid >/dev/null; then set -- setsid "$@"; fi
+if [ -d /run/systemd/system ] && systemd-run --scope --quiet true </dev/null >/dev/null 2>&1; then
+  set -- systemd-run --scope --quiet "$@"
+fi
+trap '' HUP
+exec 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&-
+"$@" </dev/null >>"$base.log" 2>&1 &`;
+
+const EXIT_CODE = `${STATE_DIRECTORY}; cat -- "$state/$1.$2.exit" 2>/dev/null; exit 0`;
+const OUTPUT = `${STATE_DIRECTORY}; tail -c 65536 -- "$state/$1.log" 2>/dev/null | tail -n "$2"`;
+const USUAL_LOG = `for log in "/var/log/$1.log" "/var/log/$1/$1.log"; do
+  [ ! -f "$log" ] || { tail -c 65536 -- "$log" | tail -n "$2"; break; }
+done`;
+
+/** The service of a server that nothing known supervises. It can only be watched. */
+export function unknownService(host: Host, program: string, findProcesses: FindProcesses): Service {
+  const isRunning = async (): Promise<boolean> => (await findProcesses()).length > 0;
+  return {
+    kind: 'unknown',
+    title: program,
+    isRunning,
+    async stop() {
+      if (await isRunning()) throw unknownServiceError(host, program);
+    },
+    async start() {
+      if (!(await isRunning())) throw unknownServiceError(host, program);
+    },
+    readLog: async (lines) => (await host.run(USUAL_LOG, [program, String(lines)])).stdout || null,
+  };
+}
+
+export function unknownServiceError(host: Host, program: string): UsageError {
+  return new UsageError(
+    `no systemd unit or static pod runs ${program} on ${host.name}, so it is not known how to stop and start it`,
+    'Give the commands that do this on a host with --service-stop and --service-start',
+  );
+}
+
+export interface ServiceCommands {
+  readonly program: string;
+  readonly stop: string | undefined;
+  readonly start: string | undefined;
+  /** The service that was found on the host. It stands in for a command that is not given. */
+  readonly detected: Service;
+}
+
+/** Runs the operator's commands, and judges them by the server's process. */
+export function commandService(
+  host: Host,
+  { program, stop, start, detected }: ServiceCommands,
+  findProcesses: FindProcesses,
+  limits = SERVICE_LIMITS,
+): Service {
+  const readOutput = async (verb: string, lines: number): Promise<string | null> =>
+    (await host.run(OUTPUT, [`${program}-${verb}`, String(lines)])).stdout.trim() || null;
+
+  /** Runs a command until `isDone`. Returns null then, and otherwise what became of the command. */
+  const runUntil = async (
+    verb: 'start' | 'stop',
+    command: string,
+    isDone: (hasEnded: boolean) => Promise<boolean | 'failed'>,
+  ): Promise<string | null> => {
+    const names = [`${program}-${verb}`, randomBytes(6).toString('hex')];
+    await runTask(host, `run --service-${verb}`, LAUNCH, [...names, command]);
+    const timeoutMs = verb === 'stop' ? limits.stopMs : limits.startMs;
+    let code = '';
+    let givesUpAt = Infinity;
+    const outcome = await waitUntil(
+      async () => {
+        if (code === '') {
+          code = (await runTask(host, `run --service-${verb}`, EXIT_CODE, names)).trim();
+          if (code !== '') givesUpAt = performance.now() + (code === '0' ? limits.afterCommandMs : 3 * limits.settleMs);
+        }
+        const isLate = performance.now() > givesUpAt;
+        return (await isDone(code !== '')) || (isLate && 'failed');
+      },
+      { ...POLLING, timeoutMs },
+    );
+    if (outcome === true) return null;
+    return code === ''
+      ? `--service-${verb} has not ended in ${timeoutMs / 1000} s`
+      : `--service-${verb} exited ${code}`;
+  };
+
+  const stopByCommand = async (command: string): Promise<void> => {
+    if (!(await detected.isRunning())) return;
+    let goneAt: number | null = null;
+    const failure = await runUntil('stop', command, async (hasEnded) => {
+      goneAt = (await detected.isRunning()) ? null : (goneAt ?? performance.now());
+      // The command may still have to clean up, which must not overlap with the next start.
+      return goneAt !== null && (hasEnded || performance.now() - goneAt > limits.afterCommandMs);
+    });
+    if (failure === null) {
+      await sleep(limits.settleMs);
+      if (!(await detected.isRunning())) return;
+    }
+    const [left] = await findProcesses();
+    const state = left === undefined ? `${detected.title} is still active` : `it runs as process ${left.pid}`;
+    const said = reasonInLog(await readOutput('stop', 50));
+    const reason = `${failure ?? 'something started it again'}, and ${state}${said === null ? '' : `: ${said}`}`;
+    throw serviceFailure(host, program, 'stop', reason);
+  };
+
+  const startByCommand = async (command: string): Promise<void> => {
+    if ((await findProcesses()).length > 0) return;
+    const logBefore = new Set((await detected.readLog(400))?.split('\n'));
+    const hasSettled = watchSettling(limits.settleMs);
+    let wasSeen = false;
+    const failure = await runUntil('start', command, async (hasEnded) => {
+      const processes = await findProcesses();
+      wasSeen ||= processes.length > 0;
+      return hasSettled(processes) || (wasSeen && hasEnded && processes.length === 0 && 'failed');
+    });
+    if (failure === null) return;
+    const logged = ((await detected.readLog(400)) ?? '').split('\n').filter((line) => !logBefore.has(line));
+    const said = reasonInLog(logged.join('\n')) ?? reasonInLog(await readOutput('start', 400));
+    const reason = `${failure}, and the server does not run${said === null ? '' : `: ${said}`}`;
+    throw serviceFailure(host, program, 'start', reason);
+  };
+
+  return {
+    kind: detected.kind === 'unknown' && (stop === undefined || start === undefined) ? 'unknown' : 'commands',
+    title: program,
+    isRunning: () => detected.isRunning(),
+    stop: () => (stop === undefined ? detected.stop() : stopByCommand(stop)),
+    start: () => (start === undefined ? detected.start() : startByCommand(start)),
+    readLog: async (lines) => (await detected.readLog(lines)) ?? readOutput('start', lines),
+  };
+}

@@ -1,0 +1,89 @@
+import type { Host } from './host.ts';
+import { runTask, splitRecords } from './task.ts';
+
+/** A process on a host, as /proc shows it. */
+export interface HostProcess {
+  readonly pid: number;
+  /** Differs between two processes, even if they get the same pid. */
+  readonly identity: string;
+  readonly words: readonly string[];
+  readonly environment: ReadonlyMap<string, string>;
+  readonly workingDirectory: string | null;
+  /** The path from which it was started. A newer program may have replaced the file since. */
+  readonly executable: string | null;
+  /** A name, or a number if the user has none. */
+  readonly user: string;
+  /** Whether it has a root directory or process ids of its own, as in a container. */
+  readonly isContained: boolean;
+  /** The systemd service whose control group it is in. */
+  readonly unit: string | null;
+}
+
+/** Lists the processes of one server. */
+export type FindProcesses = () => Promise<HostProcess[]>;
+
+// Only the processes that match cost a fork. `read` drops the zero bytes between the words of a command line.
+const LIST = String.raw`
+[ -d /proc/self ] || { echo '/proc is not mounted' >&2; exit 1; }
+own=$(readlink /proc/self/ns/pid)
+for p in /proc/[0-9]*; do
+  { read -r comm <"$p/comm"; } 2>/dev/null || continue
+  found=
+  for name; do
+    case $comm in
+      "$name"*) found=1 ;;
+      node* | MainThread) line=; { read -r line <"$p/cmdline"; } 2>/dev/null; case $line in *"$name"* | *.js*) found=1 ;; esac ;;
+    esac
+  done
+  [ -n "$found" ] || continue
+  { read -r stat <"$p/stat"; } 2>/dev/null || continue
+  contained=
+  if space=$(readlink "$p/ns/pid"); then [ "$space" = "$own" ] && [ "$p/root" -ef / ] || contained=1; fi
+  printf '%s\0' "$stat" "$contained" "$(readlink "$p/cwd")" "$(readlink "$p/exe")" "$(stat -c '%U %u' "$p")" \
+    "$(cat "$p/cgroup")" "$(base64 <"$p/cmdline")" "$(base64 <"$p/environ")"
+done 2>/dev/null
+exit 0`;
+
+/** The kernel keeps this many characters of a program's name. */
+const NAME_LENGTH = 15;
+
+/**
+ * Lists the processes whose programs begin with one of these names, and the scripts of Node.js. The caller decides by
+ * the command line which of them it means. Processes that have ended and only wait for their parent are left out.
+ */
+export async function listProcesses(host: Host, programs: readonly string[]): Promise<HostProcess[]> {
+  const names = programs.map((name) => name.slice(0, NAME_LENGTH));
+  const output = await runTask(host, 'list the processes', LIST, names, { maxBytes: 32 * 1024 ** 2 });
+  return splitRecords(output, 8).flatMap(toProcess);
+}
+
+function toProcess(record: readonly string[]): HostProcess[] {
+  const [stat = '', contained, cwd = '', exe = '', owner = '', cgroup = '', cmdline = '', environ = ''] = record;
+  const pid = Number.parseInt(stat, 10);
+  // See man 5 proc: the state follows the name, and the start time is field 22.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  if (fields[0] === 'Z' || fields[0] === 'X') return [];
+  const [user = '', uid = ''] = owner.split(' ');
+  const variables = decodeStrings(environ).map((text): [string, string] => {
+    const at = text.indexOf('=');
+    return [text.slice(0, at), text.slice(at + 1)];
+  });
+  return [
+    {
+      pid,
+      identity: `${pid}:${fields[19]}`,
+      words: decodeStrings(cmdline),
+      environment: new Map(variables),
+      workingDirectory: cwd.replace(/ \(deleted\)$/, '') || null,
+      executable: exe.replace(/ \(deleted\)$/, '') || null,
+      user: user === 'UNKNOWN' ? uid : user,
+      isContained: contained !== '',
+      unit: /\/system\.slice\/(?:[^/\n]+\.slice\/)*([^/\n]+\.service)(?:\/|$)/m.exec(cgroup)?.[1] ?? null,
+    },
+  ];
+}
+
+function decodeStrings(base64: string): string[] {
+  const text = Buffer.from(base64, 'base64').toString('utf8');
+  return text === '' ? [] : text.replace(/\0$/, '').split('\0');
+}

@@ -1,0 +1,26 @@
+import { printable } from '../model/control-characters.ts';
+import { isRecord } from '../model/is-record.ts';
+import { orElse } from '../system/or-else.ts';
+
+const MAX_REASON = 300;
+const FATAL = /\b(?:fatal|panic)\b|^\s*==> .*(?:error|fail|must|cannot|invalid)/i;
+const TROUBLE = /error|fail|cannot|denied|invalid|not found|no such|not defined|conflict|in use/i;
+
+/** Picks the line of a log that most likely says why a server ended, and shortens it. */
+export function reasonInLog(log: string | null): string | null {
+  const lines = (log ?? '').split('\n').filter((line) => line.trim() !== '');
+  // A usage text or a stack trace may follow the reason. Their lines are indented.
+  const own = lines.filter((line) => !/^\s/.test(line));
+  const line = own.findLast((text) => FATAL.test(text)) ?? own.findLast((text) => TROUBLE.test(text)) ?? lines.at(-1);
+  if (line === undefined) return null;
+  const reason = printable(withoutFraming(line.trim()));
+  return reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason;
+}
+
+/** Reduces a line of JSON to its message and its error. */
+function withoutFraming(line: string): string {
+  const record: unknown = orElse(() => JSON.parse(line) as unknown, null);
+  if (!isRecord(record)) return line.replace(/^==> /, '');
+  const parts = ['msg', 'message', '@message', 'error'].map((key) => record[key]);
+  return parts.filter((part) => typeof part === 'string').join(': ') || line;
+}

@@ -1,0 +1,205 @@
+import path from 'node:path';
+import { InspectorError, NoRaftStorageError, UsageError } from '../../../errors.ts';
+import type { HostProcess } from '../../../hosts/processes.ts';
+import { type ServerFacts, serverFacts, type TracedSettings } from '../../../places/from.ts';
+import { listSettingsFiles } from '../../../places/from/documents.ts';
+import type { HostFiles } from '../../../places/from/host-files.ts';
+import { commandProgram, startsServer } from '../../../places/from/launch.ts';
+import { expandSpecifiers } from '../../../places/from/systemd.ts';
+import type { Inventory, UnitEntry } from './inventory.ts';
+import { SERVER_KINDS, type ServerKind } from './kinds.ts';
+import { currentPlace, parseNote, readSource, type SettingsSource, startedCommand } from './source.ts';
+
+/** How sure it is that a candidate is the server that the host runs. The surest one is taken. */
+const RANK = { usual: 0, installed: 1, noted: 2, enabled: 3, notedService: 4, process: 5, active: 6 } as const;
+
+/** One description of a server. A server can have several, such as its unit, its process and its environment file. */
+export interface Candidate {
+  readonly kind: ServerKind;
+  readonly source: SettingsSource;
+  readonly read: TracedSettings;
+  readonly facts: ServerFacts;
+  readonly rank: number;
+  /** The systemd unit that runs it. */
+  readonly unit: string | null;
+  /** The user that it runs as, if that is known. */
+  readonly user: string | null;
+}
+
+export interface Survey {
+  readonly files: HostFiles;
+  readonly inventory: Inventory;
+  readonly processes: readonly HostProcess[];
+  readonly kinds: readonly ServerKind[];
+  readonly from: string | null;
+}
+
+export interface Candidates {
+  readonly found: readonly Candidate[];
+  /** The servers whose settings cannot be read. */
+  readonly broken: readonly { readonly kind: ServerKind; readonly rank: number; readonly error: InspectorError }[];
+}
+
+type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user'> & { readonly kinds: readonly ServerKind[] };
+
+/** Reads everything that may describe a server. Call it inside `files.resolve`. */
+export async function findCandidates(survey: Survey): Promise<Candidates> {
+  const found: Candidate[] = [];
+  const broken: Candidates['broken'][number][] = [];
+  for (const lead of [...serviceLeads(survey), ...processLeads(survey), ...usualLeads(survey)]) {
+    try {
+      const candidate = await follow(lead, survey);
+      if (candidate !== null) found.push(candidate);
+    } catch (error) {
+      if (!(error instanceof InspectorError)) throw error;
+      const kind =
+        lead.kinds.length === 1
+          ? lead.kinds[0]
+          : lead.kinds.find(({ program }) => lead.unit === `${program.name}.service`);
+      if (kind !== undefined && !(error instanceof NoRaftStorageError)) broken.push({ kind, rank: lead.rank, error });
+    }
+  }
+  // A unit or a manifest says more than the process that it has started.
+  const ranked = found.map((candidate) => {
+    const isService = candidate.read.origin.form === 'unit' || candidate.read.origin.form === 'manifest';
+    const same = found.filter((other) => isSameServer(other, candidate));
+    const runs = same.some(({ rank, unit }) => rank === RANK.process && unit === candidate.unit);
+    return isService && runs ? { ...candidate, rank: RANK.active } : candidate;
+  });
+  return { found: ranked.toSorted((a, b) => b.rank - a.rank), broken };
+}
+
+/** Reads what the operator has named. @throws {InspectorError} */
+export async function readNamed(file: string, survey: Survey): Promise<Candidate | null> {
+  return follow({ source: { file }, rank: RANK.usual, unit: null, user: null, kinds: survey.kinds }, survey, true);
+}
+
+export function isSameServer(a: Candidate, b: Candidate): boolean {
+  return a.kind === b.kind && path.resolve(a.facts.dataDir) === path.resolve(b.facts.dataDir);
+}
+
+/** Whether the settings of a candidate come from this file or directory, among others. */
+export function usesFile({ source, read: { origin } }: Candidate, file: string, files: HostFiles): boolean {
+  const used = [
+    ...('file' in source ? [source.file, currentPlace(source.file, files)] : []),
+    ...(origin.unit?.dropIns ?? []),
+    ...(origin.launch?.environmentFiles ?? []),
+    ...origin.configurations.flatMap((place) => [place, path.dirname(place), ...listSettingsFiles(place, files)]),
+  ];
+  if (origin.unit?.name === path.basename(file)) return true;
+  return used.some((place) => path.resolve(files.realPath(place)) === files.realPath(file));
+}
+
+function unitLead({ name, file, isActive, isEnabled }: UnitEntry, kinds: readonly ServerKind[]): Lead {
+  const rank = isActive ? RANK.active : isEnabled ? RANK.enabled : RANK.installed;
+  return { source: { file }, rank, unit: name, user: null, kinds };
+}
+
+function serviceLeads({ inventory, processes, kinds, files }: Survey): Lead[] {
+  const running = processes
+    .filter(({ words }) => commandProgram(words) !== null)
+    .flatMap(({ unit }) => inventory.findUnit(unit ?? '') ?? []);
+  const units = [...new Map([...inventory.units, ...running].map((unit) => [unit.name, unit])).values()]
+    // A masked unit is a link to /dev/null, and an alias is a link to a unit of another name.
+    .filter(
+      ({ file, name }) =>
+        files.kind(file) !== 'other' && (name.includes('@') || path.basename(files.realPath(file)) === name),
+    );
+  const manifests = kinds.flatMap((kind) =>
+    kind.installation.manifests
+      .filter((file) => files.kind(currentPlace(file, files)) === 'file')
+      .map((file): Lead => ({ source: { file }, rank: RANK.notedService, unit: null, user: null, kinds: [kind] })),
+  );
+  return [...units.map((unit) => unitLead(unit, kinds)), ...manifests];
+}
+
+function processLeads({ inventory, processes, kinds, files, from }: Survey): Lead[] {
+  const running = kinds.flatMap((kind) =>
+    processes
+      .filter(({ words, isContained }) => !isContained && commandProgram(words) === kind.program)
+      .map((process): Lead => {
+        const environmentFiles = [...(from === null ? [] : [from]), ...kind.installation.usualSettings];
+        const command = startedCommand(process, kind, environmentFiles, files);
+        // A server that was started by hand or by cron is in the unit of sshd or cron, which must not be stopped.
+        const unit = inventory.units.some(({ name }) => name === process.unit) ? process.unit : null;
+        return { source: { command }, rank: RANK.process, unit, user: process.user, kinds: [kind] };
+      }),
+  );
+  const noted = inventory.notes
+    .flatMap((text) => parseNote(text) ?? [])
+    .flatMap(({ source, unit, user }): Lead[] => {
+      const isThere = unit !== null && inventory.findUnit(unit) !== null;
+      if ('file' in source && !isThere) return [];
+      return [{ source, rank: isThere ? RANK.notedService : RANK.noted, unit: isThere ? unit : null, user, kinds }];
+    });
+  return [...running, ...noted];
+}
+
+function usualLeads({ kinds, files }: Survey): Lead[] {
+  return kinds.flatMap((kind) =>
+    kind.installation.usualSettings
+      .filter((file) => files.kind(file) !== null)
+      .map((file): Lead => ({ source: { file }, rank: RANK.usual, unit: null, user: null, kinds: [kind] })),
+  );
+}
+
+/** Returns null if the lead turns out to be something else than a Raft member of the wanted kinds. */
+async function follow(
+  { kinds, ...lead }: Lead,
+  { files, inventory }: Survey,
+  isNamed = false,
+): Promise<Candidate | null> {
+  const read = await readSource(lead.source, files);
+  const { settings, origin } = read;
+  const kind = identify(read, isNamed && kinds.length === 1 ? kinds[0] : undefined);
+  if (kind === null || !kinds.includes(kind)) return null;
+  const { unit, launch } = origin;
+  if (launch?.program != null && !startsServer(launch.program, launch.words)) return null;
+  // The operator may name a configuration to which a flag adds that the agent is a server.
+  if (!kind.installation.isMember(settings) && !(isNamed && launch?.program == null)) return null;
+  if (unit !== null && !isNamed && !runsServer(read, kind)) return null;
+  const file = 'file' in lead.source ? lead.source.file : (launch?.file ?? '');
+  if (
+    origin.form === 'configuration' &&
+    kind.program.configFiles !== 'self-contained' &&
+    !path.isAbsolute(settings.get('data-dir') ?? '/')
+  )
+    throw new UsageError(
+      `${file} names a relative data directory, and it is not known where the server is started`,
+      '',
+    );
+  const facts = serverFacts(read, file);
+  if (unit === null) return { ...lead, kind, read, facts };
+  const user = lead.user ?? expandSpecifiers(read.user ?? 'root', unit);
+  const name = inventory.findUnit(unit.name)?.name ?? null;
+  return {
+    ...lead,
+    kind,
+    read,
+    facts,
+    unit: name,
+    user: launch?.program == null || launch.isContained ? lead.user : user,
+  };
+}
+
+function identify({ program, settings, origin }: TracedSettings, assumed: ServerKind | undefined): ServerKind | null {
+  if (program !== undefined) return SERVER_KINDS.find((kind) => kind.program.name === program) ?? null;
+  const variables = [...(origin.launch?.environment.keys() ?? [])];
+  return (
+    SERVER_KINDS.find(({ installation }) => installation.recognises(settings)) ??
+    SERVER_KINDS.find(({ program: { variablePrefix } }) => variables.includes(`${variablePrefix}DATA_DIR`)) ??
+    assumed ??
+    null
+  );
+}
+
+/** Tells a server's unit from one that only mentions it, such as that of a backup with the same environment file. */
+function runsServer(
+  { origin: { unit, launch }, settings }: TracedSettings,
+  { program, installation }: ServerKind,
+): boolean {
+  if (unit === null || launch === null) return false;
+  if (unit.values('Type').at(-1) === 'oneshot' && unit.values('RemainAfterExit').length === 0) return false;
+  if (launch.program === null) return unit.name.replace(/(?:-server|-member)?(?:@.*)?\.service$/, '') === program.name;
+  return launch.start.length === 1 || program.subcommand !== null || installation.recognises(settings);
+}
