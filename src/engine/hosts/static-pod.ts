@@ -27,6 +27,9 @@ export interface StaticPodOptions {
 
 const DEFAULTS = { logs: '/var/log/pods', noticeMs: 22_000, graceMs: 30_000, startMs: 180_000 };
 
+/** A kubelet may be part of another program. Where none is seen, the server must stay away for this long. */
+const UNKNOWN_SUPERVISOR_MS = 2000;
+
 /**
  * A static pod is stopped by parking its manifest where the kubelet does not look, and started by returning it.
  * @param manifestPath Where the manifest belongs, even if it is parked now.
@@ -83,7 +86,7 @@ if [ -e "$5" ]; then echo in-place; fi
 for directory in "$1/$2"-*_*; do if [ -d "$directory/$3" ]; then echo "uid \${directory##*_}"; fi; done
 for process in /proc/[0-9]*; do
   { read -r name <"$process/comm"; } 2>/dev/null || continue
-  case $name in "$4") kind=server ;; kubelet | pause) kind=$name ;; *) continue ;; esac
+  case $name in "$4") kind=server ;; *kubelet*) kind=kubelet ;; pause) kind=pause ;; *) continue ;; esac
   words=$({ tr '\\0\\n' '\\t ' <"$process/cmdline"; } 2>/dev/null)
   if [ -n "$words" ]; then
     printf '%s %s %s\\t%s\\n' "$kind" "\${process#/proc/}" "$({ tr '\\n\\t' '  ' <"$process/cgroup"; } 2>/dev/null)" "$words"
@@ -134,8 +137,9 @@ class StaticPod implements Service {
 
     // Containers outlive a kubelet that is down. A kubelet that has not reached an API server since it started forgets
     // the pod, but does not end it.
+    const quietMs = before.hasKubelet ? 0 : Math.min(noticeMs, UNKNOWN_SUPERVISOR_MS);
     for (const signal of ['TERM', 'KILL', null]) {
-      const { pids } = await this.look(pod);
+      const { pids = [] } = (await this.watch(pod, quietMs, isAlive)) ?? {};
       if (pids.length === 0) break;
       if (signal === null)
         throw new PartialError(
@@ -158,21 +162,22 @@ class StaticPod implements Service {
     }
     // The kubelet waits up to five minutes between the restarts of a pod that keeps failing, but not for a new pod.
     // This also finishes an interrupted stop, whose process would otherwise be taken for the new one.
-    if (!found.isInPlace || found.hasKubelet) await this.stop();
+    await this.stop();
     const { logMark, hasKubelet } = await this.look(pod);
     await this.move('return', RETURN);
-    if (!hasKubelet && !(await this.restartKubelet(pod)))
+    if (!hasKubelet) await this.restartKubelet();
+
+    const wasTried = (state: PodState): boolean => isAlive(state) || state.logMark !== logMark;
+    let state = await this.watch(pod, noticeMs, wasTried);
+    if (state === null && !(await this.look(pod)).hasKubelet)
       throw new PartialError(
         `${this.host.name}: ${pod.program} cannot start, because the kubelet is not running`,
         'Start the kubelet there, then run the same command again',
       );
-
-    const wasTried = (state: PodState): boolean => state.pids.length > 0 || state.logMark !== logMark;
-    let state = await this.watch(pod, noticeMs, wasTried);
     // A kubelet that could not end the old pod starts no other with its name, until it is restarted itself.
-    if (state === null && hasKubelet) await this.restartKubelet(pod);
+    if (state === null && hasKubelet) await this.restartKubelet();
     state ??= await this.watch(pod, startMs, wasTried);
-    if (state !== null && (state.pids.length > 0 || (await this.watch(pod, noticeMs, isAlive)) !== null)) return;
+    if (state !== null && (isAlive(state) || (await this.watch(pod, noticeMs, isAlive)) !== null)) return;
 
     const lastLine = state === null ? '' : ((await this.readLog(1)) ?? '').trim();
     throw new PartialError(
@@ -214,10 +219,9 @@ class StaticPod implements Service {
     return runPodScript(this.host, `${verb} ${this.manifestPath}`, script, paths);
   }
 
-  /** Containers keep running while the kubelet restarts. Returns whether it runs afterwards. */
-  private async restartKubelet(pod: PodIdentity): Promise<boolean> {
-    const { code } = await this.host.run('systemctl restart kubelet', [], { timeoutMs: 120_000 });
-    return code === 0 && (await this.watch(pod, this.options.noticeMs, (state) => state.hasKubelet)) !== null;
+  /** Containers keep running while the kubelet restarts. If this fails, the caller sees that the pod does not start. */
+  private async restartKubelet(): Promise<void> {
+    await this.host.run('systemctl restart kubelet', [], { timeoutMs: 120_000 });
   }
 
   private watch(pod: PodIdentity, timeoutMs: number, holds: (state: PodState) => boolean): Promise<PodState | null> {
