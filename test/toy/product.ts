@@ -58,6 +58,7 @@ export const product: Product = {
   drill: { electionMs: { fast: 1000, calm: 1000 }, writesKeys: false },
   recovery: {
     hostAdvice: GENERAL_HOST_ADVICE,
+    cachingPrograms: [],
     dataDirSetting: '--data',
     localApi: null,
     exampleEndpoint: 'http://<host:port>',

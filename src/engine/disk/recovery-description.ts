@@ -76,6 +76,8 @@ export interface RecoveredEndpoint {
 /** Product-specific advice shown after a recovery: how to start the member, connect to it and add members again. */
 export interface ProductRecovery {
   readonly hostAdvice: HostAdvice;
+  /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */
+  readonly cachingPrograms: readonly string[];
   /** The flag or setting that names the data directory; null if no single flag or setting does. */
   readonly dataDirSetting: string | null;
   /** The default address of the server's HTTP API on its own host; null if the product has no such API. */

@@ -26,6 +26,7 @@ export const storeRecovery: StoreRecovery = {
 
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
+  cachingPrograms: [],
   dataDirSetting: 'dataDir:',
   localApi: null,
   exampleEndpoint: '<host:port>',

@@ -77,6 +77,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
   const address = client[product].localEndpoint;
   return {
     hostAdvice: hostAdviceFor(product),
+    cachingPrograms: [],
     dataDirSetting: product === 'vault' ? null : '-data-dir',
     localApi: address,
     exampleEndpoint: address ?? '<host:port>',
