@@ -13,6 +13,8 @@ export const product: Product = {
     needsMutualTls: false,
     token: 'none',
     detect: () => Promise.resolve(null),
+    readListener: () => null,
+    loadAskEndpoint: () => Promise.resolve(() => Promise.resolve()),
     loadAskVoters: () => Promise.resolve(() => Promise.resolve([])),
   },
   membership: {

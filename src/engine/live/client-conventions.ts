@@ -1,6 +1,9 @@
 import type { OthersQuestion, VoterAnswer } from '../model/other-voters.ts';
+import type { Route } from '../system/route.ts';
+import type { ClientListener } from './client-listener.ts';
 import type { ClusterKind } from './cluster.ts';
 import type { Connection, PemTexts } from './connection.ts';
+import type { AskEndpoint } from './endpoint-state.ts';
 
 /** How long an endpoint has to answer when its product is being detected. */
 export const DETECT_MS = 1500;
@@ -32,6 +35,9 @@ export interface ClientVariables {
 export interface OthersAccess {
   /** Presented to servers that ask for a certificate. */
   readonly tls: PemTexts | null;
+  /** Presented at peer ports instead, if these have an authority of their own. */
+  readonly peerTls?: PemTexts | null;
+  readonly route?: Route | undefined;
   /** The client endpoints from the plan or the command line. */
   readonly endpoints: readonly string[];
   /** For etcd with authentication on. */
@@ -58,6 +64,10 @@ export interface ClientConventions {
   readonly token: 'none' | 'fixed' | 'renewable';
   /** Probes the endpoints in this product's protocol. Returns the kind that the answers reveal, or null. */
   detect(connection: Connection): Promise<ClusterKind | null>;
+  /** Finds the port for clients in the settings of a server. Returns null if they name no TCP port. */
+  readListener(settings: ReadonlyMap<string, string>): ClientListener | null;
+  /** Loads the function that asks one server about itself. */
+  loadAskEndpoint(): Promise<AskEndpoint>;
   /** Loads the function that asks the voters listed in a data directory whether they are running. */
   loadAskVoters(): Promise<AskVoters>;
 }

@@ -1,3 +1,5 @@
+import type { Route } from '../system/route.ts';
+
 /** Certificates as PEM text. The embedded engine needs all three. etcd also accepts a CA alone, or the system's. */
 export interface PemTexts {
   readonly ca: string | null;
@@ -31,6 +33,8 @@ export interface Connection {
   readonly peerUrl?: string;
   /** Maps the configured address of a member of the embedded engine to the address that is dialled. */
   readonly dial?: (id: string | null, address: string) => string;
+  /** Set if every connection goes through the hosts. Any certificate in `tls.ca` is then trusted, not only a root. */
+  readonly route?: Route | undefined;
   /** For products that authenticate clients by name and password. */
   readonly user?: { readonly name: string; readonly password: string } | null;
   /** For products that authenticate clients by a token. */

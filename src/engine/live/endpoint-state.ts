@@ -1,3 +1,5 @@
+import type { Connection } from './connection.ts';
+
 /** What one server says about itself. It needs no leader. A fact that the server does not tell is null. */
 export interface EndpointState {
   readonly endpoint: string;
@@ -23,4 +25,30 @@ export interface EndpointState {
   readonly dataBytes: number | null;
   /** Why it does not serve, as a sentence. */
   readonly problem: string | null;
+}
+
+/** The facts that an endpoint has told so far. */
+export type EndpointFacts = Partial<Omit<EndpointState, 'endpoint'>>;
+
+/**
+ * Asks the only endpoint of the connection about itself, without any call that needs a leader. It passes on facts as it
+ * learns them, so that they are kept if a later call gets no answer. Without a `state`, the server has not answered.
+ */
+export type AskEndpoint = (
+  connection: Connection,
+  timeoutMs: number,
+  learn: (facts: EndpointFacts) => void,
+) => Promise<void>;
+
+export const NO_LEADER = { state: 'no-leader', problem: 'it knows no leader' } as const;
+
+export function endpointState(endpoint: string, facts: EndpointFacts): EndpointState {
+  const unknown = { memberId: null, name: null, clusterId: null, version: null, isLeader: false };
+  const amounts = { index: null, revision: null, dataBytes: null };
+  return { endpoint, state: 'silent', ...unknown, ...amounts, problem: null, ...facts };
+}
+
+/** Whether a process of a server is known to run at the endpoint. */
+export function isAnswering({ state }: EndpointState): boolean {
+  return state !== 'closed' && state !== 'silent';
 }

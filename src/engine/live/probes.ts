@@ -1,6 +1,7 @@
 import net from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { type HttpAnswer, HttpClient, NoAnswerError, readAnswer } from '../system/http.ts';
+import type { Route } from '../system/route.ts';
 import type { PemTexts } from './connection.ts';
 import { stoppableLookup } from './lookup.ts';
 import type { OtherVoter, VoterAnswer } from '../model/other-voters.ts';
@@ -20,12 +21,13 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
  */
 export async function probeHttp(
   url: string,
-  { tls, signal }: { tls: PemTexts | null; signal: AbortSignal },
+  { tls, signal, route }: { tls: PemTexts | null; signal: AbortSignal; route?: Route | undefined },
 ): Promise<HttpProbe> {
   const client = new HttpClient({
     tls: usableClientCertificate(tls),
     acceptsAnyCertificate: true,
     lookup: stoppableLookup(signal),
+    route,
   });
   try {
     return { kind: 'answer', ...(await readAnswer(await client.open(url, { signal }), MAX_ANSWER_BYTES)) };
@@ -48,23 +50,32 @@ function usableClientCertificate(tls: PemTexts | null): PemTexts | null {
   }
 }
 
-/** Whether `host:port` accepts a connection. Nothing is sent. */
-export function isPortOpen(address: string, signal: AbortSignal): Promise<boolean> {
+/** `closed` means that the host refuses the connection, and `silent` that nothing answers at all. */
+export type PortState = 'open' | 'closed' | 'silent';
+
+/** Tries to connect to `host:port`. Nothing is sent. */
+export function probePort(address: string, signal: AbortSignal, route?: Route): Promise<PortState> {
   const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
-  if (host === '' || Number(port) < 1 || Number(port) > 65_535) return Promise.resolve(false);
+  if (host === '' || Number(port) < 1 || Number(port) > 65_535) return Promise.resolve('silent');
+  const stateAfter = ({ code }: NodeJS.ErrnoException): PortState => (code === 'ECONNREFUSED' ? 'closed' : 'silent');
+  if (route !== undefined) return route.dial(address, signal).then(() => 'open', stateAfter);
   return new Promise((resolve) => {
     const socket = net.connect({ host, port: Number(port), lookup: stoppableLookup(signal) });
-    const end = (isOpen: boolean) => (): void => {
+    const end = (state: PortState): void => {
       socket.destroy();
-      signal.removeEventListener('abort', silent);
-      resolve(isOpen);
+      signal.removeEventListener('abort', giveUp);
+      resolve(state);
     };
-    const silent = end(false);
-    socket.once('connect', end(true));
-    socket.once('error', silent);
-    signal.addEventListener('abort', silent, { once: true });
-    if (signal.aborted) silent();
+    const giveUp = (): void => end('silent');
+    socket.once('connect', () => end('open'));
+    socket.once('error', (error) => end(stateAfter(error)));
+    signal.addEventListener('abort', giveUp, { once: true });
+    if (signal.aborted) giveUp();
   });
+}
+
+export async function isPortOpen(address: string, signal: AbortSignal, route?: Route): Promise<boolean> {
+  return (await probePort(address, signal, route)) === 'open';
 }
 
 function describeError({ code, message }: NodeJS.ErrnoException): string {
@@ -74,8 +85,12 @@ function describeError({ code, message }: NodeJS.ErrnoException): string {
 }
 
 /** An open Raft port shows that a process listens, but not which server it is. */
-export async function probeRaftPort({ id, addresses }: OtherVoter, signal: AbortSignal): Promise<VoterAnswer> {
-  const open = await Promise.all(addresses.map((address) => isPortOpen(address, signal)));
+export async function probeRaftPort(
+  { id, addresses }: OtherVoter,
+  signal: AbortSignal,
+  route?: Route,
+): Promise<VoterAnswer> {
+  const open = await Promise.all(addresses.map((address) => isPortOpen(address, signal, route)));
   const address = addresses.find((_, at) => open[at]);
   if (address === undefined) return { id, life: 'silent', address: null, detail: '' };
   return { id, life: 'unidentified', address, detail: 'and its Raft port does not say of which cluster' };

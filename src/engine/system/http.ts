@@ -1,7 +1,8 @@
 import http from 'node:http';
 import https from 'node:https';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import tls from 'node:tls';
+import { addressOf, type Route, splitAddress } from './route.ts';
 
 export interface HttpClientOptions {
   /** PEM texts. */
@@ -23,6 +24,8 @@ export interface HttpClientOptions {
   readonly guessed?: readonly string[];
   /** Replaces the system's lookup of host names. */
   readonly lookup?: LookupFunction;
+  /** With a route, any certificate in `tls.ca` is trusted, and not only a root. */
+  readonly route?: Route | undefined;
 }
 
 export interface HttpRequest {
@@ -57,6 +60,12 @@ export class NoAnswerError extends Error {
 
   get isTimeout(): boolean {
     return isTimeout(this.cause);
+  }
+
+  /** Whether a server is there, but the two sides do not agree on the protocol or on a certificate. */
+  get isMismatch(): boolean {
+    const { code = '' } = (this.cause ?? {}) as NodeJS.ErrnoException;
+    return this.wasConnected && /^(?:ERR_SSL|ERR_TLS|EPROTO|HPE_|UNABLE_TO_)|CERT/.test(code);
   }
 }
 
@@ -101,7 +110,28 @@ export class HttpClient {
   async open(url: string, request: HttpRequest | AbortableRequest): Promise<http.IncomingMessage> {
     const signal =
       'timeoutMs' in request ? AbortSignal.timeout(Math.max(1, Math.ceil(request.timeoutMs))) : request.signal;
-    return this.send(await this.withRealScheme(url, signal), { ...request, signal });
+    const real = await this.withRealScheme(url, signal);
+    return this.send(real, { ...request, signal }, await this.routed(real, signal));
+  }
+
+  /** Returns the options that send a request by the route, and still check the certificate of its real target. */
+  private async routed(url: string, signal: AbortSignal): Promise<https.RequestOptions> {
+    const { route, serverName, headers } = this.options;
+    if (route === undefined) return {};
+    const address = addressOf(url);
+    const dialled = await route.dial(address, signal).catch((cause: unknown) => {
+      throw new NoAnswerError(describeFailure(cause), false, cause);
+    });
+    const { host: hostname, port } = splitAddress(dialled);
+    const name = serverName ?? route.certificateName(address) ?? splitAddress(address).host;
+    return {
+      hostname,
+      port,
+      headers: { ...headers, host: address },
+      servername: isIP(name) === 0 ? name : '',
+      checkServerIdentity: (_dialled, certificate) => tls.checkServerIdentity(name, certificate),
+      allowPartialTrustChain: true,
+    };
   }
 
   private async withRealScheme(url: string, signal: AbortSignal): Promise<string> {
@@ -115,7 +145,11 @@ export class HttpClient {
     return this.isTlsAt.get(base) === true ? url.replace('http:', 'https:') : url;
   }
 
-  private send(url: string, { method = 'GET', body, signal }: AbortableRequest): Promise<http.IncomingMessage> {
+  private send(
+    url: string,
+    { method = 'GET', body, signal }: AbortableRequest,
+    routed: https.RequestOptions,
+  ): Promise<http.IncomingMessage> {
     const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup } = this.options;
     const isSecure = /^https:/i.test(url);
     return new Promise((resolve, reject) => {
@@ -123,7 +157,7 @@ export class HttpClient {
       let wasSent = false;
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause), wasSent, cause, wasConnected));
-      const options = { method, headers, agent: false as const, signal, lookup };
+      const options = { method, headers, agent: false as const, signal, lookup, ...routed };
       try {
         const request = isSecure
           ? https.request(url, {

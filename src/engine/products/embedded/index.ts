@@ -2,6 +2,7 @@ import type { Product, ProductFamily, Store } from '../product.ts';
 import { membership } from './membership.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
+import { readListener } from './listener.ts';
 import { openWayBack, refuseDowngrade } from '../../live/upgrade-rules.ts';
 
 const store: Store = {
@@ -55,6 +56,8 @@ const product: Product = {
     token: 'renewable',
     // This kind is assumed when no other is detected.
     detect: () => Promise.resolve(null),
+    readListener,
+    loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askNativeEndpoint,
     loadAskVoters: async () => (await import('./live/others.ts')).askNativeVoters,
   },
   membership,

@@ -4,6 +4,7 @@ import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
+import { readListener } from './listener.ts';
 
 const store: Store = {
   name: 'etcd',
@@ -74,6 +75,8 @@ const product: Product = {
     needsMutualTls: false,
     token: 'none',
     detect: async (connection) => (await import('./live/detect.ts')).detectOverGrpc(connection),
+    readListener,
+    loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askEtcdEndpoint,
     loadAskVoters: async () => (await import('./live/others.ts')).askEtcdVoters,
   },
   membership,

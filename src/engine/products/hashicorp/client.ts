@@ -1,4 +1,5 @@
 import type { ClientConventions, ClientVariables } from '../../live/client-conventions.ts';
+import { readListener } from './listener.ts';
 import type { HashicorpKind } from './live/api.ts';
 
 function conventions(kind: HashicorpKind, localEndpoint: string, variables: ClientVariables): ClientConventions {
@@ -11,6 +12,8 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
     needsMutualTls: false,
     token: 'fixed',
     detect: async (connection) => (await import('./live/api.ts')).detectOverHttp(kind, connection),
+    readListener: readListener[kind],
+    loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askHashicorpEndpoint.bind(null, kind),
     loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters.bind(null, kind),
   };
 }

@@ -44,6 +44,8 @@ export class CallError extends Error {
   readonly problem: string;
   /** Whether the time ran out without any sign of life from the member. */
   readonly isSilent: boolean;
+  /** Whether a server is there, but the two sides do not agree on the protocol or on a certificate. */
+  readonly isMismatch: boolean;
 
   constructor(
     readonly outcome: 'failed' | 'unknown',
@@ -68,11 +70,16 @@ export class CallError extends Error {
     readonly leader: { readonly id: MemberId; readonly address: string } | null = null,
     /** What to check where there was no connection. */
     readonly check: string | null = null,
-    { problem = message, isSilent = false }: { readonly problem?: string; readonly isSilent?: boolean } = {},
+    {
+      problem = message,
+      isSilent = false,
+      isMismatch = false,
+    }: { readonly problem?: string; readonly isSilent?: boolean; readonly isMismatch?: boolean } = {},
   ) {
     super(message);
     this.problem = problem;
     this.isSilent = isSilent;
+    this.isMismatch = isMismatch;
     this.name = 'CallError';
   }
 }

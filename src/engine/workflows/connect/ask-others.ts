@@ -32,5 +32,5 @@ export function askOthersWith(access: OthersAccess): AskOthers {
 }
 
 /** The fallback for programs whose API this tool does not know. */
-const probeRaftPorts: AskVoters = ({ voters }, _access, signal) =>
-  Promise.all(voters.map((voter) => probeRaftPort(voter, signal)));
+const probeRaftPorts: AskVoters = ({ voters }, { route }, signal) =>
+  Promise.all(voters.map((voter) => probeRaftPort(voter, signal, route)));

@@ -19,6 +19,7 @@ import { toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../l
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
+import { connectBy } from './ask-endpoint.ts';
 import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
@@ -205,6 +206,7 @@ export async function openNativeCluster(connection: Connection): Promise<LiveClu
       ...(tls === null ? { insecureLoopback: true } : { tls }),
       ...(clusterId === null ? {} : { clusterId }),
       dial,
+      connect: connectBy(connection.route),
       token: connection.currentToken,
     });
     return new NativeCluster(client, connection);

@@ -1,5 +1,5 @@
 import net from 'node:net';
-import { checkServerIdentity as checkIdentity } from 'node:tls';
+import { checkServerIdentity as checkIdentity, createSecureContext } from 'node:tls';
 import {
   Client,
   connectivityState,
@@ -13,6 +13,8 @@ import { toPlain, asBuffer } from '../../../raft/native/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
 import type { PemTexts } from '../../../live/connection.ts';
+import { routedChannel } from '../../../live/grpc-route.ts';
+import type { Route } from '../../../system/route.ts';
 import { isPortOpen } from '../../../live/probes.ts';
 import { type EtcdMethod, METHODS } from './methods.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
@@ -77,6 +79,7 @@ interface EtcdClientOptions {
   readonly requiresTls?: boolean;
   /** For detection only. Accepts a certificate for any host name, and therefore never sends the user. */
   readonly anyHostName?: boolean;
+  readonly route?: Route | undefined;
 }
 
 /** The largest response that is accepted: a member list, one key, or one chunk of a snapshot. */
@@ -184,7 +187,7 @@ export class EtcdClient {
     const metadata = this.metadata(token, !worksWithoutLeader(method.path));
     const channel = this.channel(endpoint);
     return new Promise((resolve, reject) => {
-      const port = watchPort(endpoint, channel, timeoutMs);
+      const port = watchPort(endpoint, channel, timeoutMs, this.options.route);
       channel.makeUnaryRequest(
         method.path,
         (bytes: Buffer) => bytes,
@@ -242,8 +245,10 @@ export class EtcdClient {
     const open = this.channels.get(endpoint);
     if (open !== undefined) return open;
     const parsed = parseEtcdEndpoint(endpoint);
-    const made = new Client(parsed.authority, this.createCredentials(parsed), {
+    const { target, options } = routedChannel(parsed.authority, this.options.route);
+    const made = new Client(target, this.createCredentials(parsed), {
       ...CHANNEL_OPTIONS,
+      ...options,
       ...(net.isIP(bareHost(parsed)) === 0 ? {} : { 'grpc.ssl_target_name_override': PLACEHOLDER_NAME }),
     });
     this.channels.set(endpoint, made);
@@ -255,14 +260,19 @@ export class EtcdClient {
   }
 
   private createCredentials(endpoint: EtcdEndpoint): ChannelCredentials {
-    const { tls, anyHostName } = this.options;
+    const { tls, anyHostName, route } = this.options;
     if (!this.isSecure(endpoint)) return credentials.createInsecure();
-    const host = bareHost(endpoint);
+    const host = route?.certificateName(endpoint.authority) ?? bareHost(endpoint);
     const checkServerIdentity: typeof checkIdentity =
       anyHostName === true ? () => undefined : (_name, certificate) => checkIdentity(host, certificate);
     const pem = (text: string | null | undefined): Buffer | null =>
       text === null || text === undefined ? null : Buffer.from(text);
     try {
+      if (route !== undefined) {
+        const [ca, cert, key] = [tls?.ca ?? undefined, tls?.certificate ?? undefined, tls?.key ?? undefined];
+        const context = createSecureContext({ ca, cert, key, allowPartialTrustChain: true });
+        return credentials.createFromSecureContext(context, { checkServerIdentity });
+      }
       return credentials.createSsl(pem(tls?.ca), pem(tls?.key), pem(tls?.certificate), { checkServerIdentity });
     } catch (cause) {
       throw unusableCertificates(cause);
@@ -271,12 +281,17 @@ export class EtcdClient {
 }
 
 /** Halfway through a call that still has no connection, checks whether the port accepts connections at all. */
-function watchPort(endpoint: string, channel: Client, timeoutMs: number): { isOpen(): boolean; stop(): void } {
+function watchPort(
+  endpoint: string,
+  channel: Client,
+  timeoutMs: number,
+  route: Route | undefined,
+): { isOpen(): boolean; stop(): void } {
   const stopped = new AbortController();
   let isOpen = false;
   const timer = setTimeout(() => {
     if (channel.getChannel().getConnectivityState(false) !== connectivityState.CONNECTING) return;
-    void isPortOpen(parseEtcdEndpoint(endpoint).authority, stopped.signal).then((found) => (isOpen = found));
+    void isPortOpen(parseEtcdEndpoint(endpoint).authority, stopped.signal, route).then((found) => (isOpen = found));
   }, timeoutMs / 2);
   return {
     isOpen: () => isOpen,

@@ -73,8 +73,8 @@ class EtcdCluster implements LiveCluster {
   private readonly client: EtcdClient;
 
   constructor(private readonly connection: Connection) {
-    const { tls, user = null, requiresTls = false } = connection;
-    this.client = new EtcdClient({ tls, user, requiresTls });
+    const { tls, user = null, requiresTls = false, route } = connection;
+    this.client = new EtcdClient({ tls, user, requiresTls, route });
   }
 
   async memberList(options: CallOptions): Promise<MemberList> {
@@ -217,7 +217,9 @@ class EtcdCluster implements LiveCluster {
       (this.connection.onlyEndpoints === true
         ? null
         : (members.find((member) => member.id === leader)?.peerUrls[0] ?? null));
-    return url === null ? null : isTurnedAway(url, id, leader, clusterId, Math.min(options.timeoutMs, STATUS_MS));
+    return url === null
+      ? null
+      : isTurnedAway(url, id, leader, clusterId, Math.min(options.timeoutMs, STATUS_MS), this.connection.route);
   }
 
   uptimeMs(member: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {
@@ -227,7 +229,7 @@ class EtcdCluster implements LiveCluster {
   async features(options: CallOptions): Promise<FeatureLevel[]> {
     return readFeatureLevels(
       (await this.readState(options)).statuses,
-      this.connection.tls,
+      this.connection,
       Math.min(options.timeoutMs, STATUS_MS),
     );
   }

@@ -109,3 +109,14 @@ export function mayTryAnotherEndpoint(error: unknown): boolean {
       isTransient(error))
   );
 }
+
+const DENIALS = [
+  [/no leader$/, 'no-leader'],
+  [/authentication failed|invalid auth token|user name is empty/, 'login'],
+  [/permission denied/, 'rights'],
+] as const;
+
+/** Why a running member does not tell its status, or null for any other failure. */
+export function denialCause({ message: said }: EtcdCallError): (typeof DENIALS)[number][1] | null {
+  return DENIALS.find(([words]) => words.test(said))?.[1] ?? null;
+}

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { FeatureLevel } from '../../../live/cluster.ts';
-import type { PemTexts, Connection } from '../../../live/connection.ts';
+import type { Connection } from '../../../live/connection.ts';
 import { HttpClient } from '../../../system/http.ts';
 import { parseEtcdEndpoint } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
@@ -16,10 +16,10 @@ const VERSIONS = z.object({ etcdcluster: z.string(), storage: z.string().optiona
  */
 export async function readFeatureLevels(
   statuses: readonly EtcdStatus[],
-  tls: PemTexts | null,
+  { tls, route }: Connection,
   timeoutMs: number,
 ): Promise<FeatureLevel[]> {
-  const client = new HttpClient({ tls, serverName: null, headers: {} });
+  const client = new HttpClient({ tls, route });
   const levels = await Promise.all(
     statuses.map(async ({ endpoint, memberId }): Promise<FeatureLevel[]> => {
       const { authority, isSecure } = parseEtcdEndpoint(endpoint);
@@ -42,21 +42,31 @@ export async function readFeatureLevels(
  */
 export async function readUptimeMs(
   { id, clientUrls = [] }: LiveMember,
-  { endpoints, tls }: Connection,
+  connection: Connection,
   timeoutMs: number,
 ): Promise<number | null> {
+  const { endpoints, tls } = connection;
   const scheme = tls === null ? 'http' : 'https';
   const named = endpoints.map((endpoint) => (endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`));
   for (const urls of [clientUrls, named.filter((url) => !clientUrls.includes(url))]) {
-    const found = await Promise.all(urls.map((url) => uptimeAt(url, id, tls, timeoutMs)));
+    const found = await Promise.all(urls.map((url) => uptimeAt(url, id, connection, timeoutMs)));
     const uptimeMs = found.find((value) => value !== null);
     if (uptimeMs !== undefined) return uptimeMs;
   }
   return null;
 }
 
-async function uptimeAt(url: string, id: string, tls: PemTexts | null, timeoutMs: number): Promise<number | null> {
-  const probe = await probeHttp(`${url.replace(/\/$/, '')}/metrics`, { tls, signal: AbortSignal.timeout(timeoutMs) });
+async function uptimeAt(
+  url: string,
+  id: string,
+  { tls, route }: Connection,
+  timeoutMs: number,
+): Promise<number | null> {
+  const probe = await probeHttp(`${url.replace(/\/$/, '')}/metrics`, {
+    tls,
+    route,
+    signal: AbortSignal.timeout(timeoutMs),
+  });
   if (probe.kind !== 'answer' || !probe.body.includes(`\netcd_server_id{server_id="${id}"}`)) return null;
   const startedMs = Number(/^process_start_time_seconds (\S+)$/m.exec(probe.body)?.[1]) * 1000;
   const uptimeMs = Date.parse(probe.headers.date ?? '') - startedMs;
@@ -75,6 +85,7 @@ export async function isTurnedAway(
   to: string,
   clusterId: string,
   timeoutMs: number,
+  route?: Connection['route'],
 ): Promise<boolean | null> {
   toDecimalId(from);
   if (!peerUrl.startsWith('http://')) return null;
@@ -86,7 +97,9 @@ export async function isTurnedAway(
     'X-Min-Cluster-Version': '3.0.0',
   };
   try {
-    const response = await new HttpClient({ headers }).open(`${peerUrl}/raft/stream/msgapp/${from}`, { timeoutMs });
+    const response = await new HttpClient({ headers, route }).open(`${peerUrl}/raft/stream/msgapp/${from}`, {
+      timeoutMs,
+    });
     response.destroy(); // A stream that was granted never ends by itself.
     return [404, 410, 412].includes(response.statusCode ?? 0);
   } catch {

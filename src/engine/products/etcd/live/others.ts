@@ -37,7 +37,11 @@ export function askEtcdVoters(
   const ask = async (voter: OtherVoter): Promise<VoterAnswer> => {
     const answers = await Promise.all([
       ...voter.addresses.filter(isUrl).map(async (url) => {
-        const probe = await probeHttp(`${url.replace(/\/$/, '')}/members`, { tls: access.tls, signal });
+        const probe = await probeHttp(`${url.replace(/\/$/, '')}/members`, {
+          tls: access.peerTls ?? access.tls,
+          route: access.route,
+          signal,
+        });
         return judgePeerPort(voter, url, question.clusterId, probe);
       }),
       ...voter.clientAddresses.filter(isUrl).map((url) => askClientPort(voter, url, question, access, signal)),
@@ -60,15 +64,15 @@ async function askClientPort(
   voter: OtherVoter,
   url: string,
   { clusterId, timeoutMs }: OthersQuestion,
-  { tls, user }: OthersAccess,
+  { tls, user, route }: OthersAccess,
   signal: AbortSignal,
 ): Promise<VoterAnswer> {
   const endsAt = performance.now() + timeoutMs;
   const leftMs = (): number => Math.max(1, endsAt - performance.now());
-  if (!(await isPortOpen(url.replace(/^https?:\/\/|\/$/g, ''), signal))) return silent(voter);
+  if (!(await isPortOpen(url.replace(/^https?:\/\/|\/$/g, ''), signal, route))) return silent(voter);
   const base = { id: voter.id, address: url };
   for (const options of [{ user: null, anyHostName: true }, ...(user === null ? [] : [{ user, requiresTls: true }])]) {
-    const client = new EtcdClient({ tls, ...options });
+    const client = new EtcdClient({ tls, route, ...options });
     try {
       const { header } = await client.call(url, METHODS.status, {}, leftMs());
       const [cluster, member] = [toHexId(header?.clusterId ?? '0'), toHexId(header?.memberId ?? '0')];

@@ -204,7 +204,7 @@ function stringAt(value: unknown, ...keys: string[]): string | null {
 /** Creates the HTTP client for a product, and the URLs of the endpoints. This is the only place that adds a token. */
 export function openApi(
   kind: HashicorpKind,
-  { endpoints, tls, token, serverName }: Omit<Connection, 'clusterId'>,
+  { endpoints, tls, token, serverName, route }: Omit<Connection, 'clusterId'>,
   lookup?: LookupFunction,
 ): { client: HttpClient; urls: string[] } {
   const hasScheme = (endpoint: string): boolean => /^https?:\/\//i.test(endpoint);
@@ -213,8 +213,12 @@ export function openApi(
   const client = new HttpClient({
     tls,
     serverName: serverName ?? null,
+    route,
     headers: token == null ? {} : { [APIS[kind].tokenHeader]: token },
-    guessed: token == null || tls !== null ? [] : endpoints.filter((endpoint) => !hasScheme(endpoint)).map(toUrl),
+    guessed:
+      token == null || tls !== null || route !== undefined
+        ? []
+        : endpoints.filter((endpoint) => !hasScheme(endpoint)).map(toUrl),
     ...(lookup === undefined ? {} : { lookup }),
   });
   return { client, urls: endpoints.map(toUrl) };

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import { type InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
 import type {
@@ -417,7 +417,7 @@ async function openFirstSnapshot(
   servers: Servers,
   endsAt: number,
 ): Promise<{ endpoint: string; body: AsyncIterable<Buffer> }> {
-  let failure: UnreachableError | undefined;
+  let failure: InspectorError | undefined;
   for (const endpoint of servers.endpoints) {
     try {
       const body = await waitUntil(() => openSnapshot(servers, `${endpoint}${servers.product.snapshot}`, endsAt), {
@@ -431,8 +431,10 @@ async function openFirstSnapshot(
         'Run it again in a minute, or with a longer --timeout',
       );
     } catch (error) {
-      if (!(error instanceof UnreachableError)) throw error;
-      failure = error;
+      // The active node may be among the endpoints under another name than the one in a redirect.
+      const isStandby = error instanceof RefusedError && error.rule === 'not-leader';
+      if (!isStandby && !(error instanceof UnreachableError)) throw error;
+      if (!(failure instanceof RefusedError)) failure = error;
       if (performance.now() + ATTEMPT_MS >= endsAt) break;
     }
   }

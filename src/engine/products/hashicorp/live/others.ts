@@ -49,7 +49,7 @@ export async function askHashicorpVoters(
 ): Promise<VoterAnswer[]> {
   const [views, ports] = await Promise.all([
     readViews(kind, access, timeoutMs, signal),
-    Promise.all(voters.map((voter) => probeRaftPort(voter, signal))),
+    Promise.all(voters.map((voter) => probeRaftPort(voter, signal, access.route))),
   ]);
   return ports.map((port, at): VoterAnswer => {
     const { id } = port;

@@ -6,6 +6,8 @@ export interface ConnectionTrouble {
   readonly check: string;
   /** Set where the time ran out without any sign of life from the endpoint. */
   readonly isSilent?: true;
+  /** Set where a server is there, but the two sides do not agree on the protocol or on a certificate. */
+  readonly isMismatch?: true;
 }
 
 const CERTIFICATES = 'Check --cacert, --cert and --key, and that the endpoint is a name or address in its certificate';
@@ -33,21 +35,31 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
   [
     /Protocol error/,
     {
+      isMismatch: true,
       says: 'is an HTTP port of another server, neither etcd nor the embedded engine',
       check: 'Check the port in --endpoint: by default etcd takes clients at 2379',
     },
   ],
   [
     /wrong version number|packet length too long/,
-    { says: 'does not speak TLS', check: 'Write the endpoint with http://, or leave out --cacert, --cert and --key' },
+    {
+      isMismatch: true,
+      says: 'does not speak TLS',
+      check: 'Write the endpoint with http://, or leave out --cacert, --cert and --key',
+    },
   ],
   [
     /alert certificate expired/,
-    { says: 'refuses the client certificate, which has expired', check: 'Use a new one: --cert and --key' },
+    {
+      isMismatch: true,
+      says: 'refuses the client certificate, which has expired',
+      check: 'Use a new one: --cert and --key',
+    },
   ],
   [
     /alert (?:bad|unsupported|revoked|unknown) certificate|alert certificate (?:revoked|unknown)/,
     {
+      isMismatch: true,
       says: 'refuses the client certificate',
       check: 'It may have expired, or be of an authority that the member does not know: --cert and --key',
     },
@@ -55,23 +67,25 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
   [
     /certificate has expired/,
     {
+      isMismatch: true,
       says: 'shows a certificate that has expired',
       check: 'Renew the certificate of that member, or of its authority',
     },
   ],
   [
     /certificate|altnames|handshake|secure TLS connection|SSL|TLS/i,
-    { says: 'does not agree on a TLS connection', check: CERTIFICATES },
+    { isMismatch: true, says: 'does not agree on a TLS connection', check: CERTIFICATES },
   ],
   [
     /No connection established/,
     {
+      isMismatch: true,
       says: 'closes the connection before it answers',
       check: 'With TLS, add --cacert, --cert and --key. Without, check that this is the port for clients',
     },
   ],
   [
-    /Failed to connect before the deadline|Waiting for LB pick/,
+    /Failed to connect before the deadline|Waiting for LB pick|waiting for name resolution/,
     {
       says: 'does not answer in time',
       isSilent: true,
@@ -84,7 +98,11 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
  * Classifies the error text of a failed call. Returns null if a connection was made, so the request may have arrived.
  */
 export function connectionTrouble(details: string): ConnectionTrouble | null {
-  if (!/No connection established|Name resolution failed|Failed to connect before the deadline|LB pick/.test(details))
+  if (
+    !/No connection established|Name resolution failed|Failed to connect before the deadline|LB pick|for name resolution/.test(
+      details,
+    )
+  )
     return null;
   return TROUBLES.find(([words]) => words.test(details))?.[1] ?? null;
 }

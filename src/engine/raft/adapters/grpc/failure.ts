@@ -117,6 +117,7 @@ export function fromStatus(
     return new CallError(outcome, rule, `${where} ${trouble.says}`, null, trouble.check, {
       problem: trouble.says,
       isSilent: trouble.isSilent === true,
+      isMismatch: trouble.isMismatch === true,
     });
   const words = rule === 'timeout' ? 'no answer in time' : error.details || status[error.code];
   return new CallError(outcome, rule, `${where}: ${words}`, null, null, {

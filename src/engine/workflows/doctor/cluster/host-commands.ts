@@ -1,5 +1,7 @@
-import net from 'node:net';
+import { isLoopback } from '../../../live/client-listener.ts';
 import { command, type Command } from '../../../model/command.ts';
+
+export { isLoopback };
 
 /** Returns one command for each distinct host among these addresses (`host:port` or URLs). */
 export function hostCommands(addresses: readonly string[]): Command[] {
@@ -12,8 +14,4 @@ export function hostCommands(addresses: readonly string[]): Command[] {
 export function parseHost(address: string): string {
   const host = /^(?:https?:\/\/)?(\[[^\]]+\]|[^/:]+)(?::\d+)?\/?$/i.exec(address)?.[1] ?? '';
   return host.replace(/^\[(.*)\]$/, '$1');
-}
-
-export function isLoopback(host: string): boolean {
-  return host.toLowerCase() === 'localhost' || host === '::1' || (net.isIPv4(host) && host.startsWith('127.'));
 }

@@ -1,0 +1,72 @@
+import type { Connection } from '../../../live/connection.ts';
+import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import { probeHttp } from '../../../live/probes.ts';
+import { EtcdCallError, EtcdClient, parseEtcdEndpoint } from './etcd-client.ts';
+import { denialCause } from './etcd-failures.ts';
+import { toEtcdMember, toEtcdStatus } from './merge-members.ts';
+import { METHODS } from './methods.ts';
+
+export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn) => {
+  const { endpoints, tls, user = null, requiresTls = false, route } = connection;
+  const endpoint = endpoints[0] ?? '';
+  const endsAt = performance.now() + timeoutMs;
+  const leftMs = (): number => Math.max(1, Math.ceil(endsAt - performance.now()));
+  const client = new EtcdClient({ tls, user, requiresTls, route });
+  // Until a member notices that its leader is gone, it holds a login. Its metrics still answer.
+  const statusMs = user === null ? timeoutMs : timeoutMs * 0.75;
+  try {
+    const status = toEtcdStatus(await client.call(endpoint, METHODS.status, {}, statusMs), endpoint);
+    const { memberId, clusterId, version, revision, leader } = status;
+    learn({
+      ...(leader === null ? NO_LEADER : { state: 'serving' }),
+      memberId,
+      clusterId,
+      version,
+      revision,
+      isLeader: leader === memberId,
+      index: status.appliedIndex ?? status.commitIndex,
+      dataBytes: status.dbBytes,
+    });
+    // A learner does not answer this.
+    const list = await client.call(endpoint, METHODS.memberList, { linearizable: false }, leftMs()).catch(() => null);
+    learn({ name: list?.members.map(toEtcdMember).find(({ id }) => id === memberId)?.name || null });
+  } catch (error) {
+    if (!(error instanceof EtcdCallError)) throw error;
+    if (error.trouble?.isMismatch === true) return learn({ state: 'denied', problem: `it ${error.trouble.says}` });
+    if (!error.wasSent) return;
+    if (error.isUnknownCall) return learn({ state: 'denied', problem: 'it does not answer like etcd' });
+    const shown = await readMetrics(connection, endpoint, leftMs());
+    const cause = denialCause(error);
+    const isDenied = cause === 'login' || (shown === null && cause === 'rights');
+    if (cause === 'no-leader') learn({ ...shown, ...NO_LEADER });
+    else if (isDenied && shown?.state !== 'no-leader')
+      learn({ ...shown, state: 'denied', problem: `it does not accept the user (${error.message})` });
+    else learn(shown ?? {});
+  } finally {
+    client.close();
+  }
+};
+
+/** The metrics need neither a user nor a leader. They hold most of the status, but not the cluster id. */
+async function readMetrics({ tls, route }: Connection, endpoint: string, ms: number): Promise<EndpointFacts | null> {
+  const { authority, isSecure } = parseEtcdEndpoint(endpoint);
+  const url = `${(isSecure ?? tls !== null) ? 'https' : 'http'}://${authority}/metrics`;
+  const page = await probeHttp(url, { tls, route, signal: AbortSignal.timeout(ms) });
+  if (page.kind !== 'answer') return null;
+  const find = (pattern: string): string | null => new RegExp(`^etcd_${pattern}`, 'm').exec(page.body)?.[1] ?? null;
+  const number = (name: string): number | null => {
+    const value = Number(find(`${name} (\\S+)$`) ?? Number.NaN);
+    return Number.isFinite(value) ? value : null;
+  };
+  const hasLeader = number('server_has_leader');
+  if (hasLeader === null) return null;
+  return {
+    ...(hasLeader === 1 ? { state: 'serving' } : NO_LEADER),
+    memberId: find('server_id\\{server_id="([0-9a-f]+)"'),
+    version: find('server_version\\{server_version="([^"]+)"'),
+    isLeader: number('server_is_leader') === 1,
+    index: number('server_proposals_applied_total'),
+    revision: number('debugging_mvcc_current_revision'),
+    dataBytes: number('mvcc_db_total_size_in_bytes'),
+  };
+}

@@ -1,0 +1,121 @@
+import { type ClientListener, isGlobalAddress, keyPair } from '../../live/client-listener.ts';
+import { type ConfigurationDocument, firstSetting, type Settings } from '../../model/host-rules.ts';
+import { isRecord } from '../../model/is-record.ts';
+import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
+import type { HashicorpKind } from './live/api.ts';
+
+type ReadListener = (settings: ReadonlyMap<string, string>) => ClientListener | null;
+
+/** The blocks that describe the HTTP API, and the switches at the top level that do. */
+const BLOCKS = ['ports', 'addresses', 'advertise', 'tls', 'listener'];
+const SWITCHES = ['verify_incoming', 'verify_incoming_https'];
+const MAX_DEPTH = 4;
+const MAX_RECORDS = 16;
+
+/** Adds the settings of the HTTP API under their full names, such as `ports.https` or `tls.defaults.ca_file`. */
+export function addListenerSettings(settings: Settings, { content }: ConfigurationDocument): void {
+  const add = (name: string, value: unknown, depth: number): void => {
+    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
+      settings.set(name, String(value));
+    else if (depth < MAX_DEPTH)
+      for (const record of records(value))
+        for (const [key, inner] of Object.entries(record)) add(`${name}.${key}`, inner, depth + 1);
+  };
+  for (const name of SWITCHES) add(`tls.${name}`, content[name], MAX_DEPTH);
+  for (const name of BLOCKS.filter((block) => block !== 'listener')) add(name, content[name], 0);
+  // Vault may have several listeners, whose settings must not be mixed.
+  const [listener] = records(content['listener']).flatMap((block) => records(block['tcp']));
+  if (listener !== undefined) add('listener', { ...VAULT_DEFAULTS, ...listener }, 0);
+  const joins = records(content['storage']).flatMap((block) => records(block['raft']));
+  add('listener.join', joins.flatMap((raft) => records(raft['retry_join'])).slice(0, 1), 0);
+}
+
+const VAULT_DEFAULTS = { address: '127.0.0.1:8200', tls_disable: false, tls_require_and_verify_client_cert: false };
+
+/** In JSON, a block can be a record or a list of records. */
+function records(block: unknown): Record<string, unknown>[] {
+  return (Array.isArray(block) ? (block as unknown[]).slice(0, MAX_RECORDS) : [block]).filter(isRecord);
+}
+
+function isOn(value: string | null): boolean {
+  return /^(?:1|t|true)$/i.test(value ?? '');
+}
+
+/** The first address of a list. Returns null for a template, whose result only the running server knows. */
+function firstHost(list: string): string | null {
+  const words = list.replaceAll(/\{\{.*?\}\}/gs, '{}').split(/\s+/);
+  return words.map((word) => word.replace(/^\[(.*)\]$/, '$1')).find((word) => /^[\w.:%-]+$/.test(word)) ?? null;
+}
+
+const consul: ReadListener = (settings) => {
+  const setting = (...names: string[]): string | null => firstSetting(settings, ...names);
+  const tls = (name: string, old = name.replaceAll('_', '-')): string | null =>
+    setting(`tls.https.${name}`, `tls.defaults.${name}`, old);
+  const [listener] = (['https', 'http'] as const).flatMap((scheme) => {
+    const port = Number(setting(`${scheme}-port`, `ports.${scheme}`) ?? (scheme === 'http' ? 8500 : -1));
+    const bound = setting(`addresses.${scheme}`, 'client', 'client-addr') ?? '127.0.0.1';
+    return port > 0 && !/^unix:\S+$/.test(bound)
+      ? [{ host: firstHost(bound), port, isSecure: scheme === 'https' }]
+      : [];
+  });
+  if (listener === undefined) return null;
+  const verifies = ['tls.https.verify_incoming', 'tls.defaults.verify_incoming', ...SWITCHES.map((n) => `tls.${n}`)];
+  const own = firstHost(setting('advertise', 'advertise-addr', 'bind', 'bind-addr') ?? '');
+  return {
+    ...listener,
+    advertised: null,
+    ownHost: own,
+    serverCert: tls('cert_file'),
+    authorities: [tls('ca_file') ?? []].flat(),
+    clientPairs: verifies.some((name) => isOn(setting(name))) ? keyPair(tls('cert_file'), tls('key_file')) : [],
+    peerPair: null,
+  };
+};
+
+const nomad: ReadListener = (settings) => {
+  const setting = (...names: string[]): string | null => firstSetting(settings, ...names);
+  const cert = setting('tls.cert_file');
+  return {
+    host: firstHost(setting('addresses.http', 'bind', 'bind-addr') ?? '0.0.0.0'),
+    port: Number(setting('ports.http') ?? 4646),
+    // Its certificate names the role and the region, and usually not this address.
+    advertised: null,
+    ownHost: firstHost(splitAddress(setting('advertise.http') ?? '').host),
+    isSecure: isOn(setting('tls.http')),
+    serverCert: cert,
+    authorities: [setting('tls.ca_file') ?? []].flat(),
+    clientPairs: isOn(setting('tls.verify_https_client')) ? keyPair(cert, setting('tls.key_file')) : [],
+    peerPair: null,
+  };
+};
+
+const vault: ReadListener = (settings) => {
+  const setting = (name: string): string | null => firstSetting(settings, name);
+  const address = setting('listener.address');
+  const port = Number(/:(\d+)$/.exec(address ?? '')?.[1] ?? 0);
+  if (address === null || port === 0) return null;
+  const bound = address.slice(0, address.lastIndexOf(':'));
+  const host = bound === '' ? '' : firstHost(bound);
+  // The address for clients is often that of a load balancer. The one for other members never is.
+  const api = splitAddress(addressOf(setting('api-addr') ?? ''));
+  const ownHost = firstHost(splitAddress(addressOf(setting('cluster-addr') ?? '')).host);
+  const advertised = joinAddress(api.host, api.port);
+  const cert = setting('listener.tls_cert_file');
+  const pairs = [
+    ...keyPair(setting('listener.join.leader_client_cert_file'), setting('listener.join.leader_client_key_file')),
+    ...keyPair(cert, setting('listener.tls_key_file')),
+  ];
+  return {
+    host,
+    port,
+    advertised: [ownHost, host].includes(api.host) && isGlobalAddress(advertised) ? advertised : null,
+    ownHost,
+    isSecure: !isOn(setting('listener.tls_disable')),
+    serverCert: cert,
+    authorities: ['listener.join.leader_ca_cert_file', 'listener.tls_client_ca_file'].flatMap((n) => setting(n) ?? []),
+    clientPairs: isOn(setting('listener.tls_require_and_verify_client_cert')) ? pairs : [],
+    peerPair: null,
+  };
+};
+
+export const readListener: Readonly<Record<HashicorpKind, ReadListener>> = { consul, nomad, vault };

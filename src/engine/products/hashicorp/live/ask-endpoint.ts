@@ -1,0 +1,123 @@
+import { z } from 'zod';
+import type { Connection } from '../../../live/connection.ts';
+import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import { stoppableLookup } from '../../../live/lookup.ts';
+import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
+import { APIS, CONFIGURATION, type HashicorpKind, openApi, parseAnswer } from './api.ts';
+import { isLeaderless } from './failures.ts';
+
+/** Returns null if no answer came. */
+type Get = (path: string) => Promise<HttpAnswer | null>;
+type Learn = (facts: EndpointFacts) => void;
+
+export async function askHashicorpEndpoint(
+  kind: HashicorpKind,
+  connection: Connection,
+  timeoutMs: number,
+  learn: Learn,
+): Promise<void> {
+  const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+  const endsAt = performance.now() + timeoutMs;
+  const { client, urls } = openApi(kind, connection, stoppableLookup(signal));
+  const get: Get = (path) =>
+    client.ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now() }).catch((error: unknown) => {
+      if (!(error instanceof NoAnswerError)) throw error;
+      if (error.isMismatch) learn({ state: 'denied', problem: error.message });
+      return null;
+    });
+  await (kind === 'vault' ? askVault(get, learn) : askAgent(kind, get, learn));
+}
+
+function parse<T>(schema: z.ZodType<T>, answer: HttpAnswer | null): T | null {
+  return schema.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
+}
+
+function unexpected(kind: HashicorpKind, { status, body }: HttpAnswer): EndpointFacts {
+  if (status === 401 || status === 403) return { state: 'denied', problem: 'it does not accept the token' };
+  if (/HTTP request to an HTTPS server/.test(body))
+    return { state: 'denied', problem: 'it speaks TLS: write https://' };
+  return { state: 'denied', problem: `it does not answer like ${APIS[kind].title} (HTTP ${status})` };
+}
+
+const text = z.string().optional();
+const count = z.coerce.number().optional().catch(undefined);
+
+/** What a Consul or Nomad agent says about itself. An agent that is not a server has no Raft statistics. */
+const SELF = z.object({
+  member: z.object({ name: text, tags: z.object({ id: text, dc: text, region: text, build: text }) }),
+  stats: z.object({
+    raft: z.object({ state: text, term: count, appliedindex: count, latestconfiguration: text }).optional(),
+  }),
+});
+
+/** With `stale`, a server answers from what it knows itself. The calls below `status` need no token. */
+async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<void> {
+  const [leader, peers, own] = await Promise.all(
+    ['/v1/status/leader?stale', '/v1/status/peers?stale', '/v1/agent/self'].map(get),
+  );
+  const self = parse(SELF, own ?? null);
+  const raft = self?.stats.raft;
+  if (self !== null && raft !== undefined) {
+    const { name = null, tags } = self.member;
+    learn({
+      memberId: tags.id ?? null,
+      name,
+      clusterId: tags.region ?? tags.dc ?? null,
+      version: tags.build?.split(':')[0] ?? null,
+      isLeader: raft.state === 'Leader',
+      index: raft.appliedindex ?? null,
+    });
+  }
+  if (leader == null) return;
+  const address = parse(z.string(), leader);
+  if (address === null && leader.status < 500 && !isLeaderless(leader)) return learn(unexpected(kind, leader));
+  if (address !== null && address !== '') return learn({ state: 'serving' });
+  const servers = parse(
+    z
+      .array(z.string())
+      .nullable()
+      .transform((list) => list ?? []),
+    peers?.status === 200 ? peers : null,
+  );
+  const id = self?.member.tags.id;
+  if (servers?.length === 0 && (raft?.term ?? 0) === 0)
+    learn({ state: 'empty', problem: 'it has not joined a cluster' });
+  else if (id !== undefined && raft?.latestconfiguration?.includes(id) === false && servers?.length)
+    learn({ state: 'removed', problem: 'it is not among the servers of its own configuration' });
+  else learn(NO_LEADER);
+}
+
+const VAULT_HEALTH = z.object({
+  initialized: z.boolean(),
+  sealed: z.boolean(),
+  standby: z.boolean(),
+  version: text,
+  clusterid: text,
+  removedfromcluster: z.boolean().nullish(),
+});
+const VAULT_LEADER = z.object({ raftappliedindex: count });
+const VAULT_SEAL = z.object({ initialized: z.boolean() });
+
+async function askVault(get: Get, learn: Learn): Promise<void> {
+  const answer = await get('/v1/sys/health');
+  if (answer === null) return;
+  const health = parse(VAULT_HEALTH, answer);
+  if (health === null) return learn(unexpected('vault', answer));
+  learn({ version: health.version ?? null, clusterId: health.clusterid ?? null });
+  if (health.removedfromcluster === true)
+    return learn({ state: 'removed', problem: 'it was removed from its cluster' });
+  if (health.sealed) {
+    // A node that has asked to join has no data yet, but its seal status shows that it takes keys.
+    const hasSeal = health.initialized || parse(VAULT_SEAL, await get('/v1/sys/seal-status'))?.initialized === true;
+    return learn(
+      hasSeal ? { state: 'sealed', problem: 'it is sealed' } : { state: 'empty', problem: 'it is not initialised' },
+    );
+  }
+  learn(health.standby ? NO_LEADER : { state: 'serving', isLeader: true });
+  // A standby keeps naming the last active node for ever. Only a request that it passes on shows that there is one.
+  const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
+  learn({ index: parse(VAULT_LEADER, leader)?.raftappliedindex ?? null });
+  if (passedOn?.status === 200 || passedOn?.status === 403) learn({ state: 'serving', problem: null });
+  const active = health.standby ? undefined : parse(CONFIGURATION, passedOn)?.servers?.find((server) => server.leader);
+  if (active !== undefined) learn({ memberId: active.id, name: active.name });
+}

@@ -1,0 +1,42 @@
+import type { Connection } from '../../live/connection.ts';
+import { type EndpointFacts, type EndpointState, endpointState } from '../../live/endpoint-state.ts';
+import { type PortState, probePort } from '../../live/probes.ts';
+import type { Product } from '../../products/product.ts';
+import { addressOf } from '../../system/route.ts';
+import { sleep } from '../../system/wait.ts';
+
+/** A server that answers sooner is spared the empty connection, which it would log. */
+const PROMPT_MS = 300;
+
+const WITHOUT_ANSWER: Readonly<Record<PortState, EndpointFacts>> = {
+  open: { state: 'no-leader', problem: 'it accepts connections but does not answer' },
+  closed: { state: 'closed', problem: 'nothing listens there' },
+  silent: { state: 'silent', problem: 'nothing answers there' },
+};
+
+/** Asks one endpoint about itself. It needs no leader, and a server that does not answer is a result too. */
+export async function askEndpoint(
+  product: Product,
+  connection: Connection,
+  endpoint: string,
+  timeoutMs: number,
+): Promise<EndpointState> {
+  const ask = await product.client.loadAskEndpoint();
+  const [answered, ended] = [new AbortController(), new AbortController()];
+  const timer = setTimeout(() => setImmediate(() => ended.abort()), timeoutMs);
+  let facts: EndpointFacts = {};
+  const port = sleep(Math.min(PROMPT_MS, timeoutMs / 4), answered.signal).then(() =>
+    facts.state === undefined ? probePort(addressOf(endpoint), ended.signal, connection.route) : 'open',
+  );
+  try {
+    await ask({ ...connection, endpoints: [endpoint] }, timeoutMs, (more) => (facts = { ...facts, ...more }));
+    answered.abort();
+    if (facts.state !== undefined) return endpointState(endpoint, facts);
+    const found = await port;
+    return endpointState(endpoint, { ...WITHOUT_ANSWER[found], ...(found === 'open' && facts) });
+  } finally {
+    clearTimeout(timer);
+    answered.abort();
+    ended.abort();
+  }
+}
