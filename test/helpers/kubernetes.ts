@@ -10,13 +10,14 @@ import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import type { EtcdTrio } from './etcd-trio.ts';
 import { pause } from './pause.ts';
 
-const CACHE = process.env['RAFT_INSPECTOR_KUBERNETES_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-kubernetes');
+export const KUBERNETES_CACHE =
+  process.env['RAFT_INSPECTOR_KUBERNETES_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-kubernetes');
 const LIFETIME_MS = 600_000;
 const WAIT_MS = 150_000;
 
 /** Why no control plane can be started here; null when one can. */
 export function kubernetesMissing(): string | null {
-  return fs.existsSync(path.join(CACHE, 'bin/kube-apiserver'))
+  return fs.existsSync(path.join(KUBERNETES_CACHE, 'bin/kube-apiserver'))
     ? null
     : 'kube-apiserver is not installed (scripts/kubernetes-binaries.sh)';
 }
@@ -130,7 +131,9 @@ export class ControlPlane {
     const log = fs.openSync(this.file('kubernetes.log'), 'a');
     const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     const limit = { timeout: LIFETIME_MS, killSignal: 'SIGKILL' } as const;
-    this.running.push(spawn(path.join(CACHE, 'bin', program), words, { stdio: ['ignore', log, log], ...limit }));
+    this.running.push(
+      spawn(path.join(KUBERNETES_CACHE, 'bin', program), words, { stdio: ['ignore', log, log], ...limit }),
+    );
     fs.closeSync(log);
   }
 
