@@ -6,7 +6,7 @@ import { PROGRAM } from '../../engine/model/command.ts';
 /** The root help, which lists commands by situation. Lines have at most 80 columns. */
 const ROOT_HELP = `Read, rescue, operate and drill Raft clusters.
 
-  Lost the majority  recover --help        all steps of a recovery
+  Lost the majority  recover run           back to full strength, over ssh
   Look at data       inspect member <dir>  inspect log <dir>  inspect timeline
   Every day          member list --watch   member add         leader stepdown
   Something is off   doctor                doctor host        doctor join
@@ -35,13 +35,15 @@ export interface Topic {
 
 export const TOPICS: Readonly<Record<string, Topic>> = {
   recover: {
-    intro: `Recover a cluster that lost its majority: pick the surviving data directory to continue from, turn it
-into a cluster of one, and add members again. Stop the surviving members first.
+    intro: `Recover a cluster that lost its majority. recover run does everything over ssh, and ends at full strength.
 
-Only apply, undo, fence and bootstrap change data, and only with --execute. apply makes a backup first.`,
+To take the steps one by one, stop the surviving members, pick the data directory to continue from, turn it into a
+cluster of one, and add members again.
+
+Only run, apply, undo, fence and bootstrap change data, and only with --execute or after asking. They keep the old data.`,
     order:
       'pick plan rehearse apply verify member:add ' +
-      'undo status bootstrap collect compare show lint diff fence report runbook:render',
+      'run undo status bootstrap collect compare show lint diff fence report runbook:render',
     steps: 6,
   },
   inspect: {

@@ -23,6 +23,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
+import { findRunToUndo, undoRunAnswer } from '../../cli/recover/undo-run.ts';
+import type { RunUndoReport } from '../../engine/workflows/recover/run/undo.ts';
 
 /** Without a plan: what can be undone. */
 interface UndoList {
@@ -32,9 +34,12 @@ interface UndoList {
 /** The requested plan, the command as it was given, and the plan's disks. */
 type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: string | null; disks: DisksOfPlan };
 
-export default class RecoverUndo extends CaseCommand<UndoReport | UndoList> {
-  static override summary = 'Restore the data as it was before recover apply';
-  static override description = `Without a plan, lists the plans that can be undone. The backup is verified, restored in
+export default class RecoverUndo extends CaseCommand<UndoReport | UndoList | RunUndoReport> {
+  static override summary = 'Restore the data as it was before recover run or recover apply';
+  static override description = `After recover run, this puts the old data and settings back on every host, and starts
+the servers that were running before.
+
+Otherwise, without a plan, it lists the plans that can be undone. The backup is verified, restored in
 the work directory (usually next to the data, ending in .ri), and then renamed into place. File names, contents, modes,
 owners and times are all restored.
 
@@ -58,9 +63,14 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     ...changeFlags,
   };
 
-  protected async execute(): Promise<Answer<UndoReport | UndoList>> {
+  protected async execute(): Promise<Answer<UndoReport | UndoList | RunUndoReport>> {
     const { args, flags } = await this.parse(RecoverUndo);
     const overrides = this.checkOverrides(OVERRIDES['recover undo']);
+    const run = args.plan === undefined && flags.data === undefined ? findRunToUndo(flags.case) : null;
+    if (run !== null) {
+      this.keepIn(run.caseDir);
+      return undoRunAnswer(run, flags, overrides.size > 0, (resume) => this.changing(resume));
+    }
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
     const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;

@@ -48,12 +48,14 @@ export function unknownService(host: Host, program: string, findProcesses: FindP
   };
 }
 
-export function unknownServiceError(host: Host, program: string): UsageError {
-  return new UsageError(
+export function unknownServiceError(host: Host, program: string): UnknownServiceError {
+  return new UnknownServiceError(
     `no systemd unit or static pod runs ${program} on ${host.name}, so it is not known how to stop and start it`,
     'Give the commands that do this on a host with --service-stop and --service-start',
   );
 }
+
+export class UnknownServiceError extends UsageError {}
 
 export interface ServiceCommands {
   readonly program: string;

@@ -1,6 +1,7 @@
 // Every rule by which a command can refuse. `npm run docs` generates docs/refusals.md from it. The rest of the source
 // imports only the type `RuleId`, so that no command loads these texts.
 import { APPLYING, FENCING, RESTORING } from './applying.ts';
+import { RUNNING } from './hosts.ts';
 import { LEADERSHIP, MEMBERSHIP, REQUESTS } from './live.ts';
 import { DRILLS, NODES, RUNBOOKS, UPGRADES } from './operations.ts';
 import { PLANNING, READING } from './planning.ts';
@@ -13,6 +14,7 @@ export const SECTIONS = [
   HASHICORP,
   EMBEDDED,
   APPLYING,
+  RUNNING,
   RESTORING,
   FENCING,
   MEMBERSHIP,

@@ -11,6 +11,7 @@ export const OVERRIDES = {
   'recover apply': APPLY,
   'recover rehearse': APPLY,
   'recover bootstrap': [...PLAN, ...APPLY],
+  'recover run': ['certain-loss', 'quorum-present', 'others-unidentified', 'unverified-snapshot'],
   'recover undo': ['data-moved-on'],
   'snapshot restore': ['unverified-snapshot'],
   'leader stepdown': ['target-lagging'],

@@ -56,6 +56,7 @@ export interface CommandTable<Arg> {
   'recover plan': { args: readonly Arg[]; switches: 'allow-learner' | 'allow-removed'; options: 'source' | 'in-doubt' | 'new-cluster-id' | 'bump-revision' | 'self-address' | 'new-address' | 'raft-protocol' | 'target-members' | 'output' | 'o' | 'case' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
   'recover rehearse': { args: readonly [Arg?]; switches: never; options: 'data' | 'scratch' | 'binary' | 'case' | 'encryption-key-file' | 'encryption-key-command' };
   'recover report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'case' };
+  'recover run': { args: readonly []; switches: 'skip-rehearsal' | 'execute'; options: 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'snapshot' | 'keep' | 'replace' | 'target-members' | 'bump-revision' | 'binary' | 'case' | 'confirm' | 'endpoint' | 'profile' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'recover show': { args: readonly [Arg?]; switches: never; options: 'case' };
   'recover status': { args: readonly [Arg?]; switches: never; options: 'data' | 'case' };
   'recover undo': { args: readonly [Arg?]; switches: 'execute'; options: 'data' | 'case' | 'confirm' };

@@ -35,10 +35,7 @@ type Asked = VoterAnswer & { readonly name: string };
  * @throws {RefusedError} `others-alive` while a majority of the voters runs. It cannot be overridden.
  * @throws {RefusedError} `others-unidentified` while something answers at the addresses of a majority.
  */
-export async function checkOthersAreDown(
-  job: RecoveryJob<ApplyWorld>,
-  stage: 'before' | 'begun' = 'before',
-): Promise<CheckOutcome> {
+export async function checkOthersAreDown(job: OthersJob, stage: 'before' | 'begun' = 'before'): Promise<CheckOutcome> {
   const { plan, dataDir, world } = job;
   const voters = plan.cluster.members.filter((member) => member.role === 'voter');
   const isOther = ({ id }: { id: string }): boolean =>
@@ -72,7 +69,12 @@ export async function checkOthersAreDown(
   return `no other voter answers (${listNames(onDisk.filter(isOther))})`;
 }
 
-async function ask({ plan, world }: RecoveryJob<ApplyWorld>, voters: readonly OtherVoter[]): Promise<Asked[]> {
+/** The part of a job that is needed to ask the other voters. */
+type OthersJob = Pick<RecoveryJob, 'plan' | 'dataDir' | 'shortId' | 'lifted'> & {
+  readonly world: Pick<ApplyWorld, 'askOthers' | 'readClientAddresses'>;
+};
+
+async function ask({ plan, world }: OthersJob, voters: readonly OtherVoter[]): Promise<Asked[]> {
   const answers = await world.askOthers({
     store: plan.store,
     product: plan.product,
@@ -113,11 +115,7 @@ function isMajority(asked: readonly Asked[], ...lives: VoterAnswer['life'][]): b
   return asked.filter(({ life }) => lives.includes(life)).length > asked.length / 2;
 }
 
-function refuseLivingMajority(
-  { plan, shortId }: RecoveryJob,
-  asked: readonly Asked[],
-  stage: 'before' | 'begun',
-): void {
+function refuseLivingMajority({ plan, shortId }: OthersJob, asked: readonly Asked[], stage: 'before' | 'begun'): void {
   if (!isMajority(asked, 'lives')) return;
   const alive = asked.filter(({ life }) => life === 'lives');
   const who =

@@ -225,7 +225,13 @@ async function openSnapshot(
   return isDirectory(found) ? { path: found, [Symbol.dispose]() {} } : openPlainSnapshot(found);
 }
 
-async function verifyForRestore({ file, overrides, progress, keys }: RestoreRequest): Promise<SnapshotFileReport> {
+/** @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`. */
+export async function verifyForRestore({
+  file,
+  overrides,
+  progress,
+  keys,
+}: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys'>): Promise<SnapshotFileReport> {
   const { reports, findings } = await verifySnapshotPath(file, {
     depth: 'restore',
     makeRoom: scratchRoom,

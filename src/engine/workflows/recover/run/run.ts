@@ -1,22 +1,209 @@
-import type { Host } from '../../../hosts/host.ts';
-import type { RunEvent, RunReport } from '../../../model/run-report.ts';
-import type { ClusterAccess } from '../../hosts/access.ts';
-import type { ServerHints } from '../../hosts/find-server.ts';
+import crypto from 'node:crypto';
+import path from 'node:path';
+import { DriftError, type InspectorError, PartialError } from '../../../errors.ts';
+import { unknownServiceError } from '../../../hosts/command-service.ts';
+import type { Host, HostError } from '../../../hosts/host.ts';
+import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
+import type { RunReport } from '../../../model/run-report.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { checkNewIdentity } from '../../hosts/join.ts';
+import { operatorName } from '../plan/operator.ts';
+import { verifyForRestore } from '../restore/restore.ts';
+import { chooseCourse } from './choose.ts';
+import { type Course, hostsWith, names } from './course.ts';
+import { type HostsPick, planRecovery } from './disks.ts';
+import { growCluster } from './grow.ts';
+import type { RunOptions } from './options.ts';
+import { rebuildCluster, restoreFor } from './rebuild.ts';
+import { incidentReport, keepReport, previewCourse } from './report.ts';
+import { chooseCase, RunCase, undoRunCommand } from './run-case.ts';
+import { Steps } from './steps.ts';
+import { onReachable, type Survey, surveyHosts } from './survey.ts';
 
-export interface RunOptions {
-  readonly hosts: readonly Host[];
-  readonly hints: ServerHints;
-  readonly access: ClusterAccess;
-  readonly caseDir?: string | undefined;
-  readonly snapshot?: string | undefined;
-  readonly unsealCommand?: string | undefined;
-  /** The version of this tool. */
-  readonly tool: string;
-  /** Set if the caller holds the lock on the hosts. */
-  readonly isLocked?: boolean;
-  /** Called when a step begins, with `endedAt` null, and when it ends. */
-  readonly onEvent?: ((event: RunEvent) => void) | undefined;
+export type { RunOptions };
+
+export interface PreparedRun {
+  readonly preview: RunReport;
+  /** With the situation `conflict`, what a person has to decide. */
+  readonly conflict: InspectorError | null;
+  /** Whether `execute` has anything to do or to record. */
+  readonly hasWork: boolean;
+  /**
+   * Carries out the preview, and releases the locks. The result is `partial` if voters are still missing.
+   * @throws {DriftError} `hosts-changed`, if the preview no longer holds.
+   */
+  execute(): Promise<RunReport>;
+  /** The incident as far as it has got, for the answer after a failure. Null if nothing was begun. */
+  soFar(): RunReport | null;
+  /** Releases the locks of a run that is not executed. */
+  release(): Promise<void>;
 }
 
-/** Surveys the hosts and chooses what to do. Nothing on a host changes until `execute` is called. */
-export declare function prepareRun(options: RunOptions): Promise<{ preview: RunReport; execute(): Promise<RunReport> }>;
+interface Assessment {
+  readonly survey: Survey;
+  readonly course: Course;
+  readonly pick: HostsPick | null;
+  readonly preview: RunReport;
+}
+
+/**
+ * Surveys the hosts and chooses what to do. Nothing on a host changes until `execute` is called. The data of hosts that
+ * do not serve is copied into the case, where it is read and later serves as their backup.
+ * @throws {HostError} If a host answers and cannot be used.
+ */
+export async function prepareRun(options: RunOptions): Promise<PreparedRun> {
+  const run = new Run(options);
+  try {
+    return await run.prepare();
+  } catch (error) {
+    await run.release();
+    throw error;
+  }
+}
+
+class Run {
+  private readonly runCase: RunCase;
+  private lock: HostLock | null = null;
+  private snapshot: SnapshotFileReport | null = null;
+  private isBegun = false;
+
+  constructor(private readonly options: RunOptions) {
+    this.runCase = new RunCase(options.caseDir ?? chooseCase(options.hosts));
+  }
+
+  async prepare(): Promise<PreparedRun> {
+    const { snapshot: file, overrides = [], progress, keys, isConfirmed = false, isLocked = false } = this.options;
+    if (file !== undefined)
+      this.snapshot = await verifyForRestore({ file, overrides, progress, ...(keys && { keys }) });
+    const isFinal = isConfirmed || isLocked;
+    const first = await this.assess(isFinal ? await this.lockReachable() : []);
+    if (!isFinal) await this.checkAhead(first);
+    // The case stays free while the operator reads the preview.
+    if (!isFinal) this.runCase.close();
+    const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
+    const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
+    return {
+      preview: first.preview,
+      conflict: first.course.conflict,
+      hasWork,
+      release: () => this.release(),
+      soFar: () => (this.isBegun ? incidentReport(this.runCase.journal, 'partial', 0) : null),
+      execute: async () => {
+        try {
+          if (first.course.conflict !== null) throw first.course.conflict;
+          if (!hasWork) return withoutChange(first.preview);
+          return await this.execute(isFinal ? first : await this.assessAgain(first));
+        } finally {
+          await this.release();
+        }
+      },
+    };
+  }
+
+  async release(): Promise<void> {
+    this.runCase.close();
+    await this.lock?.release();
+    this.lock = null;
+  }
+
+  /** Returns the hosts that cannot be reached. */
+  private async lockReachable(known: readonly HostError[] = []): Promise<HostError[]> {
+    if (this.options.isLocked === true) return [];
+    const hosts = this.options.hosts.filter(({ name }) => !known.some(({ host }) => host === name));
+    const { found, missing } = await onReachable(hosts, async (host): Promise<Host> => (await host.run(':'), host));
+    this.lock = await lockHosts(found, `${operatorName()}, recover run`);
+    this.runCase.reload();
+    return [...known, ...missing];
+  }
+
+  private async assess(missing: readonly HostError[]): Promise<Assessment> {
+    const { options, runCase, snapshot } = this;
+    if (runCase.journal.isOpen && runCase.journal.all('undoing').length > 0)
+      throw new PartialError(`the undo of the run in ${runCase.directory} was interrupted`, 'Finish it first', {
+        next: [undoRunCommand(runCase.directory)],
+      });
+    const survey = await surveyHosts(options, missing);
+    const { course: chosen, pick } = await chooseCourse({ survey, runCase, options, snapshot });
+    refuseUnknownServices(chosen);
+    const renamed = hostsWith(chosen, 'recover', 'restore', 'rejoin', 'join');
+    const warnings = await Promise.all(renamed.map(({ server }) => checkNewIdentity(server, options)));
+    const course = { ...chosen, risks: [...chosen.risks, ...new Set(warnings.filter((text) => text !== null))] };
+    return { survey, course, pick, preview: previewCourse(course, survey, runCase.journal, options) };
+  }
+
+  /** Makes the plan and throws it away, so that the operator learns of a refusal before confirming. */
+  private async checkAhead({ course, pick }: Assessment): Promise<void> {
+    if (pick === null) return;
+    if (course.situation === 'recover') await planRecovery(pick, this.options);
+    for (const host of hostsWith(course, 'restore'))
+      await restoreFor(host, this.options, path.join(this.runCase.directory, 'preview'), false);
+  }
+
+  /** Anything may have happened while the operator read the preview, including another operator's run. */
+  private async assessAgain(first: Assessment): Promise<Assessment> {
+    const now = await this.assess(await this.lockReachable(first.survey.missing));
+    const outline = ({ preview }: Assessment): string =>
+      JSON.stringify([
+        preview.situation,
+        preview.confirm,
+        preview.loss.verdict,
+        preview.hosts.map(({ action }) => action),
+      ]);
+    if (outline(now) === outline(first))
+      return { ...now, preview: { ...now.preview, startedAt: first.preview.startedAt } };
+    throw new DriftError(
+      'hosts-changed',
+      `the hosts have changed since the preview. ${now.course.summary}`,
+      'Nothing was changed. Run the command again to see the new preview',
+    );
+  }
+
+  private async execute({ survey, course, pick, preview }: Assessment): Promise<RunReport> {
+    const { runCase, options } = this;
+    runCase.open();
+    const { journal } = runCase;
+    const runId = journal.isOpen ? journal.all('confirmed')[0]?.runId : undefined;
+    journal.note({
+      event: 'confirmed',
+      runId: runId ?? newRunId(),
+      by: operatorName(),
+      preview,
+      targets: options.hosts.map(({ target }) => target),
+      hints: options.hints,
+      running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
+    });
+    this.isBegun = true;
+    const steps = new Steps(runCase, options, this.lock);
+    try {
+      const [source] = hostsWith(course, 'recover', 'restore');
+      if (source !== undefined) await rebuildCluster(steps, course, source, pick);
+      const voters = (await growCluster(steps, course)).members.filter(({ role }) => role === 'voter');
+      const healthy = voters.filter((voter) => voter.healthy).length;
+      const isComplete = healthy === voters.length && healthy >= preview.voters.wanted;
+      if (isComplete) journal.note({ event: 'done' });
+      const report = incidentReport(journal, isComplete ? 'done' : 'partial', healthy);
+      await keepReport(report, options.tool);
+      return report;
+    } catch (error) {
+      // The report must not hide the error, which may be a full disk on this machine.
+      if (journal.isOpen) await keepReport(incidentReport(journal, 'partial', 0), options.tool).catch(() => {});
+      throw error;
+    }
+  }
+}
+
+/** Names what the hosts keep of this incident. The time comes first, so that a listing shows the order. */
+function newRunId(): string {
+  const time = new Date().toISOString().replaceAll(/[-:]|\..*/g, '');
+  return `${time}Z-${crypto.randomBytes(2).toString('hex')}`;
+}
+
+function withoutChange(preview: RunReport): RunReport {
+  const isComplete = preview.situation === 'healthy' && preview.voters.healthy >= preview.voters.wanted;
+  return { ...preview, state: isComplete ? 'done' : 'partial' };
+}
+
+function refuseUnknownServices({ hosts }: Course): void {
+  const unknown = hosts.find(({ host, action }) => action !== 'keep' && host.server.service.kind === 'unknown')?.host;
+  if (unknown !== undefined) throw unknownServiceError(unknown.server.host, unknown.server.service.title);
+}

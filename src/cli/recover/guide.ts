@@ -1,0 +1,60 @@
+import { DeclinedError, InspectorError } from '../../engine/errors.ts';
+import { commandText } from '../../engine/model/command.ts';
+import type { LiveFlagValues } from '../cluster/live-flags.ts';
+import type { HostFlagValues } from '../flags/hosts.ts';
+import { promptFor } from '../frame/change-command.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { isTerminal, writeError } from '../frame/output.ts';
+
+// The questions of `recover run` on a terminal.
+
+export function isGuidable(): boolean {
+  return isTerminal(0) && isTerminal(2);
+}
+
+async function ask(message: string): Promise<string> {
+  try {
+    return (await promptFor<string>({ type: 'input', message })).trim();
+  } catch (cause) {
+    throw new DeclinedError('interrupted; nothing was changed', '', { cause });
+  }
+}
+
+/** @throws {DeclinedError} If the operator gives no answer. */
+async function demand(message: string): Promise<string> {
+  const answer = await ask(message);
+  if (answer === '') throw new DeclinedError('no answer was given; nothing was changed', '');
+  return answer;
+}
+
+export async function askForHosts(): Promise<string[]> {
+  writeError(
+    'Name all machines of the cluster, including lost ones, as you would for ssh.\n' +
+      'Nothing is changed until you have seen a preview and confirmed it.\n',
+  );
+  return (await demand('Hosts:')).split(/[\s,]+/).filter((name) => name !== '');
+}
+
+export async function askForService(why: string): Promise<Pick<HostFlagValues, 'service-stop' | 'service-start'>> {
+  writeError(`${escapeControl(why.charAt(0).toUpperCase() + why.slice(1))}.\n`);
+  return {
+    'service-stop': await demand('Command that stops it, as root:'),
+    'service-start': await demand('Command that starts it, as root:'),
+  };
+}
+
+/** The work is done by now, so nothing that happens here is a failure of the command. */
+export async function offerProfile(flags: HostFlagValues & Omit<LiveFlagValues, 'lab'>, kind: string): Promise<void> {
+  try {
+    const name = await ask('Name under which to save these hosts as a profile (Enter skips):');
+    if (name === '') return;
+    const { saveProfile } = await import('../../engine/workflows/connect/save-profile.ts');
+    const file = saveProfile(name, { ...flags, 'cluster-kind': kind }, process.env);
+    writeError(
+      `${escapeControl(`Saved in ${file}. Next time: ${commandText('recover run', [], { profile: name })}`)}\n`,
+    );
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    if (!(error instanceof DeclinedError)) writeError(`No profile was saved: ${escapeControl(error.message)}\n`);
+  }
+}

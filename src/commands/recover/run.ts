@@ -1,0 +1,200 @@
+import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { flagsIn, givenFlags, splitCommas, textFlag } from '../../cli/flags/common.ts';
+import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
+import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
+import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { changeFlags, consentTo, executeFlags, PartlyDoneError } from '../../cli/frame/change-command.ts';
+import { withPartialResult } from '../../cli/frame/failure.ts';
+import { toolProgram } from '../../cli/practice/lab-frame.ts';
+import { CaseCommand } from '../../cli/recover/case-command.ts';
+import { askForHosts, askForService, isGuidable, offerProfile } from '../../cli/recover/guide.ts';
+import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
+import { RunProgress } from '../../cli/recover/run-progress.ts';
+import { runLines } from '../../cli/render/run.ts';
+import { EXIT, InspectorError, UsageError } from '../../engine/errors.ts';
+import { UnknownServiceError } from '../../engine/hosts/command-service.ts';
+import { command, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { finding } from '../../engine/model/finding.ts';
+import type { RunReport } from '../../engine/model/run-report.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { type PreparedRun, prepareRun } from '../../engine/workflows/recover/run/run.ts';
+import type { Interfaces } from '@oclif/core';
+
+const choices = flagsIn('CHOICES');
+const { lab: _lab, ...clusterFlags } = liveFlags;
+
+type RunFlags = Interfaces.InferredFlags<typeof RecoverRun.flags>;
+
+export default class RecoverRun extends CaseCommand<RunReport> {
+  static override summary = 'Bring a cluster back to full strength, over ssh';
+  static override description = `Surveys the hosts and chooses the least invasive way: start what is stopped, replace
+members while a majority lives, recover from the best survivor, or restore a snapshot. Without --execute, it only shows
+what it would do. On a terminal and without --host, it asks for the hosts and guides you.
+
+The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The copies, the journal and the
+report are kept in a case directory on this machine.
+
+After an interruption, or when a missing host is back, run the same command in the same directory. recover undo puts
+the old cluster back.
+
+Exits 0 when the cluster has all its voters and they are healthy, 8 while voters are missing, 4 if the hosts disagree,
+and 9 if there is no data to recover from.`;
+  static override examples = [
+    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3',
+    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3 --execute --confirm 8c6d8b45',
+    '<%= config.bin %> recover run --profile production --snapshot backup.db',
+  ];
+  static override flags = {
+    ...hostFlags,
+    ...joinFlags,
+    snapshot: choices.text('<file>', 'Snapshot to restore if no host holds as much'),
+    keep: choices.text('<host>', 'If the hosts disagree, keep the cluster of this host and set all other data aside'),
+    replace: choices.texts('<host>', 'Set the data of these hosts aside and add them afresh, whatever it holds'),
+    'target-members': choices.count(1, 'Number of voters at full strength (default: as many as before)'),
+    'bump-revision': choices.count(0, BUMP_SUMMARY),
+    binary: choices.text('<file>', 'Server program for the rehearsal (default: ETCD_BINARY and its like, then PATH)'),
+    'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
+    case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
+    ...changeFlags,
+    ...clusterFlags,
+    ...encryptionFlags,
+  };
+
+  private readonly steps = new RunProgress(() => this.clearProgress());
+
+  protected async execute(): Promise<Answer<RunReport>> {
+    const { flags } = await this.parse(RecoverRun);
+    this.checkOverrides(OVERRIDES['recover run']);
+    const named = await openHosts({ ...flags, lab: undefined });
+    if (named !== null) return this.runOn(named, flags, false);
+    if (this.globals.json || !isGuidable())
+      throw new UsageError('no hosts given', 'Name the machines of the cluster: --host <name>,<name>,<name>');
+    return this.guide({ ...flags, host: await askForHosts() });
+  }
+
+  /** Asks for what the hosts do not show, and then goes on as if --execute had been given. */
+  private async guide(flags: RunFlags): Promise<Answer<RunReport>> {
+    const opened = (await openHosts({ ...flags, lab: undefined })) as OpenedHosts;
+    try {
+      const answer = await this.runOn(opened, { ...flags, execute: true }, true);
+      if (!this.globals.yes && answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
+      return answer;
+    } catch (error) {
+      if (!(error instanceof UnknownServiceError) || flags['service-stop'] !== undefined) throw error;
+      this.clearProgress();
+      return this.guide({ ...flags, ...(await askForService(error.message)) });
+    }
+  }
+
+  private async runOn(opened: OpenedHosts, flags: RunFlags, isGuided: boolean): Promise<Answer<RunReport>> {
+    let prepared: PreparedRun | undefined;
+    try {
+      prepared = await this.prepare(opened, flags);
+      this.clearProgress();
+      return await this.carryOut(prepared, flags, isGuided);
+    } finally {
+      this.steps.end();
+      await prepared?.release();
+      await opened.close();
+    }
+  }
+
+  private prepare(opened: OpenedHosts, flags: RunFlags): Promise<PreparedRun> {
+    const { quiet, override } = this.globals;
+    const rehearsal = {
+      program: toolProgram(this.config.root),
+      binary: flags.binary,
+      encryption: parseKeySource(flags),
+      user: clientEnvironment('etcd', process.env).user,
+    };
+    return prepareRun({
+      ...opened,
+      ...joinOptions(flags),
+      ...keysFrom(flags),
+      tool: this.config.version,
+      caseDir: flags.case,
+      snapshot: flags.snapshot,
+      keep: flags.keep,
+      replace: splitCommas(flags.replace ?? []),
+      targetMembers: flags['target-members'],
+      bumpRevision: flags['bump-revision'],
+      overrides: override,
+      rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
+      isConfirmed: flags.execute === true && flags.confirm !== undefined,
+      progress: this.progress,
+      ...(!quiet && { onEvent: (event) => this.steps.show(event), onWait: (text) => this.steps.wait(text) }),
+    });
+  }
+
+  private async carryOut(prepared: PreparedRun, flags: RunFlags, isGuided: boolean): Promise<Answer<RunReport>> {
+    const { preview, conflict, hasWork } = prepared;
+    const shown = this.commandAsGiven(flags);
+    const severe = whySevere(preview);
+    const again = withFlags(shown, executeFlags(preview.confirm, true));
+    this.keepIn(preview.caseDir);
+    if (conflict !== null) {
+      const rule = 'rule' in conflict && typeof conflict.rule === 'string' ? conflict.rule : 'no-source';
+      return {
+        data: preview,
+        findings: [finding(rule, 'error', preview.summary, { fix: conflict.hint })],
+        findingsDecide: false,
+        exits: [conflict.exitCode],
+        next: conflict.next,
+        screen: (style) => runLines(preview, style, conflict.hint),
+      };
+    }
+    // A command that is repeated after its work is done still carries the id of the cluster that it replaced.
+    const consent = !hasWork
+      ? flags.execute
+        ? 'go'
+        : 'preview'
+      : await consentTo({
+          ...flags,
+          clusterId: preview.confirm,
+          isLab: false,
+          severe: severe ?? (isGuided ? 'it starts servers' : null),
+          preview: (style) => [...runLines(preview, style), '', `  Cluster id: ${preview.confirm}`],
+        });
+    if (consent === 'preview')
+      return { data: preview, next: hasWork ? [again] : [], screen: (style) => runLines(preview, style) };
+
+    if (hasWork) this.changing(again, () => prepared.soFar());
+    this.steps.begin(preview);
+    const report = await prepared.execute().catch((error: unknown) => {
+      throw interrupted(error, prepared.soFar(), again);
+    });
+    const isDone = report.state === 'done';
+    return {
+      data: report,
+      exits: isDone ? [] : [EXIT.partial],
+      next: isDone ? [] : [hasWork ? again : shown],
+      screen: (style) => runLines(report, style),
+    };
+  }
+
+  /** The command without --execute. The command that unseals may hold keys, so it is never repeated. */
+  private commandAsGiven(flags: RunFlags): ToolCommand<'recover run'> {
+    const given = { ...flags, host: flags.host && [flags.host.join(',')], execute: false, confirm: undefined };
+    return command('recover run', [], {
+      ...givenFlags(RecoverRun.flags, given),
+      override: this.globals.override,
+      ...(flags['unseal-command'] !== undefined && { 'unseal-command': placeholder('command') }),
+    });
+  }
+}
+
+/** Starting servers needs no confirmation. */
+function whySevere({ source, hosts }: RunReport): string | null {
+  if (source !== null) return `the cluster is rebuilt from ${source}`;
+  return hosts.some(({ action }) => action === 'rejoin' || action === 'join') ? 'members are replaced' : null;
+}
+
+/** A host that fails after the run has begun leaves it partly done, and the same command continues it. */
+function interrupted(error: unknown, soFar: RunReport | null, again: ToolCommand<'recover run'>): unknown {
+  if (!(error instanceof InspectorError) || soFar === null) return error;
+  const isPartial = error.exitCode === EXIT.unreachable || error.exitCode === EXIT.usage;
+  const reported = isPartial ? new PartlyDoneError(error.message, error.hint, { cause: error }) : error;
+  return withPartialResult(reported, { data: soFar, next: [...error.next, again] });
+}

@@ -1,0 +1,197 @@
+import { DriftError } from '../../../errors.ts';
+import { setDataAside } from '../../../hosts/data.ts';
+import { HostError } from '../../../hosts/host.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
+import { mayPass } from '../../../live/failures.ts';
+import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { REAL_CLOCK, retry, waitUntil } from '../../../system/wait.ts';
+import { findDependents } from '../../hosts/dependents.ts';
+import { joinHost, startServers } from '../../hosts/join.ts';
+import { planMembership } from '../../membership/plan.ts';
+import { runMembership, waitForMember } from '../../membership/run.ts';
+import { type Course, hostsWith } from './course.ts';
+import { settleAll } from './disks.ts';
+import type { Steps } from './steps.ts';
+import { findMember, isConfiguredAs, type SurveyedHost } from './survey.ts';
+
+const CALL_MS = 5000;
+const SETTLE_MS = 60_000;
+
+/** Brings every host of the course into the cluster, one at a time, and returns the members as they are afterwards. */
+export async function growCluster(steps: Steps, course: Course): Promise<MemberList> {
+  const joiners = hostsWith(course, 'rejoin', 'join');
+  const starters = hostsWith(course, 'start');
+  const members = hostsWith(course, 'keep', 'recover', 'restore', 'start');
+  // Old members must not disturb the cluster, or serve clients beside it, while they wait for their turn.
+  const isRebuilt = hostsWith(course, 'recover', 'restore').length > 0;
+  const strays = isRebuilt || steps.journal.rebuild === null ? [] : joiners.filter((host) => !isUnderWay(steps, host));
+  await settleAll(strays.map((host) => steps.stop(host)));
+
+  // None of them may get a leader before the others have started.
+  await settleAll(
+    starters.map((host) =>
+      steps.take('start', host, async () => {
+        await startServers([host.server], steps.startOptions);
+        return 'on its own data';
+      }),
+    ),
+  );
+  await withCluster(steps, members, (cluster) => listMembers(cluster));
+  steps.noteServing();
+  await restartClients(steps, members);
+
+  for (const host of starters) await makeVoter(steps, host, members);
+  // A member that was half added keeps the cluster from taking another.
+  const inOrder = [...joiners].sort((a, b) => Number(isUnderWay(steps, b)) - Number(isUnderWay(steps, a)));
+  for (const host of inOrder) {
+    await rejoin(steps, host, members, isRebuilt || strays.includes(host));
+    members.push(host);
+    await restartClients(steps, [host]);
+  }
+  return checkMembers(steps, members);
+}
+
+/** Whether an interrupted run has started this server as a new member. It may be a voter by now. */
+function isUnderWay({ journal }: Steps, host: SurveyedHost): boolean {
+  return journal.rejoin(host.name)?.stage === 'joining' && (host.isRunning || !host.hasFiles);
+}
+
+async function withCluster<T>(
+  steps: Steps,
+  hosts: readonly SurveyedHost[],
+  work: (cluster: LiveCluster) => Promise<T>,
+) {
+  const cluster = await steps.options.access.open(hosts.map(({ server }) => server));
+  return work(cluster).finally(() => cluster.close());
+}
+
+/** Lists the members of a cluster that has just proved its majority. */
+function listMembers(cluster: LiveCluster): Promise<MemberList> {
+  const list = async (): Promise<MemberList> => {
+    await cluster.probe({ timeoutMs: CALL_MS });
+    return cluster.memberList({ timeoutMs: CALL_MS });
+  };
+  return retry(list, { timeoutMs: SETTLE_MS, intervalMs: 100, retryOn: mayPass });
+}
+
+/** Waits until a started member has caught up, and promotes it if it is a learner. */
+async function makeVoter(steps: Steps, host: SurveyedHost, members: readonly SurveyedHost[]): Promise<void> {
+  await withCluster(steps, members, async (cluster) => {
+    const list = await listMembers(cluster);
+    const member = findMember(list, host);
+    if (member === undefined || (member.healthy && member.role === 'voter')) return;
+    await steps.take('join', host, async () => {
+      const { timeoutMs, progress } = steps.joinOptions;
+      await waitForMember(cluster, member.id, { ...REAL_CLOCK, timeoutMs, ...(progress && { progress }) });
+      if (member.role === 'voter' || host.server.product.membership.joinsByItself) return 'it has caught up';
+      await changeMembers(steps, cluster, { kind: 'promote', id: member.id });
+      return 'it has caught up, and is a voter';
+    });
+  });
+}
+
+async function rejoin(steps: Steps, host: SurveyedHost, members: readonly SurveyedHost[], isStopped: boolean) {
+  const { journal } = steps;
+  const before = journal.rejoin(host.name);
+  const isContinued = before !== null && (before.stage === 'setting-aside' || isUnderWay(steps, host));
+  const changeId = isContinued ? before.changeId : journal.nextChangeId();
+  if (!isUnderWay(steps, host)) {
+    if (!isStopped) {
+      await withCluster(steps, members, async (cluster) => refuseNeededVoter(await listMembers(cluster), host));
+      await steps.stop(host);
+    }
+    if (!isContinued) journal.note({ event: 'change', host: host.name, changeId });
+    await steps.take('set-aside', host, async () => {
+      const { keptIn } = await setDataAside(host.server.data, changeId);
+      return keptIn === null ? { skipped: 'there is no data' } : `the old data is in ${keptIn}`;
+    });
+    journal.note({ event: 'set-aside', host: host.name });
+  }
+
+  await removeSilentMembers(steps, host, members);
+  await steps.take('join', host, async () => {
+    const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId };
+    const { memberId, changedFiles } = await joinHost(host.server, options).catch((error: unknown) => {
+      // After a lost connection the join goes on. After any other failure, the next run judges the host afresh.
+      if (!(error instanceof HostError)) journal.note({ event: 'join-failed', host: host.name });
+      throw error;
+    });
+    return `voter ${memberId}${changedFiles.length === 0 ? '' : `; changed ${showList(changedFiles)}`}`;
+  });
+  journal.note({ event: 'joined', host: host.name });
+}
+
+/** The member may have recovered since the survey, and another one failed. */
+function refuseNeededVoter(list: MemberList, host: SurveyedHost): void {
+  const member = findMember(list, host);
+  if (member?.role !== 'voter' || !member.healthy || list.failuresTolerated > 0) return;
+  throw new DriftError(
+    'hosts-changed',
+    `the cluster now needs ${host.name} for its majority`,
+    `Nothing was changed on ${host.name}. Run the command again to see the new preview`,
+  );
+}
+
+/** A cluster takes no new member while others are down. The joining host's own member is left to `joinHost`. */
+async function removeSilentMembers(steps: Steps, joiner: SurveyedHost, members: readonly SurveyedHost[]) {
+  await withCluster(steps, members, async (cluster) => {
+    const list = await listMembers(cluster);
+    for (const member of list.members) {
+      const isOurs = [joiner, ...members].some(
+        (host) => isConfiguredAs(host, member) || findMember(list, host) === member,
+      );
+      if (member.healthy || isOurs) continue;
+      await steps.take('remove', null, async () => {
+        await changeMembers(steps, cluster, { kind: 'remove', id: member.id });
+        return `${nameOf(list, member.id)}, which does not answer`;
+      });
+    }
+  });
+}
+
+async function changeMembers(steps: Steps, cluster: LiveCluster, request: { kind: 'promote' | 'remove'; id: string }) {
+  const plan = planMembership(request, await listMembers(cluster), cluster.kind);
+  const journal = { started() {}, ended() {} };
+  const { failure } = await runMembership(cluster, plan, {
+    ...REAL_CLOCK,
+    timeoutMs: steps.startOptions.timeoutMs,
+    journal,
+  });
+  if (failure !== null) throw failure;
+}
+
+/** Programs that cache the cluster's data would go on serving what a rebuild has taken back. */
+async function restartClients(steps: Steps, hosts: readonly SurveyedHost[]): Promise<void> {
+  const { journal } = steps;
+  if (journal.rebuild?.isKubernetes !== true) return;
+  const restarted = journal.sinceRebuild('clients-restarted').map(({ host }) => host);
+  const due = hosts.filter(({ name }) => !restarted.includes(name));
+  const restart = async (host: SurveyedHost): Promise<void> => {
+    const dependents = await findDependents(host.server);
+    if (dependents.names.length === 0) return;
+    await steps.take('restart-clients', host, async () => {
+      await dependents.restart();
+      return dependents.names.join(', ');
+    });
+    journal.note({ event: 'clients-restarted', host: host.name });
+  };
+  await settleAll(due.map(restart));
+}
+
+/** Waits until the members on these hosts are healthy voters, and returns the last list whether they are or not. */
+async function checkMembers(steps: Steps, hosts: readonly SurveyedHost[]): Promise<MemberList> {
+  let list!: MemberList;
+  await steps.take('check', null, () =>
+    withCluster(steps, hosts, async (cluster) => {
+      const healthy = (): number => list.members.filter((member) => member.healthy && member.role === 'voter').length;
+      const isSettled = async (): Promise<true | null> => {
+        list = await listMembers(cluster);
+        return healthy() >= hosts.length || null;
+      };
+      await waitUntil(isSettled, { timeoutMs: SETTLE_MS, intervalMs: 200 });
+      return `${healthy()} of ${list.members.length} members are healthy voters`;
+    }),
+  );
+  return list;
+}

@@ -1,0 +1,162 @@
+import path from 'node:path';
+import { CorruptDataError } from '../../../errors.ts';
+import { isRecord } from '../../../model/is-record.ts';
+import type { RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
+import { AppendLog } from '../../../system/append-log.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import type { ServerHints } from '../../hosts/find-server.ts';
+
+export const RUN_JOURNAL = 'run.ndjson';
+
+/** The decision to make a cluster of one on a host, from its own data or from a snapshot. */
+export interface Rebuild {
+  readonly host: string;
+  readonly changeId: string;
+  /** The name of the plan, or of the restored directory, in the case. */
+  readonly from: { readonly plan: string } | { readonly restored: string; readonly revision: number | null };
+  /** The id that the member has in the new data, if it is known. */
+  readonly memberId: string | null;
+  readonly isKubernetes: boolean;
+}
+
+/** A change of a host's data and settings, which the host keeps under this id. */
+export interface HostChange {
+  readonly host: string;
+  readonly changeId: string;
+}
+
+/** A line that announces a change is written before that change is made. */
+export type JournalEntry =
+  | {
+      readonly event: 'confirmed';
+      readonly runId: string;
+      readonly by: string;
+      readonly preview: RunReport;
+      readonly targets: readonly string[];
+      readonly hints: ServerHints;
+      /** The hosts on which the server was running. */
+      readonly running: readonly string[];
+    }
+  | { readonly event: 'step'; readonly step: RunStep; readonly host: string | null }
+  | {
+      readonly event: 'step-ended';
+      readonly step: RunStep;
+      readonly host: string | null;
+      readonly status: RunEvent['status'];
+      readonly detail: string;
+    }
+  | { readonly event: 'rebuild'; readonly rebuild: Rebuild; readonly loss: RunReport['loss'] }
+  | ({ readonly event: 'change' } & HostChange)
+  | { readonly event: 'rebuilt' | 'starting' | 'serving' | 'verified' | 'undoing' | 'undone' | 'done' }
+  | { readonly event: 'set-aside' | 'joined' | 'join-failed' | 'clients-restarted'; readonly host: string };
+
+export type JournalLine = JournalEntry & { readonly at: string };
+type Line<Event extends JournalEntry['event']> = JournalLine & { readonly event: Event };
+
+/** How far the last attempt to bring a host into the cluster has got. */
+export interface Rejoin extends HostChange {
+  readonly stage: 'setting-aside' | 'joining' | 'ended';
+}
+
+/**
+ * What `recover run` has decided and done for one incident. The hosts are surveyed again by every run, so the journal
+ * only has to supply what they cannot show: which cluster the operator chose, and how to undo each change.
+ */
+export class RunJournal {
+  private readonly log: AppendLog<JournalLine>;
+
+  constructor(readonly caseDir: string) {
+    const file = path.join(caseDir, RUN_JOURNAL);
+    this.log = AppendLog.read(REAL_FILES, file, (value, byteOffset) => {
+      if (isRecord(value) && typeof value['event'] === 'string' && typeof value['at'] === 'string')
+        return value as JournalLine;
+      const hint = 'Keep this case as it is, and begin another one with --case <new directory>';
+      throw new CorruptDataError(file, byteOffset, 'this is not a line of a journal', hint);
+    });
+  }
+
+  note(entry: JournalEntry): void {
+    this.log.append({ ...entry, at: new Date().toISOString() });
+  }
+
+  /** The lines of the last incident, whether it has ended or not. */
+  get lines(): JournalLine[] {
+    const { lines } = this.log;
+    const confirmed = lines.filter((line) => line.event === 'confirmed');
+    const first = confirmed.find(({ runId }) => runId === confirmed.at(-1)?.runId);
+    return first === undefined ? [] : lines.slice(lines.indexOf(first));
+  }
+
+  /** Whether the last incident has neither reached full strength nor been undone. */
+  get isOpen(): boolean {
+    return this.lines.length > 0 && this.all('done').length + this.all('undone').length === 0;
+  }
+
+  all<Event extends JournalEntry['event']>(event: Event, lines = this.lines): Line<Event>[] {
+    return lines.filter((line): line is Line<Event> => line.event === event);
+  }
+
+  /** The rebuild of the open incident, and how far it has got. */
+  get rebuild(): (Rebuild & { readonly stage: 'decided' | 'rebuilt' | 'verified' }) | null {
+    const rebuild = this.isOpen ? this.all('rebuild').at(-1)?.rebuild : undefined;
+    if (rebuild === undefined) return null;
+    const stage = (['verified', 'rebuilt'] as const).find((event) => this.sinceRebuild(event).length > 0);
+    return { ...rebuild, stage: stage ?? 'decided' };
+  }
+
+  /** The lines of this kind since the last rebuild of the open incident, or since its beginning. */
+  sinceRebuild<Event extends JournalEntry['event']>(event: Event): Line<Event>[] {
+    return this.all(event, this.currentLines);
+  }
+
+  private get currentLines(): JournalLine[] {
+    const lines = this.isOpen ? this.lines : [];
+    return lines.slice(lines.findLastIndex(({ event }) => event === 'rebuild') + 1);
+  }
+
+  rejoin(host: string): Rejoin | null {
+    const own = this.currentLines.filter((line) => 'host' in line && line.host === host);
+    const change = this.all('change', own).at(-1);
+    if (change === undefined) return null;
+    const after = new Set(own.slice(own.indexOf(change)).map(({ event }) => event));
+    const isEnded = after.has('joined') || after.has('join-failed');
+    return {
+      host,
+      changeId: change.changeId,
+      stage: isEnded ? 'ended' : after.has('set-aside') ? 'joining' : 'setting-aside',
+    };
+  }
+
+  /** Whether any data on this host is still that of the cluster which the rebuild replaced. */
+  holdsOldData(host: string): boolean {
+    const { rebuild } = this;
+    if (rebuild === null || rebuild.host === host) return false;
+    return !this.sinceRebuild('set-aside').some((line) => line.host === host);
+  }
+
+  /** Every change to a host in the last incident, in the order in which they were begun. */
+  get changes(): HostChange[] {
+    return this.lines.flatMap((line): HostChange[] =>
+      line.event === 'rebuild' ? [line.rebuild] : line.event === 'change' ? [line] : [],
+    );
+  }
+
+  nextChangeId(): string {
+    return `${this.all('confirmed')[0]?.runId}-${this.changes.length + 1}`;
+  }
+
+  get events(): RunEvent[] {
+    const events: RunEvent[] = [];
+    for (const line of this.lines) {
+      if (line.event === 'step') {
+        const { step, host, at } = line;
+        events.push({ step, host, startedAt: at, endedAt: null, status: 'interrupted', detail: '' });
+      } else if (line.event === 'step-ended') {
+        const at = events.findLastIndex(({ step, host }) => step === line.step && host === line.host);
+        const begun = events[at];
+        if (begun !== undefined) events[at] = { ...begun, endedAt: line.at, status: line.status, detail: line.detail };
+      }
+    }
+    return events;
+  }
+}

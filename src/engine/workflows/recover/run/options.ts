@@ -1,0 +1,43 @@
+import type { Host } from '../../../hosts/host.ts';
+import type { RehearsalServerOptions } from '../../../live/servers/driver.ts';
+import type { Progress } from '../../../model/reading.ts';
+import type { RunEvent } from '../../../model/run-report.ts';
+import type { OpenOptions } from '../../../places/open.ts';
+import type { ClusterAccess } from '../../hosts/access.ts';
+import type { ServerHints } from '../../hosts/find-server.ts';
+
+export interface RunOptions {
+  readonly hosts: readonly Host[];
+  readonly hints: ServerHints;
+  readonly access: ClusterAccess;
+  /** The version of this tool. */
+  readonly tool: string;
+  /** By default, the case of an unfinished run on these hosts, or a new one in the working directory. */
+  readonly caseDir?: string | undefined;
+  /** It is restored only if no host has more. */
+  readonly snapshot?: string | undefined;
+  /** The host whose cluster is kept when the hosts disagree. */
+  readonly keep?: string | undefined;
+  /** The hosts whose data is set aside, whatever it holds. */
+  readonly replace?: readonly string[] | undefined;
+  /** The number of voters at full strength, if it differs from that of the old cluster. */
+  readonly targetMembers?: number | undefined;
+  readonly bumpRevision?: number | undefined;
+  readonly overrides?: readonly string[] | undefined;
+  /** The keys of an encrypted member of the embedded engine. */
+  readonly keys?: OpenOptions['keys'];
+  /** How to start a server on this machine. Without it, a recovery is not rehearsed. */
+  readonly rehearsal?: RehearsalServerOptions | undefined;
+  readonly unsealCommand?: string | undefined;
+  /** Issues certificates for members that get a new id. */
+  readonly authorityKey?: string | undefined;
+  /** Set if `execute` follows without a question. The hosts are then locked before they are surveyed. */
+  readonly isConfirmed?: boolean;
+  /** Set if the caller holds the lock on the hosts. */
+  readonly isLocked?: boolean;
+  /** Called when a step begins, with `endedAt` null, and when it ends. */
+  readonly onEvent?: ((event: RunEvent) => void) | undefined;
+  /** Says what a step is waiting for. */
+  readonly onWait?: ((text: string) => void) | undefined;
+  readonly progress?: Progress | undefined;
+}

@@ -1,0 +1,125 @@
+import path from 'node:path';
+import { kubernetesSteps } from '../../../model/kubernetes.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { HostRow, RunReport } from '../../../model/run-report.ts';
+import { quorumOf } from '../../../raft/core/types.ts';
+import { replaceDurably } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { writeRunReport } from '../report/run-page.ts';
+import { RUN_FILE } from '../report/run-record.ts';
+import type { Course } from './course.ts';
+import type { RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
+import type { Survey } from './survey.ts';
+
+/** Describes a course for the operator who has to confirm it. */
+export function previewCourse(course: Course, survey: Survey, journal: RunJournal, options: RunOptions): RunReport {
+  const earlier = journal.isOpen ? journal.all('confirmed').map(({ preview }) => preview) : [];
+  const rows: HostRow[] = [
+    ...course.hosts.map(({ host, action, found }) => ({
+      host: host.name,
+      member: host.identity.name ?? host.state?.name ?? null,
+      endpoint: options.access.endpoint(host.server),
+      dataDir: host.server.data.dataDir,
+      version: host.state?.version ?? null,
+      found,
+      action,
+    })),
+    ...survey.missing.map(({ host }): HostRow => {
+      return {
+        host,
+        member: null,
+        endpoint: null,
+        dataDir: null,
+        version: null,
+        found: 'not reachable',
+        action: 'missing',
+      };
+    }),
+  ];
+  const order = options.hosts.map(({ name }) => name);
+  // An even number of names means that one host takes the place of another.
+  const named = order.length - (order.length % 2 === 0 ? 1 : 0);
+  const wanted =
+    options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
+  const missing = survey.missing.map(({ host }) => host);
+  const isChanging = course.situation !== 'conflict';
+  return {
+    state: 'preview',
+    situation: course.situation,
+    summary: course.summary,
+    // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
+    confirm: earlier[0]?.confirm ?? course.clusterId ?? [...order].sort()[0] ?? '',
+    product: survey.hosts[0]?.server.product.name ?? '',
+    clusterId: earlier[0]?.clusterId ?? course.clusterId,
+    source: course.source,
+    loss: course.loss,
+    risks: [...course.risks, ...(isChanging ? describeMissing(missing, course, journal, wanted) : [])],
+    hosts: rows.sort((a, b) => order.indexOf(a.host) - order.indexOf(b.host)),
+    caseDir: journal.caseDir,
+    planFile: null,
+    operators: [],
+    events: [],
+    startedAt: new Date().toISOString(),
+    servingAt: null,
+    fullStrengthAt: null,
+    voters: { healthy: course.healthyVoters, wanted },
+  };
+}
+
+/** Says what a host risks that cannot be reached, and may therefore still be running. */
+function describeMissing(missing: readonly string[], course: Course, journal: RunJournal, voters: number): string[] {
+  if (missing.length === 0) return [];
+  const [they, them] = missing.length === 1 ? ['it', 'it'] : ['they', 'them'];
+  const start = `${showList(missing)} cannot be reached, and may still be running.`;
+  const end = `When ${they} can be reached, run this command again to add ${them} back.`;
+  const isRebuilt = course.source !== null || missing.some((host) => journal.holdsOldData(host));
+  if (!isRebuilt) return [`${start} ${end}`];
+  const risk =
+    missing.length >= quorumOf(voters)
+      ? 'They are a majority of the old cluster: if they run, they serve beside the new one, and what clients write to them is lost.'
+      : 'Old members cannot take writes without a majority, but may answer reads with old data.';
+  return [`${start} ${risk} Keep ${them} off, or away from clients. ${end}`];
+}
+
+/** The whole incident so far. Its situation and loss are those of the rebuild, if there was one. */
+export function incidentReport(journal: RunJournal, state: RunReport['state'], healthy: number): RunReport {
+  const confirmed = journal.all('confirmed');
+  const previews = confirmed.map(({ preview }) => preview);
+  const [first, last] = [previews[0], previews.at(-1)] as [RunReport, RunReport];
+  const rebuilt = journal.all('rebuild').at(-1);
+  const main = confirmed.findLast(({ at }) => rebuilt !== undefined && at <= rebuilt.at)?.preview ?? first;
+  const hostNames = [...new Set([main, ...previews].flatMap(({ hosts }) => hosts.map(({ host }) => host)))];
+  // A host is shown as it was first found, unless it could not be reached then.
+  const hosts = hostNames.flatMap((name) => {
+    const rows = [main, ...previews].flatMap((preview) => preview.hosts.filter(({ host }) => host === name));
+    return rows.find(({ action }) => action !== 'missing') ?? rows.slice(0, 1);
+  });
+  const from = rebuilt?.rebuild.from;
+  const restarted = journal.all('clients-restarted').map(({ host }) => host);
+  const owesRestart = rebuilt?.rebuild.isKubernetes === true && restarted.length === 0 && state !== 'undone';
+  return {
+    ...main,
+    state,
+    loss: rebuilt?.loss ?? main.loss,
+    risks: [
+      ...(state === 'partial' ? last.risks : []),
+      ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),
+    ],
+    hosts,
+    caseDir: journal.caseDir,
+    planFile: from !== undefined && 'plan' in from ? path.join(journal.caseDir, from.plan) : null,
+    operators: [...new Set(confirmed.map(({ by }) => by))],
+    events: journal.events,
+    startedAt: first.startedAt,
+    servingAt: journal.all('serving').at(-1)?.at ?? null,
+    fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
+    voters: { healthy, wanted: last.voters.wanted },
+  };
+}
+
+/** Keeps the report in the case, as data and as a page. */
+export async function keepReport(report: RunReport, tool?: string): Promise<void> {
+  replaceDurably(REAL_FILES, path.join(report.caseDir, RUN_FILE), `${JSON.stringify(report, null, 2)}\n`, 0o600);
+  await writeRunReport(report, tool);
+}

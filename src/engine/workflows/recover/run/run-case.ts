@@ -1,0 +1,79 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { UsageError } from '../../../errors.ts';
+import type { Host } from '../../../hosts/host.ts';
+import { type Command, command } from '../../../model/command.ts';
+import { makeDirectories } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { REAL_WORLD } from '../apply/world.ts';
+import { caseDirectories, planFiles } from '../case/case-files.ts';
+import { RUN_JOURNAL, RunJournal } from './journal.ts';
+
+/** The case directory of `recover run`. It is created, and locked, only when something has to be written to it. */
+export class RunCase {
+  journal: RunJournal;
+  private lock: { release(): void } | null = null;
+
+  constructor(readonly directory: string) {
+    this.journal = new RunJournal(directory);
+  }
+
+  /** @throws {RefusedError} `apply-running`, if another command is using the case. */
+  open(): string {
+    if (this.lock !== null) return this.directory;
+    try {
+      makeDirectories(REAL_FILES, path.resolve(this.directory), 0o700);
+      fs.accessSync(this.directory, fs.constants.W_OK);
+    } catch (cause) {
+      throw new UsageError(
+        `the case directory ${this.directory} cannot be written: ${(cause as NodeJS.ErrnoException).code}`,
+        'Go to another directory, or name one with --case',
+        { cause },
+      );
+    }
+    this.lock = REAL_WORLD.lock(this.directory);
+    this.reload();
+    return this.directory;
+  }
+
+  /** Reads what another command may have written before this one held a lock. */
+  reload(): void {
+    this.journal = new RunJournal(this.directory);
+  }
+
+  close(): void {
+    this.lock?.release();
+    this.lock = null;
+  }
+}
+
+export function undoRunCommand(caseDir: string): Command {
+  return command('recover undo', [], { case: caseDir });
+}
+
+/** The cases in the working directory that hold a run, the newest first. */
+export function findRunCases(): RunJournal[] {
+  const beganAt = (journal: RunJournal): string => journal.lines[0]?.at ?? '';
+  return caseDirectories()
+    .filter((directory) => fs.existsSync(path.join(directory, RUN_JOURNAL)))
+    .map((directory) => new RunJournal(directory))
+    .filter((journal) => journal.lines.length > 0)
+    .sort((a, b) => beganAt(b).localeCompare(beganAt(a)));
+}
+
+/**
+ * Returns the case of an unfinished run on one of these hosts, or else one that holds no earlier incident. It is named
+ * after a host, because the cluster id is known only after data has been copied into it.
+ */
+export function chooseCase(hosts: readonly Host[]): string {
+  const names = hosts.map(({ name }) => name).sort();
+  const last = findRunCases().find((journal) =>
+    journal.all('confirmed').some(({ preview }) => preview.hosts.some(({ host }) => names.includes(host))),
+  );
+  if (last?.isOpen === true) return last.caseDir;
+  const stem = `case-${names[0]?.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`;
+  for (let number = 1; ; number += 1) {
+    const directory = number === 1 ? stem : `${stem}.${number}`;
+    if (!fs.existsSync(path.join(directory, RUN_JOURNAL)) && planFiles(directory).length === 0) return directory;
+  }
+}

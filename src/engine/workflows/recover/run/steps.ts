@@ -1,0 +1,71 @@
+import type { HostLock } from '../../../hosts/lock.ts';
+import type { RunEvent, RunStep } from '../../../model/run-report.ts';
+import type { StartOptions } from '../../hosts/join.ts';
+import type { RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
+import type { RunCase } from './run-case.ts';
+import type { SurveyedHost } from './survey.ts';
+
+const START_MS = 180_000;
+/** Long enough for a large database to reach a new member. */
+const JOIN_MS = 600_000;
+/** Long enough for several people to find their keys. */
+const UNSEAL_MS = 1_800_000;
+
+/** Runs the steps of a confirmed run, and records each in the journal. */
+export class Steps {
+  constructor(
+    readonly runCase: RunCase,
+    readonly options: RunOptions,
+    private readonly lock: HostLock | null,
+  ) {}
+
+  get journal(): RunJournal {
+    return this.runCase.journal;
+  }
+
+  get startOptions(): StartOptions {
+    const { access, unsealCommand, authorityKey, onWait } = this.options;
+    return { access, unsealCommand, authorityKey, timeoutMs: START_MS, unsealTimeoutMs: UNSEAL_MS, progress: onWait };
+  }
+
+  get joinOptions(): StartOptions {
+    return { ...this.startOptions, timeoutMs: JOIN_MS };
+  }
+
+  /** @param work Returns what it did, or why it did nothing. */
+  async take(
+    step: RunStep,
+    host: SurveyedHost | null,
+    work: () => Promise<string | { skipped: string }>,
+  ): Promise<void> {
+    this.lock?.check();
+    const where = { step, host: host?.name ?? null };
+    const startedAt = new Date().toISOString();
+    const end = (status: RunEvent['status'], detail: string): void => {
+      this.journal.note({ event: 'step-ended', ...where, status, detail });
+      this.options.onEvent?.({ ...where, startedAt, endedAt: new Date().toISOString(), status, detail });
+    };
+    this.journal.note({ event: 'step', ...where });
+    this.options.onEvent?.({ ...where, startedAt, endedAt: null, status: 'interrupted', detail: '' });
+    const result = await work().catch((error: unknown) => {
+      end('failed', error instanceof Error ? error.message : String(error));
+      throw error;
+    });
+    if (typeof result === 'string') end('done', result);
+    else end('skipped', result.skipped);
+  }
+
+  /** A server that is not running is stopped too, because its supervisor may be about to start it. */
+  stop(host: SurveyedHost): Promise<void> {
+    return this.take('stop', host, async () => {
+      await host.server.service.stop();
+      return host.server.service.title;
+    });
+  }
+
+  /** Records the moment at which the cluster was first seen to serve. */
+  noteServing(): void {
+    if (this.journal.sinceRebuild('serving').length === 0) this.journal.note({ event: 'serving' });
+  }
+}

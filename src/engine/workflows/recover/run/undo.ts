@@ -1,0 +1,150 @@
+import { DriftError, RefusedError, UsageError } from '../../../errors.ts';
+import { undoDataChange } from '../../../hosts/data.ts';
+import type { Host } from '../../../hosts/host.ts';
+import { lockHosts } from '../../../hosts/lock.ts';
+import type { Command } from '../../../model/command.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { undoSettingsChange } from '../../hosts/change-settings.ts';
+import { findServer, type ServerHints } from '../../hosts/find-server.ts';
+import { operatorName } from '../plan/operator.ts';
+import { settleAll } from './disks.ts';
+import type { RunJournal } from './journal.ts';
+import { incidentReport, keepReport } from './report.ts';
+import { RunCase } from './run-case.ts';
+
+/** The answer of `recover undo` for a case of `recover run`. */
+export interface RunUndoReport {
+  readonly state: 'preview' | 'undone' | 'already-undone';
+  readonly caseDir: string;
+  /** The word for `--confirm`. */
+  readonly confirm: string;
+  /** Whether the rebuilt cluster was started, so that it may hold writes which the old data lacks. */
+  readonly mayHaveWrites: boolean;
+  readonly hosts: readonly UndoneHost[];
+}
+
+export interface UndoneHost {
+  readonly host: string;
+  /** Whether its data and settings are put back. Otherwise the run only stopped its server. */
+  readonly isChanged: boolean;
+  /** Whether its server was running before the run, and is therefore started again. */
+  readonly isStarted: boolean;
+  /** Where the data of the rebuilt cluster is kept afterwards. */
+  readonly keptIn: readonly string[];
+}
+
+export interface UndoRunOptions {
+  readonly caseDir: string;
+  /** They must include every host that the run has touched. */
+  readonly hosts: readonly Host[];
+  readonly hints: ServerHints;
+  readonly isLocked?: boolean;
+}
+
+/** The hosts and hints that the runs of an incident were given. */
+export function hostsOfRun(journal: RunJournal): { targets: string[]; hints: ServerHints } {
+  const confirmed = journal.all('confirmed');
+  const byName = new Map(
+    confirmed.flatMap(({ preview, targets }) =>
+      preview.hosts.map(({ host }, at) => [host, targets[at] ?? host] as const),
+    ),
+  );
+  return { targets: [...byName.values()], hints: confirmed.at(-1)?.hints ?? {} };
+}
+
+/** @throws {RefusedError} `no-way-back`, if the run changed the members of a cluster that kept its majority. */
+export function previewRunUndo(journal: RunJournal): RunUndoReport {
+  const confirmed = journal.all('confirmed');
+  const isRebuild = confirmed.some(({ preview }) => preview.source !== null);
+  const { caseDir, changes, events } = journal;
+  if (!isRebuild || (changes.length > 0 && journal.all('rebuild').length === 0))
+    throw new RefusedError(
+      'no-way-back',
+      `the run in ${caseDir} started or replaced members of a cluster that kept its data, so there is nothing to undo`,
+      'A replaced member cannot return under its old id. Its old data is still on its host, in the place that the report names',
+    );
+  const touched = new Set(
+    [...changes, ...events.filter(({ step }) => step === 'stop')].flatMap(({ host }) => host ?? []),
+  );
+  const hosts = [...touched].sort().map((host) => {
+    const first = confirmed.find(({ preview }) =>
+      preview.hosts.some((row) => row.host === host && row.action !== 'missing'),
+    );
+    const isChanged = changes.some((change) => change.host === host);
+    // A server without data would found a cluster of its own.
+    const hadData = first?.preview.hosts.find((row) => row.host === host)?.action !== 'join';
+    return { host, isChanged, isStarted: hadData && first?.running.includes(host) === true, keptIn: [] };
+  });
+  return {
+    state: journal.all('undone').length > 0 ? 'already-undone' : 'preview',
+    caseDir,
+    confirm: confirmed[0]?.preview.confirm ?? '',
+    mayHaveWrites: journal.all('starting').length > 0 && journal.all('undoing').length === 0,
+    hosts,
+  };
+}
+
+export function movedOnError({ caseDir }: RunUndoReport, next: readonly Command[]): DriftError {
+  return new DriftError(
+    'data-moved-on',
+    `the cluster of ${caseDir} has been started, and the old data lacks whatever it has accepted since`,
+    'To go back anyway, add --override data-moved-on. The newer data is then set aside on each host',
+    [],
+    { next },
+  );
+}
+
+/**
+ * Puts the data and settings of every host back as they were before a run, and starts the servers that were running
+ * then. The data of the rebuilt cluster is set aside. An interrupted undo is finished by calling this again.
+ */
+export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoRunOptions): Promise<RunUndoReport> {
+  const runCase = new RunCase(caseDir);
+  runCase.open();
+  try {
+    const { journal } = runCase;
+    if (journal.lines.length === 0)
+      return { state: 'already-undone', caseDir, confirm: '', mayHaveWrites: false, hosts: [] };
+    const preview = previewRunUndo(journal);
+    if (preview.state === 'already-undone') return preview;
+    const unnamed = preview.hosts.filter(({ host }) => !hosts.some(({ name }) => name === host));
+    if (unnamed.length > 0)
+      throw new UsageError(
+        `the run has also changed ${showList(unnamed.map(({ host }) => host))}`,
+        'Name all its hosts',
+      );
+    const touched = hosts.filter(({ name }) => preview.hosts.some(({ host }) => host === name));
+    const lock = isLocked ? null : await lockHosts(touched, `${operatorName()}, recover undo`);
+    try {
+      return { ...preview, state: 'undone', hosts: await putBack(journal, preview, touched, hints) };
+    } finally {
+      await lock?.release();
+    }
+  } finally {
+    runCase.close();
+  }
+}
+
+async function putBack(journal: RunJournal, preview: RunUndoReport, hosts: readonly Host[], hints: ServerHints) {
+  const servers = await settleAll(hosts.map((host) => findServer(host, hints)));
+  const rows = preview.hosts.flatMap((row) =>
+    servers.filter(({ host }) => host.name === row.host).map((server) => ({ row, server })),
+  );
+  journal.note({ event: 'undoing' });
+  // Old and new members must never meet, so all are stopped before any data goes back.
+  await settleAll(rows.filter(({ row }) => row.isChanged).map(({ server }) => server.service.stop()));
+  const undone = await settleAll(
+    rows.map(async ({ row, server }) => {
+      const keptIn: string[] = [];
+      for (const { changeId } of journal.changes.filter(({ host }) => host === row.host).reverse()) {
+        await undoSettingsChange(server, changeId);
+        keptIn.push(...[(await undoDataChange(server.data, changeId)).keptIn ?? []].flat());
+      }
+      return { ...row, keptIn };
+    }),
+  );
+  await settleAll(rows.filter(({ row }) => row.isStarted).map(({ server }) => server.service.start()));
+  journal.note({ event: 'undone' });
+  await keepReport(incidentReport(journal, 'undone', 0));
+  return undone;
+}
