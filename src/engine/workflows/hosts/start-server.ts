@@ -7,7 +7,7 @@ import type { EndpointState } from '../../live/endpoint-state.ts';
 import type { Issuing, SealRules } from '../../live/join-rules.ts';
 import { runShell } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
-import type { ClusterAccess } from './access.ts';
+import { type ClusterAccess, withoutRoute } from './access.ts';
 import type { HostServer } from './find-server.ts';
 
 export interface StartOptions extends Issuing {
@@ -132,7 +132,9 @@ function unsealer(server: HostServer, seal: SealRules, options: StartOptions): (
         'The command must give the server all the keys that it needs. Correct it, and run the command again',
       );
     options.progress?.(`unsealing ${where}`);
-    const run = unsealing.then(() => runUnsealCommand(unsealCommand, server, seal, own, options));
+    const run = unsealing.then(async () =>
+      runUnsealCommand(unsealCommand, server, seal, await withoutRoute(own, options.timeoutMs), options),
+    );
     unsealing = run.catch(() => undefined);
     await run;
     ranAt = performance.now();
