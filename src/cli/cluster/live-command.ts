@@ -1,12 +1,27 @@
 import type { LiveCluster, ClusterKind } from '../../engine/live/cluster.ts';
 import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed, PRODUCTS } from '../../engine/products/index.ts';
+import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
 import { clientEnvironment, checkEndpoint } from './client-environment.ts';
-import { buildConnection, liveFlags, type LiveFlagValues, profileOf, renewing, withProfile } from './live-flags.ts';
+import {
+  buildConnection,
+  checkHasRegions,
+  liveFlags,
+  type LiveFlagValues,
+  operatorCredentials,
+  profileOf,
+  renewing,
+  withProfile,
+} from './live-flags.ts';
 import { givenFlags, splitCommas } from '../flags/common.ts';
 import type { ConnectionFlags } from '../../engine/model/command.ts';
+import type { EndpointState } from '../../engine/live/endpoint-state.ts';
+import type { Profile } from '../../engine/workflows/connect/profile.ts';
+import type { FoundServers } from '../../engine/workflows/hosts/usable-servers.ts';
+import type { OpenedHosts } from '../flags/hosts.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { writeError } from '../frame/output.ts';
 
 export { liveFlags, type LiveFlagValues };
 
@@ -23,37 +38,110 @@ export interface OpenedCluster {
   readonly through: (endpoints: readonly string[]) => Promise<LiveCluster>;
   /** Like `through`, for reading. It does not even follow a redirect to the leader. */
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
+  /** Asks one of `endpoints` about itself. */
+  readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
+  /** Set if `endpoints` cannot be connected to directly. */
+  readonly route: Connection['route'];
+  /** Null unless the cluster is reached through hosts. */
+  readonly hosts: ClusterHosts | null;
+  /** Closes the cluster and the connections to the hosts. */
+  readonly close: () => Promise<void>;
+}
+
+/** The hosts that were named, the servers on them, and the hosts that could not be used. */
+export type ClusterHosts = Omit<OpenedHosts, 'close'> & FoundServers;
+
+export interface OpenOptions {
+  /** Set by a command that changes nothing. It then gets the server on this host if no cluster is named. */
+  readonly looks?: boolean;
+  /** Set by a command that shows the hosts that cannot be used. Otherwise there is a warning for each. */
+  readonly showsHosts?: boolean;
+  readonly env?: NodeJS.ProcessEnv;
 }
 
 /**
  * Opens the cluster that the flags name. It sends no request, except to detect the kind when no flag gives it.
- * A command that changes nothing sets `looks`, and then gets the server on this host if no cluster is named.
  * @throws {UsageError} When no cluster is named, or flags conflict.
  */
-export async function openCluster(
+export async function openCluster(flags: LiveFlagValues, options: OpenOptions = {}): Promise<OpenedCluster> {
+  const { env = process.env } = options;
+  const profile = await profileOf(flags, env);
+  // A typed endpoint may be of another cluster than the hosts of the profile.
+  const hasHosts = flags.host !== undefined || (profile?.host !== undefined && flags.endpoint === undefined);
+  const opened = hasHosts ? await (await import('../flags/hosts.ts')).openHosts(flags, env) : null;
+  try {
+    const hosts = opened === null ? null : await findOnHosts(opened, options);
+    const [first] = hosts?.servers ?? [];
+    const [kind, connection] =
+      hosts === null || first === undefined
+        ? await connectionWithoutHosts(flags, profile, options)
+        : [first.product.name, await hosts.access.connection(hosts.servers)];
+    const product = productNamed(kind);
+    const cluster = await (hosts === null ? product.connect(connection) : hosts.access.open(hosts.servers));
+    const lists = {
+      endpoint: flags.endpoint && [flags.endpoint.join(',')],
+      host: flags.host && [flags.host.join(',')],
+    };
+    return {
+      cluster,
+      endpoints: connection.endpoints,
+      isLab: flags.lab !== undefined,
+      connection: givenFlags(liveFlags, { ...flags, ...lists }),
+      tls: connection.tls,
+      route: connection.route,
+      hosts,
+      through: (endpoints) => product.connect({ ...connection, endpoints, onlyEndpoints: true }),
+      only: (endpoints) => {
+        const dial = (_id: string | null, address: string): string =>
+          endpoints.includes(address) ? address : (endpoints[0] ?? address);
+        return product.connect({ ...connection, endpoints, onlyEndpoints: true, dial });
+      },
+      ask: async (endpoint, timeoutMs) => {
+        const server = hosts?.servers.find((each) => hosts.access.endpoint(each) === endpoint);
+        if (hosts !== null && server !== undefined) return hosts.access.ask(server, timeoutMs);
+        const { askEndpoint } = await import('../../engine/workflows/connect/ask-endpoint.ts');
+        return askEndpoint(product, connection, endpoint, timeoutMs);
+      },
+      close: () => cluster.close().finally(() => opened?.close()),
+    };
+  } catch (error) {
+    await opened?.close();
+    throw error;
+  }
+}
+
+async function findOnHosts(
+  opened: OpenedHosts,
+  { looks, showsHosts, env = process.env }: OpenOptions,
+): Promise<ClusterHosts> {
+  const { findServers } = await import('../../engine/workflows/hosts/usable-servers.ts');
+  const found = await findServers(opened.hosts, opened.hints, looks === true && !env['RAFT_INSPECTOR_SSH_TIMEOUT']);
+  if (showsHosts !== true)
+    for (const { error } of found.unusable) writeError(`WARNING  ${escapeControl(error.message)}\n`);
+  return { ...opened, ...found };
+}
+
+async function connectionWithoutHosts(
   flags: LiveFlagValues,
-  { looks = false, env = process.env }: { looks?: boolean; env?: NodeJS.ProcessEnv } = {},
-): Promise<OpenedCluster> {
-  const completed = withProfile(flags, await profileOf(flags, env), env);
+  profile: Profile | null,
+  { looks = false, env = process.env }: OpenOptions,
+): Promise<[ClusterKind, Connection]> {
+  const [service] = (['service-stop', 'service-start'] as const).filter((name) => flags[name] !== undefined);
+  if (service !== undefined && flags.lab === undefined)
+    throw new UsageError(`--${service} is a command for the hosts, and none is named`, 'Name them with --host');
+  const completed = withProfile(flags, profile, env);
+  const from = flags.from ?? (profile?.host === undefined ? profile?.localFrom : undefined);
+  if (from !== undefined && flags.lab === undefined) {
+    const { connectionFrom } = await import('../../engine/workflows/hosts/local-server.ts');
+    const credentials = operatorCredentials(flags, profile, env);
+    const [kind, connection] = await connectionFrom(from, completed['cluster-kind'], credentials);
+    const named = splitCommas((flags.from === undefined ? completed : flags).endpoint ?? []);
+    return [kind, named.length === 0 ? connection : { ...connection, endpoints: [...new Set(named)] }];
+  }
   const [kind, found] = await (flags.lab === undefined
     ? resolveConnection(completed, env, looks)
     : readLabConnection(flags.lab, flags));
-  const product = productNamed(kind);
-  const connection = { ...found, traceparent: env['TRACEPARENT'], ...renewing(kind, flags, completed, env) };
-  return {
-    cluster: await product.connect(connection),
-    endpoints: connection.endpoints,
-    isLab: flags.lab !== undefined,
-    connection: givenFlags(liveFlags, { ...flags, ...(flags.endpoint && { endpoint: [flags.endpoint.join(',')] }) }),
-
-    tls: connection.tls,
-    through: (endpoints) => product.connect({ ...connection, endpoints, onlyEndpoints: true }),
-    only: (endpoints) => {
-      const dial = (_id: string | null, address: string): string =>
-        endpoints.includes(address) ? address : (endpoints[0] ?? address);
-      return product.connect({ ...connection, endpoints, onlyEndpoints: true, dial });
-    },
-  };
+  return [kind, { ...found, traceparent: env['TRACEPARENT'], ...renewing(kind, flags, completed, env) }];
 }
 
 async function readLabConnection(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {
@@ -104,13 +192,6 @@ async function resolveConnection(
 
 const loadDetection = () => import('../../engine/workflows/connect/detect.ts');
 
-function checkHasRegions(kind: ClusterKind): void {
-  const products = PRODUCTS.filter(({ client }) => client.variables.region !== undefined);
-  if (products.some(({ name }) => name === kind)) return;
-  const titles = products.map(({ title }) => title).join(' and ');
-  throw new UsageError(`--region is for ${titles}, and this is a cluster of ${kind}`, 'Leave it out');
-}
-
 /** The product whose variables name a cluster. @throws {UsageError} When those of several products do. */
 function kindInEnvironment(asked: ClusterKind | undefined, env: NodeJS.ProcessEnv): ClusterKind | undefined {
   const kinds = CLUSTER_KINDS.filter((kind) => clientEnvironment(kind, env).endpoints !== null);
@@ -131,10 +212,10 @@ function kindInEnvironment(asked: ClusterKind | undefined, env: NodeJS.ProcessEn
 export async function withCluster<T>(
   flags: LiveFlagValues,
   work: (opened: OpenedCluster) => Promise<T>,
-  { looks = false } = {},
+  options: OpenOptions = {},
 ): Promise<T> {
-  const opened = await openCluster(flags, { looks });
-  return work(opened).finally(() => opened.cluster.close());
+  const opened = await openCluster(flags, options);
+  return work(opened).finally(opened.close);
 }
 
 /** `withCluster` for a command that changes nothing. Without an endpoint, it uses the server on this host. */
@@ -147,19 +228,19 @@ export async function withStream(
   flags: LiveFlagValues,
   stream: (cluster: LiveCluster) => LiveAnswer,
 ): Promise<Answer<null>> {
-  const { cluster } = await openCluster(flags, { looks: true });
+  const { cluster, close } = await openCluster(flags, { looks: true });
   const { mode, rows, frames } = stream(cluster);
   return {
     data: null,
     screen: () => [],
-    live: { mode, rows: () => closing(rows(), cluster), frames: (style) => closing(frames(style), cluster) },
+    live: { mode, rows: () => closing(rows(), close), frames: (style) => closing(frames(style), close) },
   };
 }
 
-async function* closing<T>(items: AsyncIterable<T>, cluster: LiveCluster): AsyncGenerator<T> {
+async function* closing<T>(items: AsyncIterable<T>, close: () => Promise<void>): AsyncGenerator<T> {
   try {
     yield* items;
   } finally {
-    await cluster.close();
+    await close();
   }
 }

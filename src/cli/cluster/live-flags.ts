@@ -2,10 +2,12 @@ import { Flags } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import type { Connection } from '../../engine/live/connection.ts';
-import { CLUSTER_KINDS, productNamed } from '../../engine/products/index.ts';
+import { CLUSTER_KINDS, productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
-import { flagsIn, type Values } from '../flags/common.ts';
+import type { OperatorCredentials } from '../../engine/workflows/hosts/access.ts';
+import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
 import {
+  checkEndpoint,
   type ClientEnvironment,
   clientEnvironment,
   isNamedIn,
@@ -14,6 +16,25 @@ import {
   renewableToken,
   withTls,
 } from './client-environment.ts';
+
+const onHosts = flagsIn('HOSTS');
+
+/** Every command that takes hosts takes all four flags, so that they can be repeated from one command to the next. */
+export const hostFlags = {
+  host: onHosts.texts('<[user@]name>', 'Machines of the cluster, separated by commas; reached with ssh and sudo'),
+  from: onHosts.text(
+    '<file>',
+    'Static pod manifest, systemd unit, environment file or configuration of the server; with --host, a path on each host',
+  ),
+  'service-stop': onHosts.text(
+    '<command>',
+    'Shell command that stops the server, run on its host as root (default: detected)',
+  ),
+  'service-start': onHosts.text(
+    '<command>',
+    'Shell command that starts the server, run on its host as root (default: detected)',
+  ),
+};
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
 
@@ -34,6 +55,7 @@ export const liveFlags = {
   region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
   ...certificates,
   'token-file': text('<file>', 'Token file (default: RAFT_INSPECTOR_TOKEN, or the token variable of the product)'),
+  ...hostFlags,
 };
 
 export type LiveFlagValues = Values<typeof liveFlags>;
@@ -71,6 +93,31 @@ export function renewing(
 ): Pick<Connection, 'currentToken'> {
   const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? given : completed)['token-file'], env);
   return productNamed(kind).client.token === 'renewable' && currentToken !== undefined ? { currentToken } : {};
+}
+
+/** What the operator gives for servers whose endpoints, and perhaps certificates, come from their settings. */
+export function operatorCredentials(
+  flags: LiveFlagValues,
+  profile: Profile | null,
+  env: NodeJS.ProcessEnv,
+): OperatorCredentials {
+  return ({ name }) => {
+    const completed = withProfile({ ...flags, 'cluster-kind': name }, profile, env);
+    if (completed.region !== undefined) checkHasRegions(name);
+    const own = env['RAFT_INSPECTOR_ENDPOINTS'] || clientEnvironment(name, env).endpoints;
+    const endpoints = [...new Set(splitCommas(completed.endpoint ?? [own ?? '']))];
+    for (const endpoint of splitCommas(flags.endpoint ?? [])) checkEndpoint(endpoint, name);
+    // Certificates that are missing may come from a host, so they are not required here.
+    const connection = buildConnection(name, endpoints, { ...completed, 'cluster-kind': undefined }, env);
+    return { ...connection, traceparent: env['TRACEPARENT'], ...renewing(name, flags, completed, env) };
+  };
+}
+
+export function checkHasRegions(kind: ClusterKind): void {
+  const products = PRODUCTS.filter(({ client }) => client.variables.region !== undefined);
+  if (products.some(({ name }) => name === kind)) return;
+  const titles = products.map(({ title }) => title).join(' and ');
+  throw new UsageError(`--region is for ${titles}, and this is a cluster of ${kind}`, 'Leave it out');
 }
 
 export function buildConnection(

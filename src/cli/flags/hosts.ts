@@ -1,27 +1,12 @@
 import { UsageError } from '../../engine/errors.ts';
 import type { Host } from '../../engine/hosts/host.ts';
 import { productNamed } from '../../engine/products/index.ts';
-import type { ClusterAccess, OperatorCredentials } from '../../engine/workflows/hosts/access.ts';
+import type { ClusterAccess } from '../../engine/workflows/hosts/access.ts';
 import type { ServerHints } from '../../engine/workflows/hosts/find-server.ts';
-import { checkEndpoint, clientEnvironment } from '../cluster/client-environment.ts';
-import { buildConnection, type LiveFlagValues, profileOf, renewing, withProfile } from '../cluster/live-flags.ts';
-import { flagsIn, splitCommas, type Values } from './common.ts';
+import { hostFlags, type LiveFlagValues, operatorCredentials, profileOf } from '../cluster/live-flags.ts';
+import { splitCommas, type Values } from './common.ts';
 
-const { text, texts } = flagsIn('HOSTS');
-
-/** The flags of every command that works on the machines of a cluster. */
-export const hostFlags = {
-  host: texts('<[user@]name>', 'Machines of the cluster, separated by commas; reached with ssh and sudo'),
-  from: text(
-    '<file>',
-    'Static pod manifest, systemd unit, environment file or configuration of the server; with --host, a path on each host',
-  ),
-  'service-stop': text('<command>', 'Shell command that stops the server, run on its host as root (default: detected)'),
-  'service-start': text(
-    '<command>',
-    'Shell command that starts the server, run on its host as root (default: detected)',
-  ),
-};
+export { hostFlags };
 
 export type HostFlagValues = Values<typeof hostFlags>;
 
@@ -38,7 +23,7 @@ export interface OpenedHosts {
  * @throws {UsageError} If a host is named twice, or flags conflict.
  */
 export async function openHosts(
-  flags: HostFlagValues & LiveFlagValues,
+  flags: LiveFlagValues,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<OpenedHosts | null> {
   if (flags.host !== undefined && flags.lab !== undefined)
@@ -59,15 +44,6 @@ export async function openHosts(
   if (repeated !== undefined) throw new UsageError(`the host ${repeated.name} is named twice`, 'Name each host once');
 
   const kind = flags['cluster-kind'] ?? profile?.['cluster-kind'];
-  const credentials: OperatorCredentials = ({ name }) => {
-    const completed = withProfile({ ...flags, 'cluster-kind': name }, profile, env);
-    const own = env['RAFT_INSPECTOR_ENDPOINTS'] || clientEnvironment(name, env).endpoints;
-    const endpoints = [...new Set(splitCommas(completed.endpoint ?? [own ?? '']))];
-    for (const endpoint of endpoints) checkEndpoint(endpoint, name);
-    // Certificates that are missing may come from a host, so they are not required here.
-    const connection = buildConnection(name, endpoints, { ...completed, 'cluster-kind': undefined }, env);
-    return { ...connection, ...renewing(name, flags, completed, env) };
-  };
   return {
     hosts,
     hints: {
@@ -76,7 +52,7 @@ export async function openHosts(
       serviceStart: flags['service-start'] ?? profile?.['service-start'],
       kind: kind === undefined ? undefined : productNamed(kind).name,
     },
-    access: accessThroughHosts(credentials),
+    access: accessThroughHosts(operatorCredentials(flags, profile, env)),
     close: async () => {
       await Promise.allSettled(hosts.map((host) => host.close()));
     },

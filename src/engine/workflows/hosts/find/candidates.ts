@@ -182,7 +182,11 @@ async function follow(
   };
 }
 
-function identify({ program, settings, origin }: TracedSettings, assumed: ServerKind | undefined): ServerKind | null {
+/** Finds out which kind of server these settings are for. */
+export function identify(
+  { program, settings, origin }: TracedSettings,
+  assumed: ServerKind | undefined,
+): ServerKind | null {
   if (program !== undefined) return SERVER_KINDS.find((kind) => kind.program.name === program) ?? null;
   const variables = [...(origin.launch?.environment.keys() ?? [])];
   return (
