@@ -97,6 +97,7 @@ describe('recover bootstrap', function () {
     assert.deepEqual(fs.readdirSync(path.join(work, 'case-8c6d8b45')).sort(), [
       'evidence',
       'journal.ndjson',
+      'loss-time.json',
       'plan.json',
       'transcript.ndjson',
     ]);

@@ -62,6 +62,7 @@ describe('recover plan', function () {
     assert.deepEqual(fs.readdirSync(work).sort(), ['case-8c6d8b45', 'n1']);
     assert.deepEqual(fs.readdirSync(path.join(work, 'case-8c6d8b45')).sort(), [
       'evidence',
+      'loss-time.json',
       'plan.json',
       'transcript.ndjson',
     ]);

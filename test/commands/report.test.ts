@@ -33,7 +33,7 @@ describe('recover report', function () {
     writeCase(path.join(work, 'case-8c6d8b45'), goodCase());
     const text = run('recover/report', work);
     assert.equal(text.code, 0, text.stderr);
-    assert.match(text.stdout, /^# RECOVERED: n1 as a cluster of one\n/);
+    assert.match(text.stdout, /^# RECOVERED: Recovery of the cluster from n1\n/);
     // The transcript is a line longer with each command.
     const stable = (ran: Ran): string => ran.stdout.replace(/transcript\.ndjson, first.*/, '');
     assert.equal(stable(run('recover/report', work, '--format', 'md')), stable(text));
@@ -45,7 +45,7 @@ describe('recover report', function () {
     assert.match(html, /^<!doctype html>\n/);
     assert.equal(
       written.stdout,
-      `RECOVERED  n1 as a cluster of one  report in report.html  ${Math.round(html.length / 1000)} KB\n` +
+      `RECOVERED  Recovery of the cluster from n1  report in report.html  ${Math.round(html.length / 1000)} KB\n` +
         `  sha256 ${crypto.createHash('sha256').update(html).digest('hex')}\n`,
     );
 
@@ -72,7 +72,10 @@ describe('recover report', function () {
     writeCase(path.join(work, 'case-8c6d8b45'), { plan: samplePlan() });
     const ran = run('recover/report', work, '-o', 'r.md');
     assert.equal(ran.code, 0, ran.stderr);
-    assert.match(ran.stdout, /^NOT RECOVERED {2}n1 as a cluster of one .*\n {2}The plan has not been applied\.\n/);
+    assert.match(
+      ran.stdout,
+      /^NOT RECOVERED {2}Recovery of the cluster from n1 .*\n {2}The plan has not been applied\.\n/,
+    );
     assert.equal(ran.stderr, 'Next: raft-inspector recover status\n');
   });
 

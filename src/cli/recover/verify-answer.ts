@@ -13,7 +13,12 @@ import { canBeAsked, ownApi } from '../../engine/workflows/recover/plan-product.
 import { findProduct, loadReaders } from '../../engine/products/index.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
-import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import {
+  keepMembers,
+  keepResult,
+  passedRehearsal,
+  VERIFICATION_FILE,
+} from '../../engine/workflows/recover/case/case-results.ts';
 import { nextJoin, verifyByChecks, verifyRecovery } from '../../engine/workflows/rehearsal/verify.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
@@ -60,6 +65,7 @@ export async function verifyAnswer(
     });
     keepResult(await loadReaders(), caseDir, VERIFICATION_FILE, report);
     const list = await cluster.memberList({ timeoutMs });
+    if (report.verdict !== 'failed') keepMembers(await loadReaders(), caseDir, plan, list);
     return {
       data: report,
       findings: [

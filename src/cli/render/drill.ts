@@ -51,7 +51,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   const date = before?.startedAt.slice(0, 10) ?? '';
   const measured = MEASURES.filter((name) => objectiveOf(name) !== undefined || measuredValue(record, name) !== null);
   yield* table(style, measured, [
-    { header: '', cell: objectiveTitle },
+    { header: '', cell: (name) => objectiveTitle(name, record.leaderLoss) },
     { header: 'MEASURED', cell: judged, align: 'right' },
     { header: 'LIMIT', cell: (name) => shown(name, objectiveOf(name)?.limit), align: 'right' },
     {

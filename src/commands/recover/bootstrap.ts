@@ -26,6 +26,7 @@ import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
 import { refuse } from '../../engine/workflows/recover/apply/run-steps.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
+import { keepLossTimes } from '../../engine/workflows/recover/case/case-results.ts';
 import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
@@ -131,6 +132,7 @@ data.`;
     keepEvidence(caseDir, evidences);
     const planFile = begun?.file ?? newPlanFile(caseDir);
     if (begun === null) writeNewFile(planFile, planText(plan));
+    keepLossTimes(this.readers, caseDir, plan, disks);
     this.changing(
       command('recover apply', [planFile], {
         ...givenFlags(backupFlags, flags),

@@ -21,6 +21,7 @@ import {
   writeNewFile,
 } from '../../engine/workflows/recover/case/case-directory.ts';
 import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
+import { keepLossTimes } from '../../engine/workflows/recover/case/case-results.ts';
 import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
 import { plansPerMember } from '../../engine/workflows/recover/plan/copies.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
@@ -94,6 +95,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
     if (flags.output === undefined) keepEvidence(caseDir, evidences);
     const file = flags.output ?? newPlanFile(caseDir);
     writeNewFile(file, planText(plan));
+    if (flags.output === undefined) keepLossTimes(this.readers, caseDir, plan, disks);
     // A screen says where the plan was written; for scripts the commands to type do.
     const isForPeople = !this.globals.json && ['table', 'md'].includes(this.globals.format ?? 'table');
     const name = isForPeople ? shortestPlanName(file, caseDir, flags.case) : { plan: file };

@@ -73,6 +73,33 @@ const step = z.object({
 });
 export type DrillStep = z.output<typeof step>;
 
+const maybeText = z.string().nullable();
+
+/** A machine or member that took part. A fact that is not known is null. */
+const host = z.object({
+  host: maybeText,
+  member: maybeText,
+  address: maybeText,
+  dataDir: maybeText,
+  version: maybeText,
+  /** Its state at the beginning. */
+  found: maybeText,
+  /** Its part in the recovery or the drill. */
+  role: maybeText,
+});
+export type ReportHost = z.output<typeof host>;
+
+/** A step that the tool took by itself. */
+const event = z.object({
+  at: moment,
+  durationMs: time.nullable(),
+  host: maybeText,
+  what: z.string(),
+  status: z.enum(['done', 'skipped', 'failed', 'interrupted']),
+  detail: z.string(),
+});
+export type ReportEvent = z.output<typeof event>;
+
 /** The check that no member of the operator's own cluster was left down. */
 export const STARTED_AGAIN = 'every member was started again';
 
@@ -103,6 +130,15 @@ export const drillRecordSchema = z.object({
   /** The operator's own cluster, and the command that ran the drill there; null: one that was made for the drill. */
   cluster: z.object({ id: z.string(), command: z.string() }).nullable().default(null),
   electionMs: z.number().nullable(),
+  /**
+   * Set if the leader was stopped gracefully, or by a command of the operator's. It may then have handed its role over,
+   * so that `electionMs` is not the time of an election.
+   */
+  leaderLoss: z.enum(['graceful', 'command']).optional(),
+  /** The members of the operator's own cluster. */
+  hosts: z.array(host).optional(),
+  /** What was done on the hosts. */
+  events: z.array(event).optional(),
   /** Share of client operations that failed while the service should have been up, in percent. */
   failureRatePercent: z.number().nullable(),
   /** Entries the slowest member lagged at the end. */

@@ -1,5 +1,13 @@
 import type { CheckLine } from './check-line.ts';
-import type { DrillObjective, DrillStep, DrillTimeline, FollowUp } from './drill-record.ts';
+import type {
+  DrillObjective,
+  DrillRecord,
+  DrillStep,
+  DrillTimeline,
+  FollowUp,
+  ReportEvent,
+  ReportHost,
+} from './drill-record.ts';
 
 /** One of the four figures that a manager reads first. */
 export interface ReportTile {
@@ -16,29 +24,7 @@ export interface ReportTile {
   note?: string;
 }
 
-/** A machine or member that took part. A fact that is not known is null. */
-export interface ReportHost {
-  host: string | null;
-  member: string | null;
-  address: string | null;
-  dataDir: string | null;
-  version: string | null;
-  /** Its state at the beginning. */
-  found: string | null;
-  /** Its part in the recovery or the drill. */
-  role: string | null;
-}
-
-/** A step that the tool took by itself. */
-export interface ReportEvent {
-  /** RFC 3339. */
-  at: string;
-  durationMs: number | null;
-  host: string | null;
-  what: string;
-  status: 'done' | 'skipped' | 'failed' | 'interrupted';
-  detail: string;
-}
+export type { ReportEvent, ReportHost };
 
 /** A past run of the same scenario. */
 export interface TrendPoint {
@@ -73,6 +59,7 @@ export interface ReportPage {
   events?: ReportEvent[];
   timeline: DrillTimeline | null;
   objectives: DrillObjective[];
+  leaderLoss?: DrillRecord['leaderLoss'];
   decision: string[];
   steps: DrillStep[];
   checks: CheckLine[];

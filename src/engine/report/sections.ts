@@ -124,7 +124,7 @@ function timeline(given: DrillTimeline): Block[] {
 
 function objectives(page: ReportPage): Table {
   const rows = page.objectives.map((objective) => [
-    objectiveTitle(objective.name),
+    objectiveTitle(objective.name, page.leaderLoss),
     objectiveValue(objective.name, objective.limit),
     objectiveValue(objective.name, objective.measured),
     objective.ok ? good('met') : bad('MISSED'),

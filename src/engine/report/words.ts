@@ -1,4 +1,4 @@
-import type { DrillObjective, DrillTimeline } from '../model/drill-record.ts';
+import type { DrillObjective, DrillRecord, DrillTimeline } from '../model/drill-record.ts';
 import { counted, showDuration } from '../model/measure-words.ts';
 import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.ts';
 
@@ -35,14 +35,18 @@ export function tileWord({ measured, ok }: ReportTile): string {
 }
 
 /** `Electing a new leader took 1.6 s; the limit is 1 s`. */
-export function missedWords({ name, measured, limit }: DrillObjective): string {
-  const { title, missed } = OBJECTIVES[name];
+export function missedWords({ name, measured, limit }: DrillObjective, leaderLoss?: DrillRecord['leaderLoss']): string {
+  const title = objectiveTitle(name, leaderLoss);
+  const isUsual = name !== 'electionMs' || leaderLoss === undefined;
+  const missed = isUsual ? OBJECTIVES[name].missed : (value: string) => `The change of leader took ${value}`;
   const found = measured === null ? `${title} could not be measured` : missed(objectiveValue(name, measured));
   return `${found}; the limit is ${objectiveValue(name, limit)}`;
 }
 
-/** `RTO`, `RPO lost`. */
-export function objectiveTitle(name: DrillObjective['name']): string {
+/** `RTO`, `RPO lost`. A change of leader is called an election only if the old leader could not hand over. */
+export function objectiveTitle(name: DrillObjective['name'], leaderLoss?: DrillRecord['leaderLoss']): string {
+  if (name === 'electionMs' && leaderLoss !== undefined)
+    return leaderLoss === 'graceful' ? 'Handover' : 'Leader change';
   return OBJECTIVES[name].title;
 }
 

@@ -8,11 +8,32 @@ import { pastDrills, samplePage, sampleRecord } from '../../helpers/report-sampl
 describe('report: the page of a drill', () => {
   it('the four figures with limit, part used and change since the last run of the same scenario', () => {
     assert.deepEqual(samplePage('drill').tiles, [
-      { name: 'RTO', measured: '3.8 s', limit: '60 s', ratio: 3800 / 60_000, ok: true, change: '-0.6 s' },
-      { name: 'RPO lost', measured: '0', limit: '0', ratio: 0, ok: true, change: '±0' },
+      {
+        name: 'Recovery time (RTO)',
+        measured: '3.8 s',
+        limit: '60 s',
+        ratio: 3800 / 60_000,
+        ok: true,
+        change: '-0.6 s',
+      },
+      { name: 'Lost writes (RPO)', measured: '0', limit: '0', ratio: 0, ok: true, change: '±0' },
       { name: 'Election', measured: '412 ms', limit: '1 s', ratio: 0.412, ok: true, change: '+14 ms' },
-      { name: 'Lag at end', measured: '2', limit: '100', ratio: 0.02, ok: true, change: '±0' },
+      { name: 'Entries behind at the end', measured: '2', limit: '100', ratio: 0.02, ok: true, change: '±0' },
     ]);
+  });
+
+  it('spells out RTO and RPO, and does not call a handover an election', () => {
+    const record = sampleRecord('drill');
+    const [rto, rpo] = pageOfDrill(record, []).measures ?? [];
+    assert.match(rto?.value ?? '', /Service was back after 3\.8 s .* The recovery time objective \(RTO\) is 60 s\.$/);
+    assert.match(
+      rpo?.value ?? '',
+      /^None of \d+ acknowledged writes was lost\. The recovery point objective \(RPO\) is 0/,
+    );
+    const titles = (['graceful', 'command'] as const).map(
+      (leaderLoss) => pageOfDrill({ ...record, leaderLoss }, []).tiles[2]?.name,
+    );
+    assert.deepEqual(titles, ['Handover', 'Leader change']);
   });
 
   it('without history there is no change, and the trend is this one run', () => {

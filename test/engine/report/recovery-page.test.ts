@@ -30,7 +30,7 @@ describe('report: the page of a recovery', () => {
     assert.deepEqual([report.verdict, report.id, report.failure], ['RECOVERED', '5c2e91', null]);
     assert.deepEqual(
       report.tiles.map(({ name, measured }) => `${name} ${measured}`),
-      ['Recovered in 5 min 1 s', 'Apply took 2.0 s', 'Loss unknown', 'Failures tolerated 0'],
+      ['Recovery time (RTO) 5 min 1 s', 'Back to full strength –', 'Data loss (RPO) unknown', 'Healthy voters 1 of 3'],
     );
     assert.deepEqual(report.statement, [
       'n2 and n3 were lost permanently, which stopped the cluster. It was rebuilt from n1.',
@@ -40,8 +40,10 @@ describe('report: the page of a recovery', () => {
       'Entry 556 and later entries may have existed only on the 2 voters whose disks were not read. If so, those writes are lost. ' +
         '' +
         'Entry 555 may or may not have been confirmed to a client, and was kept. ' +
+        'These checks could not be made: fences. No restore from a backup was tried. ' +
         'Application owners still have to check their own data.',
-      'With one voter no member may fail: add members one at a time, up to 3. Never start n2 with the old data. ' +
+      'The cluster was last seen with 1 healthy voter, so one more failure stops it. ' +
+        'Add members one at a time, up to 3, then run recover verify again to record it. Never start n2 with the old data. ' +
         'The way back: raft-inspector recover undo 5c2e91, until etcd has taken new writes.',
     ]);
     assert.deepEqual(
@@ -73,6 +75,36 @@ describe('report: the page of a recovery', () => {
       ['fence-1', 'join-1'],
     );
     assert.match(renderHtml(report), /<p class="stamp">RECOVERED<\/p>[\s\S]*What remains/);
+  });
+
+  it('a recovery that was verified again at full strength', async () => {
+    const good = goodCase();
+    const again = { ...good.transcript.at(-1), at: '2026-03-14T02:30:00.000Z', durationMs: 500 };
+    const since = { n1: '2026-03-14T02:25:00.500Z', n2: '2026-03-14T02:27:00.000Z', n4: '2026-03-14T02:30:00.000Z' };
+    const members = Object.entries(since).map(([name, time]) => ({ id: name, name, address: null, since: time }));
+    const { planId } = good.plan;
+    const report = await page({ ...good, transcript: [...good.transcript, again] }, (at) => {
+      fs.writeFileSync(path.join(at, 'members.json'), JSON.stringify({ planId, at: since.n4, members }));
+      fs.writeFileSync(
+        path.join(at, 'loss-time.json'),
+        JSON.stringify({ planId, lastWritten: '2026-03-14T02:11:00Z' }),
+      );
+    });
+    assert.deepEqual(
+      report.tiles.map(({ measured }) => measured),
+      ['5 min 1 s', '10 min 0 s', 'unknown', '3 of 3'],
+    );
+    assert.match(report.measures?.[1]?.value ?? '', /Writes made after 2026-03-14 02:11:00 UTC are not on n1/);
+    assert.doesNotMatch(report.statement[4] ?? '', /Add members/);
+    assert.deepEqual(
+      report.followUps.map(({ state }) => state),
+      ['open', 'closed'],
+    );
+    assert.deepEqual(
+      report.hosts?.map(({ member, role }) => `${member} ${role}`),
+      ['n1 source of the recovery', 'n2 joined as a voter', 'n3 not seen as a voter since', 'n4 joined as a voter'],
+    );
+    assert.equal(report.timeline?.phases.at(-1)?.name, 'add members');
   });
 
   it('digests are those of the files; of the two that grow, of their first bytes', async () => {
@@ -128,6 +160,21 @@ describe('report: the page of a recovery', () => {
       },
       says: /did not pass its checks: voters, n1, n9\.$/,
       step: null,
+    },
+    {
+      name: 'a required check that could not be made',
+      sample: {
+        plan,
+        transcript: [...transcript.slice(0, 6), { ...transcript[6], exit: 11 }],
+        journal,
+        verification: {
+          ...verification,
+          verdict: 'unverifiable',
+          checks: [{ name: 'state hash', ok: null, detail: '' }],
+        },
+      },
+      says: /these checks could not be made: state hash\.$/,
+      step: 7,
     },
     {
       name: 'undone',

@@ -129,8 +129,6 @@ export interface DrillDriver {
   readonly software: string;
   /** How long a new cluster may take to elect its first leader. */
   readonly firstLeaderMs: number;
-  /** A pause between acknowledgements that only the loss of a leader causes, and how soon after a fault it begins. */
-  readonly electionGap: { readonly gapMs: number; readonly withinMs: number };
   /** The reason why this version cannot add members to a recovered cluster. Null if it can. */
   readonly whyNoGrowth: string | null;
   readonly timingFlags: Readonly<Record<DrillTiming, readonly string[]>>;

@@ -16,7 +16,6 @@ export async function openDrill(): Promise<DrillDriver | null> {
   return {
     software: `etcd ${version}`,
     firstLeaderMs: 30_000,
-    electionGap: { gapMs: 100, withinMs: 2000 },
     whyNoGrowth:
       major > 3 || minor >= 4
         ? null

@@ -21,7 +21,6 @@ export async function openDrill(): Promise<DrillDriver | null> {
   return {
     software: `Consul ${found.version}`,
     firstLeaderMs: 60_000,
-    electionGap: { gapMs: 400, withinMs: 4000 },
     whyNoGrowth: null,
     // Consul recommends 1 for production. With its default of 5, it waits five times as long for a leader.
     timingFlags: {

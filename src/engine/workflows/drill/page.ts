@@ -1,10 +1,23 @@
 import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
 import type { ReportPage, ReportTile } from '../../model/report-page.ts';
 import { DEFAULT_KIND } from '../../products/index.ts';
-import { changeWords, missedWords, NOT_MEASURED, objectiveTitle, objectiveValue } from '../../report/words.ts';
-import { counted } from '../../model/measure-words.ts';
+import {
+  changeWords,
+  missedWords,
+  NOT_MEASURED,
+  objectiveTitle,
+  objectiveValue,
+  RPO_TITLE,
+  RTO_TITLE,
+} from '../../report/words.ts';
+import { counted, showTime } from '../../model/measure-words.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
+const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
+  rtoMs: RTO_TITLE,
+  rpoLost: 'Lost writes (RPO)',
+  replicaLag: 'Entries behind at the end',
+};
 const DAY_MS = 86_400_000;
 const SHOWN_RUNS = 8;
 const SHOWN_QUARTERS = 6;
@@ -26,13 +39,18 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       { name: 'scenario', value: title === record.scenario ? null : record.scenario },
       { name: 'service', value: record.service },
       { name: 'environment', value: record.environment },
-      { name: 'engine', value: `${record.engine}, ${counted(record.nodes, 'process', 'processes')}` },
+      { name: 'engine', value: `${record.engine}, ${describeSize(record)}` },
       { name: 'cluster', value: record.cluster?.id ?? null },
+      { name: 'run by', value: record.provenance.find(({ name }) => name === 'initiator')?.value ?? null },
       { name: 'seed', value: record.seed },
     ].flatMap(({ name, value }) => (value === null ? [] : [{ name, value }])),
     failure: describeFailure(record),
     tiles: buildTiles(record, before),
     statement: record.statement,
+    measures: describeMeasures(record),
+    ...(record.hosts !== undefined && { hosts: record.hosts }),
+    ...(record.events !== undefined && { events: record.events }),
+    ...(record.leaderLoss !== undefined && { leaderLoss: record.leaderLoss }),
     timeline: record.timeline,
     objectives: record.objectives,
     decision: record.decision,
@@ -47,12 +65,51 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
   };
 }
 
-function describeFailure({ verdict, problem, steps, objectives, checks }: DrillRecord): ReportPage['failure'] {
+function describeSize({ nodes, cluster }: DrillRecord): string {
+  return cluster === null
+    ? `${counted(nodes, 'process', 'processes')} on one machine`
+    : `your own ${counted(nodes, 'member')}`;
+}
+
+/** Spells out the two figures that a recovery plan promises. */
+function describeMeasures({ verdict, rtoMs, rpo, objectives, timeline }: DrillRecord): ReportPage['facts'] {
+  if (verdict === 'could-not-run') return [];
+  const limit = (name: DrillObjective['name']): string | null => {
+    const found = objectives.find((objective) => objective.name === name);
+    return found === undefined ? null : objectiveValue(name, found.limit);
+  };
+  const against = (name: DrillObjective['name'], title: string, unit = ''): string =>
+    limit(name) === null ? `No ${title} was set.` : `The ${title} is ${limit(name)}${unit}.`;
+  const rto = objectives.find(({ name }) => name === 'rtoMs');
+  const between = rto === undefined ? '' : ` (${rto.from} → ${rto.to})`;
+  const time = rtoMs === null ? 'Not measured.' : `Service was back after ${objectiveValue('rtoMs', rtoMs)}${between}.`;
+  const loss =
+    rpo.lost === null
+      ? 'Not measured.'
+      : `${rpo.lost === 0 ? 'None' : rpo.lost} of ${counted(rpo.acknowledged, 'acknowledged write')} ${rpo.lost > 1 ? 'were' : 'was'} lost.`;
+  const began =
+    rtoMs === null
+      ? ''
+      : `The first fault was at ${showTime(Date.parse(timeline.zeroAt) + (timeline.ticks.find(({ kind }) => kind === 'fault')?.atMs ?? 0))}. `;
+  return [
+    { name: RTO_TITLE, value: `${began}${time} ${against('rtoMs', 'recovery time objective (RTO)')}` },
+    { name: RPO_TITLE, value: `${loss} ${against('rpoLost', 'recovery point objective (RPO)', ' lost writes')}` },
+  ];
+}
+
+function describeFailure({
+  leaderLoss,
+  verdict,
+  problem,
+  steps,
+  objectives,
+  checks,
+}: DrillRecord): ReportPage['failure'] {
   if (verdict === 'pass') return null;
   const missed = objectives.find((objective) => !objective.ok);
   const check = checks.find(({ ok }) => ok === false);
   const ofCheck = check && `Check failed: ${check.name}${check.detail === '' ? '' : `, ${check.detail}`}.`;
-  const ofObjective = missed && `${missedWords(missed)}.`;
+  const ofObjective = missed && `${missedWords(missed, leaderLoss)}.`;
   const text = problem ?? ofCheck ?? ofObjective ?? 'No reason was recorded.';
   return { text, step: steps.find((step) => !step.ok)?.n ?? null };
 }
@@ -66,7 +123,7 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
     const limit = objective?.limit ?? null;
     const ratioToZeroLimit = (measured ?? 0) > 0 ? 2 : 0;
     return {
-      name: objectiveTitle(name),
+      name: TILE_TITLES[name] ?? objectiveTitle(name, record.leaderLoss),
       measured: measured === null ? NOT_MEASURED : objectiveValue(name, measured),
       limit: limit === null ? null : objectiveValue(name, limit),
       ratio: limit === null || measured === null ? null : limit > 0 ? measured / limit : ratioToZeroLimit,

@@ -34,6 +34,7 @@ import { counted } from '../../model/measure-words.ts';
 import { missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
 import { writeNewFile } from '../recover/case/case-directory.ts';
+import { operatorName } from '../recover/plan/operator.ts';
 import { pageOfDrill } from './page.ts';
 import { renderHtml } from '../../report/html.ts';
 import { renderJunit } from '../../report/junit.ts';
@@ -250,11 +251,14 @@ export function calculateFailureRate(
 export function decideVerdict(
   checks: readonly CheckLine[],
   objectives: readonly DrillObjective[],
+  leaderLoss?: DrillRecord['leaderLoss'],
 ): { verdict: 'pass' | 'fail'; problem: string | null } {
   const failed = checks.find((check) => check.ok === false);
   if (failed !== undefined) return { verdict: 'fail', problem: `check failed: ${failed.name}: ${failed.detail}` };
   const missed = objectives.find((objective) => !objective.ok);
-  return missed === undefined ? { verdict: 'pass', problem: null } : { verdict: 'fail', problem: missedWords(missed) };
+  return missed === undefined
+    ? { verdict: 'pass', problem: null }
+    : { verdict: 'fail', problem: missedWords(missed, leaderLoss) };
 }
 
 /** Combines the action items of the file with the open ones of the last run. For the same id, the file wins. */
@@ -283,7 +287,7 @@ function collectProvenance(stage: ClusterStage, cluster: DrillRecord['cluster'])
     ['seed', stage.file.seed],
     ['commit', commit()],
     ['pipeline', pipeline === undefined ? null : `${pipeline}=${process.env[pipeline]}`],
-    ['initiator', userName()],
+    ['initiator', operatorName()],
     ['clock skew', `none: one clock for all ${cluster === null ? 'members and ' : ''}clients`],
     ['redaction', 'values are marks of the drill itself'],
     ['how to check', 'sha256sum -c over the artefacts below'],
@@ -306,14 +310,6 @@ function commit(): string | null {
   if (named !== undefined) return named;
   const { code, stdout } = runSync('git', ['rev-parse', '--short=12', 'HEAD'], { timeoutMs: 2000 });
   return code === 0 ? stdout.trim() : null;
-}
-
-function userName(): string {
-  try {
-    return os.userInfo().username;
-  } catch {
-    return String(process.getuid?.() ?? 'unknown');
-  }
 }
 
 /** The results of a scenario that ran to its end. */
@@ -349,7 +345,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
   const { file, recorder, traffic } = stage;
   const { result = null, finish: ended = null } = outcome.acted ?? {};
   const found = ended?.audit ?? null;
-  const { rto, election } = result ?? {};
+  const { rto, election, leaderLoss } = result ?? {};
   const measured: Measured = {
     rtoMs: rto?.ms == null ? null : Math.round(rto.ms),
     rpoLost: found?.lost.length ?? null,
@@ -367,7 +363,8 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
   const points = { rto: measuredBetween(rto), election: measuredBetween(election) };
   const isVoid = kind === 'could-not-run';
   const objectives = isVoid ? [] : judgeObjectives(limits, measured, points, recorder.brackets.length > 0);
-  const judged = kind !== undefined ? { verdict: kind, problem } : decideVerdict(recorder.checks, objectives);
+  const judged =
+    kind !== undefined ? { verdict: kind, problem } : decideVerdict(recorder.checks, objectives, leaderLoss);
   const acknowledged = traffic.writes.filter((write) => write.outcome === 'ok').length;
   const record: DrillRecord = {
     drillId: `${recorder.startedAt.toISOString().slice(0, 10)}-${randomBytes(2).toString('hex')}`,
@@ -398,6 +395,9 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     nodes: file.nodes,
     cluster,
     electionMs: measured.electionMs,
+    ...(leaderLoss !== undefined && { leaderLoss }),
+    ...(cluster !== null && { hosts: stage.describeHosts() }),
+    ...(recorder.events.length > 0 && { events: recorder.events }),
     failureRatePercent: measured.failureRatePercent,
     replicaLag: measured.replicaLag,
     statement: writeStatement(stage, outcome, { ...judged, objectives }, acknowledged),
@@ -455,8 +455,12 @@ function writeStatement(
   const missed = objectives.filter((objective) => !objective.ok);
   const others = objectives.length - missed.length;
   const held = [
-    ...missed.map((objective) => `${missedWords(objective)}.`),
-    ...(missed.length === 0 ? [`All ${others} objectives held.`] : others === 0 ? [] : [`The other ${others} held.`]),
+    ...missed.map((objective) => `${missedWords(objective, acted?.result.leaderLoss)}.`),
+    ...(missed.length === 0
+      ? [`All ${others} objectives were met.`]
+      : others === 0
+        ? []
+        : [`The other ${others} ${others === 1 ? 'was' : 'were'} met.`]),
   ].join(' ');
   if (acted === null) return ['The drill ended early.', ...unproven, held];
   const [result, audit] = [acted.result, acted.finish.audit];
@@ -469,7 +473,15 @@ function writeStatement(
   const proven = recorder.checks.some((check) => check.ok === false)
     ? `Not every check passed: ${judged.problem ?? 'a check failed'}.`
     : `${result.proven}${doubt}`;
-  return [result.broken, result.done, proven, notTested, held];
+  const gaps = [
+    result.notTested ?? [],
+    result.leaderLoss === undefined
+      ? []
+      : 'A leader that is stopped can hand over first, so an election after a crash may take longer.',
+    file.backup === undefined ? 'No backup of yours was restored.' : [],
+    notTested,
+  ];
+  return [result.broken, result.done, proven, gaps.flat().join(' '), held];
 }
 
 /** Checks that the results can be written, before the drill spends its time. @throws {UsageError} */

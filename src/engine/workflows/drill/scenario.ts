@@ -1,4 +1,5 @@
 import type { MachineName } from '../../raft/native/machine-names.ts';
+import type { DrillRecord } from '../../model/drill-record.ts';
 import type { DrillLimits, DrillLoad } from './drill-file.ts';
 import type { Measure } from './timeline.ts';
 import type { ClusterStage } from './stage/stage.ts';
@@ -14,6 +15,10 @@ export interface ScenarioResult {
    * never loses a leader. Null if this run happened not to, in which case the limit does not apply.
    */
   readonly election?: Measure | null;
+  /** Set if the leader was not lost by a crash or a fault, so that `election` may be the time of a handover. */
+  readonly leaderLoss?: DrillRecord['leaderLoss'];
+  /** What this scenario leaves out, as sentences. */
+  readonly notTested?: string;
   /** The lines that explain which source was picked. */
   readonly decision?: readonly string[];
   /** Three sentences for the report: what was broken, what was done about it, and what that proves. */

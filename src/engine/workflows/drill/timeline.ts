@@ -1,4 +1,4 @@
-import type { DrillTimeline, LaneState, DrillStep } from '../../model/drill-record.ts';
+import type { DrillTimeline, LaneState, DrillStep, ReportEvent } from '../../model/drill-record.ts';
 import { NO_REDUNDANCY, NO_SERVICE } from '../../model/drill-names.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 
@@ -22,6 +22,13 @@ export interface Sample {
   readonly hasMargin: boolean;
 }
 
+/** A leader, and when it was first seen. A member that is elected again in a later term counts as a new one. */
+export interface SeenLeader {
+  readonly atMs: number;
+  readonly id: string;
+  readonly term: number | null;
+}
+
 /** Records what a run does, in milliseconds on one monotonic clock. */
 export class Recorder {
   readonly startedAt = new Date();
@@ -29,9 +36,12 @@ export class Recorder {
   readonly steps: DrillStep[] = [];
   readonly ticks: Omit<DrillTimeline['ticks'][number], 'n'>[] = [];
   readonly samples: Sample[] = [];
+  readonly leaders: SeenLeader[] = [];
   /** Periods in which no service was expected. Failures in them count towards the RTO, but not the failure rate. */
   readonly brackets: Bracket[] = [];
   readonly checks: CheckLine[] = [];
+  /** What was done on the operator's hosts. */
+  readonly events: ReportEvent[] = [];
   zero: { atMs: number; what: string } | null = null;
   private readonly originMs: number;
 
@@ -83,6 +93,16 @@ export class Recorder {
     const atMs = this.nowMs();
     this.ticks.push({ atMs, kind: 'fault', label, step: null });
     return atMs;
+  }
+
+  /** Notes the leader that a majority follows. An answer from an earlier term has only arrived late. */
+  sawLeader(id: string, term: number | null): void {
+    const last = this.leaders.at(-1);
+    const isNew =
+      term === null || last?.term == null
+        ? id !== last?.id
+        : term > last.term || (term === last.term && id !== last.id);
+    if (isNew) this.leaders.push({ atMs: this.nowMs(), id, term });
   }
 
   check(name: string, ok: boolean | null, detail: string): void {
@@ -244,20 +264,23 @@ export function longestPause(endings: readonly Completion[], sinceMs: number): n
 }
 
 /**
- * The time from a fault to the first acknowledgement after the gap that it caused. Writes that were in flight when the
- * fault began do not count. Without a gap, it is the time to the next acknowledgement. Null if there was none.
+ * The time from a fault to the first write that the next leader acknowledged. That write ends the longest pause before
+ * the leader was seen. Null if no new leader was seen before `untilMs`, since a pause alone is no election.
  */
-export function gapAfter(
+export function electionAfter(
   endings: readonly Completion[],
+  leaders: readonly SeenLeader[],
   faultMs: number,
-  limits: { readonly gapMs: number; readonly withinMs: number },
+  untilMs = Number.POSITIVE_INFINITY,
 ): number | null {
-  const acks = ackTimes(endings).filter((atMs) => atMs >= faultMs);
-  let last = faultMs;
+  const seenMs = leaders.find(({ atMs }, at) => at > 0 && atMs > faultMs && atMs < untilMs)?.atMs;
+  if (seenMs === undefined) return null;
+  const acks = ackTimes(endings).filter((atMs) => atMs >= faultMs && atMs < untilMs);
+  let [lastMs, longestMs, endMs] = [faultMs, -1, null as number | null];
   for (const atMs of acks) {
-    if (last - faultMs > limits.withinMs) break;
-    if (atMs - last > limits.gapMs) return atMs - faultMs;
-    last = atMs;
+    if (lastMs > seenMs) break;
+    if (atMs - lastMs > longestMs) [longestMs, endMs] = [atMs - lastMs, atMs];
+    lastMs = atMs;
   }
-  return acks[0] === undefined ? null : acks[0] - faultMs;
+  return endMs === null ? null : endMs - faultMs;
 }

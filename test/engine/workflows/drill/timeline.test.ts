@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import {
   Recorder,
   type Sample,
-  gapAfter,
+  electionAfter,
   buildLanes,
   longestPause,
   buildTimeline,
@@ -24,19 +24,24 @@ function recorderAt(): { recorder: Recorder; at: (ms: number) => void } {
 }
 
 describe('drill: timeline', () => {
-  it('measures from the fault to the first write after the gap it tore', () => {
-    const endings = [ack(90), ack(105), ack(110), ack(500), ack(510)];
-    assert.equal(
-      gapAfter(endings, 100, { gapMs: 60, withinMs: 400 }),
-      400,
-      'what was on its way at 105 and 110 does not count',
-    );
-    assert.equal(
-      gapAfter([ack(105), ack(150), ack(200)], 100, { gapMs: 60, withinMs: 400 }),
-      5,
-      'without a gap the next one',
-    );
-    assert.equal(gapAfter([ack(90)], 100, { gapMs: 60, withinMs: 400 }), null);
+  it('measures from the fault to the first write of the next leader', () => {
+    const leaders = [0, 2200].map((atMs, at) => ({ atMs, id: `n${at + 1}`, term: at + 1 }));
+    const endings = [ack(90), ack(105), ack(181), ack(2100), ack(2110), ack(2300), ack(9000)];
+    assert.equal(electionAfter(endings, leaders, 100), 2000, 'neither late answers nor a later pause count');
+    assert.equal(electionAfter([ack(90)], leaders, 100), null);
+  });
+
+  it('does not take a pause for an election if no new leader was seen', () => {
+    const { recorder, at } = recorderAt();
+    const endings = [ack(90), ack(500), ack(510)];
+    recorder.sawLeader('n1', 2);
+    at(600);
+    recorder.sawLeader('n1', 2);
+    recorder.sawLeader('n2', 1);
+    assert.equal(electionAfter(endings, recorder.leaders, 100), null);
+    recorder.sawLeader('n1', 3);
+    assert.equal(electionAfter(endings, recorder.leaders, 100), 400, 'the same member can be elected again');
+    assert.equal(electionAfter(endings, recorder.leaders, 100, 550), null, 'that was after the next fault');
   });
 
   it('finds the longest pause since a moment, in whatever order operations ended', () => {

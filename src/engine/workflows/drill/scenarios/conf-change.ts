@@ -101,6 +101,7 @@ export const confChangeKill: Scenario = {
       await checkChange(stage, request, 'asked again it is done, and done once', 'same change id, one outcome');
     });
     await checkOneConfiguration(stage);
+    await stage.leader();
     return {
       election: victim === leader ? stage.election(killedAt, 'the leader killed') : null,
       broken: `${victim} was killed while the entry that adds n4 was appended on the leader and committed nowhere.`,

@@ -229,10 +229,13 @@ export const rollingRestart: Scenario = {
     const { recorder } = stage;
     const leader = await stage.leader();
     const order = [...stage.members.filter((id) => id !== leader), leader];
-    let stoppedAt = 0;
+    // On a busy machine the leader may change by itself, so it need not be the last one to stop.
+    let leaderStoppedAt = null as number | null;
     for (const id of order) {
       await recorder.phase(`restart ${id}`, async () => {
-        stoppedAt = await stage.kill([id], 'SIGTERM');
+        const isLeader = (await stage.leader()) === id;
+        const stoppedAt = await stage.kill([id], 'SIGTERM');
+        if (isLeader) leaderStoppedAt = stoppedAt;
         if (recorder.zero === null) recorder.setZero(stoppedAt, `${id} stopped, the first of ${order.length}`);
         await stage.pause(300);
         await stage.start(id);
@@ -244,9 +247,11 @@ export const rollingRestart: Scenario = {
         });
       });
     }
-    await stage.acknowledgedAfter(stoppedAt + 20);
+    await stage.leader();
+    await stage.acknowledgedAfter(stage.nowMs());
     return {
-      election: stage.election(stoppedAt, 'the leader stopped, last of all'),
+      leaderLoss: 'graceful',
+      election: leaderStoppedAt === null ? null : stage.election(leaderStoppedAt, 'the leader stopped'),
       broken: 'Every member was stopped once, the leader last.',
       done: 'Each was started again and had caught up before the next was stopped.',
       proven: 'Writes continued, and nothing acknowledged was lost.',

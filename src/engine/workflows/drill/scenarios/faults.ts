@@ -251,6 +251,7 @@ async function runFaults(stage: LabStage, faults: readonly Fault[]): Promise<Sce
       from: 'the fault hits the leader',
       to: 'first write acknowledged after the gap that it causes',
     },
+    ...(first?.fault.kind === 'stop' && { leaderLoss: 'graceful' }),
     broken: `${faults.map(showFault).join('; ')}.`,
     done: 'The faults were ended; nothing else was done.',
     proven: 'The cluster serves again, no acknowledged write was lost, and the members agree.',

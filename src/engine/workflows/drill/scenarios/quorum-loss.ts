@@ -38,6 +38,7 @@ export async function loseMajority(stage: DrillStage, chosen: readonly string[] 
       // The others continue until the last kill. Writes that are acknowledged meanwhile are on every surviving disk.
       if (killedAt.length > 0) {
         await stage.acknowledgedAfter(goneAt + 30); // a last answer from the old leader may arrive late
+        await stage.leader();
         await stage.pause(400);
       }
       killedAt.push(await stage.kill(ids));

@@ -28,7 +28,7 @@ interface Absence {
   readonly awayMs: number | null;
 }
 
-/** Stops members gracefully, restarts them after a while, and waits until all members are healthy. */
+/** Stops members, restarts them after a while, and waits until all members are healthy. */
 async function absence(stage: ClusterStage, stopped: Stopped): Promise<Absence> {
   const { recorder, traffic } = stage;
   const ids = await membersFor(stage, stopped);
@@ -74,6 +74,7 @@ async function run(stage: ClusterStage, order: readonly Stopped[]): Promise<Scen
   const known = pauses.filter((ms) => ms !== null);
   const hasLostAll = order.includes('majority');
   const { answer } = stage;
+  const isGraceful = stage.stopKind === 'graceful';
   return {
     rto: {
       ms: known.length === 0 ? null : Math.max(...known),
@@ -87,7 +88,11 @@ async function run(stage: ClusterStage, order: readonly Stopped[]): Promise<Scen
         to: `first ${answer} of another leader`,
       },
     }),
-    broken: `${words.join(', then ')} stopped gracefully under load.`,
+    ...(order.includes('leader') && { leaderLoss: stage.stopKind }),
+    notTested: `${isGraceful ? 'No member crashed' : 'The drill itself crashed no member'}, and no data was lost or recovered.`,
+    broken: isGraceful
+      ? `${words.join(', then ')} stopped gracefully under load.`
+      : `${words.join(', then ')} stopped under load. The operator's stop command decided how abruptly.`,
     done: `Each was down for at least ${AWAY_MS / 1000} s, was restarted, and had caught up before the drill continued.`,
     proven: [
       hasLostAll

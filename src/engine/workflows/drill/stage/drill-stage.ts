@@ -7,7 +7,6 @@ import { productNamed } from '../../../products/index.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { ApplyWorld } from '../../recover/apply/world.ts';
-import { gapAfter, type Measure } from '../timeline.ts';
 import { DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { ClusterStage } from './stage.ts';
 import type { ConnectionFlags } from '../../../model/command.ts';
@@ -19,8 +18,6 @@ const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
 export abstract class DrillStage extends ClusterStage {
   /** The flags that select this cluster, for the commands in the report. */
   abstract readonly flags: ConnectionFlags;
-  /** A pause between acknowledgements that only the loss of a leader causes, and how soon after a fault it begins. */
-  abstract readonly gap: { readonly gapMs: number; readonly withinMs: number };
   abstract connection(): Connection;
   abstract dataDir(id: string): string;
   /** How to apply a plan here: the member that runs afterwards, and its new directory, or null to recover in place. */
@@ -84,13 +81,6 @@ export abstract class DrillStage extends ClusterStage {
     this.voting = new Set([id]);
     await this.start(id);
     this.rebuilding.delete(id);
-  }
-
-  /** Measures from the loss of the leader to the first write that another acknowledged. `untilMs` is the next fault. */
-  election(faultMs: number, from = 'leader killed', untilMs = Number.POSITIVE_INFINITY): Measure {
-    const endings = this.traffic.endings.filter(({ atMs }) => atMs < untilMs);
-    const took = gapAfter(endings, faultMs, this.gap);
-    return { ms: took === null ? null : Math.round(took), from, to: 'first write acknowledged by another leader' };
   }
 
   /** Checks that there was no election. The check is skipped if a busy machine delayed a member enough to cause one. */

@@ -140,7 +140,6 @@ export const NO_APPENDS = { messages: [{ action: 'hold' as const, kinds: ['appen
 export class LabStage extends DrillStage {
   readonly kind = 'native';
   readonly flags = { lab: 'lab' };
-  readonly gap = { gapMs: 60, withinMs: 400 };
   readonly dir = path.join(this.options.scratch, 'lab');
   readonly machine = this.file.machine ?? 'kv';
   readonly environment = { RAFT_INSPECTOR_LAB: this.dir };

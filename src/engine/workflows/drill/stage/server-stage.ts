@@ -36,10 +36,6 @@ export class ServerStage extends DrillStage {
     return this.opened?.software ?? this.product.title;
   }
 
-  get gap(): DrillDriver['electionGap'] {
-    return this.driver.electionGap;
-  }
-
   connection(): Connection {
     return { endpoints: this.running().map(({ endpoint }) => endpoint), clusterId: null, tls: null };
   }

@@ -4,12 +4,13 @@ import { unlessFailed } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import type { Tool } from '../../../live/servers/child-server.ts';
 import type { MemberState } from '../../../live/servers/driver.ts';
-import type { LaneState } from '../../../model/drill-record.ts';
+import type { DrillRecord, LaneState } from '../../../model/drill-record.ts';
+import type { ReportHost } from '../../../model/report-page.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import type { LabMemberStatus } from '../../lab/orders.ts';
 import type { DrillFile } from '../drill-file.ts';
 import { type HistoryFile, type KvPort, type ProbePort, Traffic, pickOne } from '../traffic.ts';
-import type { Recorder } from '../timeline.ts';
+import { electionAfter, type Measure, type Recorder } from '../timeline.ts';
 import { counted } from '../../../model/measure-words.ts';
 
 const SAMPLE_MS = 150;
@@ -72,6 +73,8 @@ export abstract class ClusterStage {
   readonly isShared: boolean = false;
   /** Whether the drill's clients write keys. If not, they only check that the cluster answers. */
   readonly hasKeys: boolean = true;
+  /** How a member is stopped if it is not killed. */
+  readonly stopKind: NonNullable<DrillRecord['leaderLoss']> = 'graceful';
   private isUp = false;
   private sampleFailure: unknown = null;
 
@@ -93,6 +96,11 @@ export abstract class ClusterStage {
   /** The report's term for a successful operation. */
   get answer(): string {
     return this.hasKeys ? 'acknowledged write' : 'answered request';
+  }
+
+  /** The members of the operator's own cluster, for the report. */
+  describeHosts(): ReportHost[] {
+    return [];
   }
 
   /** Creates and starts the members. @param clusterId The cluster id of the backup that the drill starts from. */
@@ -211,6 +219,12 @@ export abstract class ClusterStage {
     await this.until('all members to be healthy', isHealthy, timeoutMs);
   }
 
+  /** Measures from the loss of the leader to the first write that another acknowledged. `untilMs` is the next fault. */
+  election(faultMs: number, from = 'leader killed', untilMs?: number): Measure {
+    const took = electionAfter(this.traffic.endings, this.recorder.leaders, faultMs, untilMs);
+    return { ms: took === null ? null : Math.round(took), from, to: 'first write acknowledged by another leader' };
+  }
+
   /** Waits for the first acknowledgement after `atMs`, and returns its time. */
   acknowledgedAfter(atMs: number, timeoutMs = 30_000): Promise<number> {
     return this.until(`an ${this.answer}`, () => this.traffic.firstAckAfter(atMs), timeoutMs);
@@ -276,11 +290,13 @@ export abstract class ClusterStage {
     if (this.sampleFailure !== null) throw this.sampleFailure;
   }
 
-  /** Finds the leader with the highest term, and counts the voters that follow it. */
+  /** Finds the leader with the highest term, and counts the voters that follow it. A new leader is recorded. */
   private leadership(statuses: readonly MemberStatus[]): { leader: string | null; followers: number } {
     const leading = statuses.filter(({ id, role }) => role === 'leader' && this.members.includes(id));
     const leader = leading.sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0]?.id ?? null;
     const followers = statuses.filter((member) => member.leader === leader && this.voting.has(member.id));
+    if (leader !== null && followers.length > this.voting.size / 2)
+      this.recorder.sawLeader(leader, leading[0]?.term ?? null);
     return { leader, followers: leader === null ? 0 : followers.length };
   }
 

@@ -3,6 +3,7 @@ import { unlessFailed } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { type LiveMember, memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
+import type { ReportHost } from '../../../model/report-page.ts';
 import { productNamed } from '../../../products/index.ts';
 import { type Presence, watchPresence } from '../../upgrade/watch-presence.ts';
 import { type HookedMember, hookLine, type Hooks, type StagingJournal } from '../staging/staging-journal.ts';
@@ -44,6 +45,7 @@ export class StagingStage extends ClusterStage {
   readonly kind: ClusterKind;
   readonly environment = {};
   override readonly isShared = true;
+  override readonly stopKind = 'command';
   override readonly hasKeys: boolean;
   private readonly keys: StagingKeys;
   /** The commands that are still running. The clean-up waits for them. */
@@ -71,6 +73,19 @@ export class StagingStage extends ClusterStage {
   get software(): string {
     const versions = [...new Set(this.staging.list.members.flatMap(({ version }) => version ?? []))];
     return [productNamed(this.kind).title.toLowerCase().replace(/^the /, ''), versions.join(', ')].join(' ').trim();
+  }
+
+  override describeHosts(): ReportHost[] {
+    const { list } = this.staging;
+    return list.members.map(({ id, addresses, version, isLeader, role }) => ({
+      host: null,
+      member: nameOf(list, id),
+      address: addresses[0] ?? null,
+      dataDir: null,
+      version,
+      found: isLeader ? 'leader' : role,
+      role: this.wereGone.has(nameOf(list, id)) ? 'stopped' : 'left running',
+    }));
   }
 
   endpoints(): readonly string[] {

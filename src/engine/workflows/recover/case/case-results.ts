@@ -4,17 +4,69 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../../model/verify-report.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { findLossTimes, type LossTimes } from '../pick/loss-time.ts';
+import type { SurveyedDisk } from '../pick/open-survey.ts';
 import { mayKeepIn } from './case-files.ts';
 import type { Readers } from '../../../products/index.ts';
 
 /** What `recover rehearse` and `recover verify` leave in the case directory. */
 export const REHEARSAL_FILE = 'rehearsal.json';
 export const VERIFICATION_FILE = 'verification.json';
+/** What the report needs besides them: when the source's data ends, and how the cluster grew back. */
+export const LOSS_TIME_FILE = 'loss-time.json';
+export const MEMBERS_FILE = 'members.json';
 const MAX_BYTES = 8 * 1024 ** 2;
 
 interface Results {
   readonly [REHEARSAL_FILE]: RehearsalReport;
   readonly [VERIFICATION_FILE]: VerifyReport;
+  readonly [LOSS_TIME_FILE]: LossTimes & { readonly planId: string };
+  readonly [MEMBERS_FILE]: SeenMembers;
+}
+
+/** The members of a recovered cluster when they were last seen. */
+interface SeenMembers {
+  readonly planId: string;
+  readonly at: string;
+  /** `since` is when the member was first seen as a healthy voter, and null if it is none now. */
+  readonly members: readonly { id: string; name: string; address: string | null; since: string | null }[];
+}
+
+/** Saves the times in the source's data, which cannot be read any more once the plan is applied. */
+export function keepLossTimes(
+  readers: Readers,
+  caseDir: string,
+  plan: RecoveryPlan,
+  disks: readonly SurveyedDisk[],
+): void {
+  const reading = disks.find(({ evidence }) => evidence.report.label === plan.source)?.reading ?? null;
+  if (reading === null || plan.why.loss.verdict === 'none') return;
+  keepResult(readers, caseDir, LOSS_TIME_FILE, {
+    planId: plan.planId,
+    ...findLossTimes(plan.why.loss, reading, plan.keepTo),
+  });
+}
+
+/** Saves which members of the recovered cluster are healthy voters, and since when. */
+export function keepMembers(
+  readers: Readers,
+  caseDir: string,
+  plan: RecoveryPlan,
+  list: MemberList,
+  now = new Date(),
+): void {
+  const at = now.toISOString();
+  const before = readResult(caseDir, MEMBERS_FILE, plan)?.report.members;
+  const earlier = (id: string): string | null | undefined =>
+    Array.isArray(before) ? (before as SeenMembers['members']).find((member) => member?.id === id)?.since : null;
+  const members = list.members.map(({ id, addresses, role, healthy }) => ({
+    id,
+    name: nameOf(list, id),
+    address: addresses[0] ?? null,
+    since: role === 'voter' && healthy ? (earlier(id) ?? at) : null,
+  }));
+  keepResult(readers, caseDir, MEMBERS_FILE, { planId: plan.planId, at, members });
 }
 
 /** Saves a result in an existing case, replacing the previous one. Returns false instead of failing. */

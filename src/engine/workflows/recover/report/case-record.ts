@@ -9,7 +9,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
 import { findWorkArea } from '../apply/work-area.ts';
 import { CASE_EVIDENCE, CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
-import { REHEARSAL_FILE } from '../case/case-results.ts';
+import { LOSS_TIME_FILE, MEMBERS_FILE, REHEARSAL_FILE } from '../case/case-results.ts';
 import { RUN_FILE } from './run-record.ts';
 
 /** The report that `recover run` keeps in its case. */
@@ -76,6 +76,13 @@ const verificationSchema = z.object({
   endpoints: tolerantList(z.string()),
 });
 
+const maybeTime = time.nullable().catch(null);
+const lossTimesSchema = z.object({ safeBefore: maybeTime, newestEntry: maybeTime, lastWritten: maybeTime });
+const membersSchema = z.object({
+  at: time,
+  members: tolerantList(z.object({ name: z.string(), address: maybeText, since: maybeTime })),
+});
+
 /** Everything that a case directory records about one plan. */
 export interface CaseRecord {
   caseDir: string;
@@ -87,6 +94,9 @@ export interface CaseRecord {
   events: CaseEvent[];
   rehearsal: z.output<typeof rehearsalSchema> | null;
   verification: z.output<typeof verificationSchema> | null;
+  lossTimes: z.output<typeof lossTimesSchema> | null;
+  /** The members of the running result when they were last seen. */
+  seen: z.output<typeof membersSchema> | null;
   artefacts: { name: string; sha256: string }[];
   /** One sentence for each thing that could not be read. The report lists them and is written anyway. */
   problems: string[];
@@ -118,6 +128,8 @@ export async function readCase(
     events: readEvents(caseDir, plan, problems),
     rehearsal: hideSecretsIn(rehearsalSchema.safeParse(result(REHEARSAL_FILE)).data ?? null),
     verification: hideSecretsIn(verificationSchema.safeParse(result(verificationFile)).data ?? null),
+    lossTimes: lossTimesSchema.safeParse(result(LOSS_TIME_FILE)).data ?? null,
+    seen: membersSchema.safeParse(result(MEMBERS_FILE)).data ?? null,
     artefacts: await hashArtefacts(caseDir, planFile, problems),
     problems,
   };
@@ -218,8 +230,12 @@ export interface Milestones {
   readonly applyMs: number | null;
   readonly appliedMs: number | null;
   readonly undoneMs: number | null;
-  /** The end of the last successful `recover verify`. */
+  /** The end of the first successful `recover verify` after the apply. */
   readonly verifiedMs: number | null;
+  /** The healthy voters of the result, and when each was first seen as one. Empty if none were seen since the apply. */
+  readonly voters: readonly { readonly name: string; readonly sinceMs: number }[];
+  /** When the result was first seen with as many healthy voters as the plan wants. */
+  readonly fullStrengthMs: number | null;
   /** The last event of the recovery. Commands that only read the case later do not count. */
   readonly endMs: number;
 }
@@ -235,7 +251,7 @@ export function wasUndone({ appliedMs, undoneMs }: Pick<Milestones, 'appliedMs' 
   return undoneMs !== null && (appliedMs === null || undoneMs >= appliedMs);
 }
 
-export function findMilestones(record: Pick<CaseRecord, 'plan' | 'transcript' | 'events'>): Milestones {
+export function findMilestones(record: Pick<CaseRecord, 'plan' | 'transcript' | 'events' | 'seen'>): Milestones {
   const { plan, transcript, events } = record;
   const run = lastRun(events);
   const at = (event: string): number | null => {
@@ -243,23 +259,31 @@ export function findMilestones(record: Pick<CaseRecord, 'plan' | 'transcript' | 
     return found === undefined ? null : Date.parse(found.at);
   };
   const plannedMs = Date.parse(plan.createdAt);
-  const verify = transcript.findLast((line) => line.exit === 0 && isVerb(line, 'verify'));
-  const verifiedMs = verify === undefined ? null : commandEndMs(verify);
   const appliedMs = at('applied');
+  const verifies = transcript.filter((line) => line.exit === 0 && isVerb(line, 'verify')).map(commandEndMs);
+  const verifiedMs = verifies.find((endMs) => endMs >= (appliedMs ?? 0)) ?? verifies.at(-1) ?? null;
   const undoneMs = at('undone');
   const commands = transcript.map((line) => Date.parse(line.at));
   const deeds = [...events.map((line) => Date.parse(line.at)), ...(verifiedMs === null ? [] : [verifiedMs])];
   const ends = deeds.length > 0 ? deeds : transcript.map(commandEndMs);
   // A verify from before the apply, or from before an undo, says nothing about the result.
   const isCurrent = appliedMs !== null && (verifiedMs ?? -1) >= appliedMs && !wasUndone({ appliedMs, undoneMs });
+  const seen = isCurrent && Date.parse(record.seen?.at ?? '') >= appliedMs ? (record.seen?.members ?? []) : [];
+  const voters = seen
+    .flatMap(({ name, since }) =>
+      since === null ? [] : [{ name, sinceMs: Math.max(Date.parse(since), verifiedMs ?? 0) }],
+    )
+    .sort((a, b) => a.sinceMs - b.sinceMs);
   return {
+    voters,
+    fullStrengthMs: voters[Math.max(1, plan.targetMembers) - 1]?.sinceMs ?? null,
     beganMs: [...commands, ...deeds].reduce((least, atMs) => Math.min(least, atMs), plannedMs),
     plannedMs,
     applyMs: at('begin'),
     appliedMs,
     undoneMs,
     verifiedMs: isCurrent ? verifiedMs : null,
-    endMs: ends.reduce((most, atMs) => Math.max(most, atMs), plannedMs),
+    endMs: [...ends, ...voters.map(({ sinceMs }) => sinceMs)].reduce((most, atMs) => Math.max(most, atMs), plannedMs),
   };
 }
 

@@ -1,12 +1,16 @@
 import type { CheckLine } from '../../../model/check-line.ts';
-import type { DrillStep, DrillTimeline, LaneState } from '../../../model/drill-record.ts';
+import type { DrillStep } from '../../../model/drill-record.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
-import { showDuration, showList } from '../../../model/measure-words.ts';
-import { calledIn, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { APPLIED, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
+import { counted, showDuration, showList, showTime } from '../../../model/measure-words.ts';
+import type { LossVerdict } from '../../../model/pick-report.ts';
+import { calledIn, formerMemberId, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { APPLIED, type ReportHost, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
+import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
+import { lossTimeWords } from '../pick/loss-time.ts';
 import { canBeAsked, ownTools } from '../plan-product.ts';
 import { keepsVoters } from '../targets.ts';
 import { type CaseRecord, findMilestones, lastRun, type Milestones, wasUndone } from './case-record.ts';
+import { buildTimeline } from './case-timeline.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -24,6 +28,7 @@ export function buildRecoveryPage(
   const { plan } = record;
   const moments = findMilestones(record);
   const failure = describeFailure(record, moments);
+  const by = listOperators(record);
   const { clusterId } = plan.cluster;
   const cluster =
     plan.newClusterId === null
@@ -32,24 +37,29 @@ export function buildRecoveryPage(
   return {
     kind: 'recovery',
     verdict: failure === null ? 'RECOVERED' : isOnlyApplied(record, moments) ? APPLIED : 'NOT RECOVERED',
-    title: keepsVoters(plan) ? 'New addresses for all voters' : `${plan.source} as a cluster of one`,
+    title: keepsVoters(plan) ? 'New addresses for all voters' : `Recovery of the cluster from ${plan.source}`,
     id: shortPlanId(plan),
     date: `${new Date(moments.beganMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`,
     facts: [
       { name: 'store', value: plan.product ?? plan.store },
       { name: 'cluster', value: cluster },
-      { name: 'method', value: plan.target },
       { name: 'data', value: dataDirectory(record) ?? 'an archive' },
+      ...(by.length === 0 ? [] : [{ name: 'run by', value: by.join(', ') }]),
     ],
     failure,
     tiles: buildTiles(record, moments),
     statement: buildStatement(record, moments, undo),
+    measures: [
+      { name: RTO_TITLE, value: describeTimes(moments) },
+      { name: RPO_TITLE, value: describeLoss(record, moments) },
+    ],
+    hosts: listHosts(record, moments),
     timeline: buildTimeline(record, moments),
     objectives: [],
     decision: describeDecision(plan),
     steps: listSteps(record, moments),
     checks: listResultChecks(record, wasUndone(moments)),
-    followUps: wasUndone(moments) ? [] : listFollowUps(plan, now),
+    followUps: wasUndone(moments) ? [] : listFollowUps(plan, moments, now),
     trend: null,
     provenance: listProvenance(record, tool),
     artefacts: record.artefacts,
@@ -103,20 +113,115 @@ export function plainTile(name: string, measured: string, ok: boolean | null, no
   return { name, measured, limit: null, ratio: null, ok, change: null, ...(note === undefined ? {} : { note }) };
 }
 
-function buildTiles({ plan, verification }: CaseRecord, moments: Milestones): ReportTile[] {
-  const { beganMs, applyMs, appliedMs, verifiedMs } = moments;
-  const { loss } = plan.why;
-  const isBack = wasUndone(moments);
-  const tile = plainTile;
-  const mayFail = isBack ? null : (verification?.failuresTolerated ?? null);
+function buildTiles(record: CaseRecord, moments: Milestones): ReportTile[] {
+  const { beganMs, verifiedMs, fullStrengthMs } = moments;
+  const { why, targetMembers } = record.plan;
+  const { verdict } = why.loss;
+  const after = (atMs: number | null): string => (atMs === null ? NOT_MEASURED : showDuration(atMs - beganMs));
+  const healthy = countVoters(record, moments);
+  const since = 'from the first command';
   return [
-    tile('Recovered in', verifiedMs === null ? '–' : showDuration(verifiedMs - beganMs), null),
-    tile('Apply took', applyMs === null || appliedMs === null ? '–' : showDuration(appliedMs - applyMs), null),
-    isBack
-      ? tile('Loss', '–', null)
-      : tile('Loss', loss.verdict, loss.verdict === 'none' ? true : loss.verdict === 'certain' ? false : null),
-    tile('Failures tolerated', String(mayFail ?? '–'), (mayFail ?? 0) > 0 ? true : null),
+    plainTile(RTO_TITLE, after(verifiedMs), null, since),
+    plainTile('Back to full strength', after(fullStrengthMs), null, fullStrengthMs === null ? 'not seen yet' : since),
+    wasUndone(moments)
+      ? plainTile(RPO_TITLE, NOT_MEASURED, null)
+      : plainTile(
+          RPO_TITLE,
+          verdict,
+          verdict === 'none' ? true : verdict === 'certain' ? false : null,
+          'of acknowledged writes',
+        ),
+    healthy === null
+      ? plainTile('Healthy voters', NOT_MEASURED, null)
+      : plainTile(
+          'Healthy voters',
+          `${healthy} of ${targetMembers}`,
+          healthy >= targetMembers || null,
+          'when last seen',
+        ),
   ];
+}
+
+/** Cases of earlier versions have only the numbers of the verification, which show health if there is a single voter. */
+function countVoters({ verification }: CaseRecord, { voters, verifiedMs }: Milestones): number | null {
+  if (voters.length > 0) return voters.length;
+  if (verifiedMs === null || verification?.verdict !== 'verified' || verification.voters === null) return null;
+  return Math.floor(verification.voters / 2) + 1 + (verification.failuresTolerated ?? 0);
+}
+
+/** Explains why the time of a recovery is shorter than its outage. */
+export const OUTAGE_BEGAN_EARLIER =
+  'The outage began earlier, at a time that this tool did not observe. ' +
+  'Add that time before you compare with your recovery time objective (RTO).';
+
+function describeTimes({ beganMs, verifiedMs, fullStrengthMs }: Milestones): string {
+  const at = (atMs: number): string => `${showTime(atMs)}, after ${showDuration(atMs - beganMs)}`;
+  return [
+    `The first command ran at ${showTime(beganMs)}.`,
+    verifiedMs === null
+      ? 'The cluster was not seen to serve again.'
+      : `The cluster was seen to serve at ${at(verifiedMs)}.`,
+    ...(fullStrengthMs === null ? [] : [`It was seen with all its voters at ${at(fullStrengthMs)}.`]),
+    OUTAGE_BEGAN_EARLIER,
+  ].join(' ');
+}
+
+/** Opens the paragraph about the loss. */
+export function lossVerdictWords(verdict: LossVerdict): string {
+  if (verdict === 'none') return 'No acknowledged write is lost, which meets any recovery point objective (RPO).';
+  return `Acknowledged writes ${verdict === 'certain' ? 'are' : 'may be'} lost, which counts against your recovery point objective (RPO).`;
+}
+
+function describeLoss({ plan, lossTimes }: CaseRecord, moments: Milestones): string {
+  if (wasUndone(moments)) return 'The recovery was undone, so it lost nothing of the original data.';
+  const { loss } = plan.why;
+  if (plan.keepTo < (loss.inDoubt?.to ?? 0) && loss.verdict === 'none')
+    return `${lossVerdictWords('possible')} The entries after ${plan.keepTo} were dropped.`;
+  if (loss.verdict === 'none') return lossVerdictWords('none');
+  const time = lossTimes === null ? null : lossTimeWords(plan.source, lossTimes);
+  return `${lossVerdictWords(loss.verdict)} ${time ?? 'The case has no time of day for the loss.'}`;
+}
+
+/** The members before the recovery, and those that have joined since under other names. */
+function listHosts(record: CaseRecord, { voters }: Milestones): ReportHost[] {
+  const { plan, seen } = record;
+  const called = calledIn(plan);
+  const dead = plan.dead.map(called);
+  const before = plan.cluster.members.map(({ id, addresses }) => ({
+    id,
+    name: called(id),
+    address: addresses[0] ?? null,
+  }));
+  const joined = (seen?.members ?? []).filter(({ name }) => before.every((member) => member.name !== name));
+  const sourceId = formerMemberId(plan) ?? plan.outcome.memberId;
+  return [...before, ...joined.map((member) => ({ ...member, id: null }))].map(({ id, name, address }) => {
+    const isSource = id !== null && id === sourceId;
+    const disk = plan.why.ranking.find(({ label }) => label === (isSource ? plan.source : name));
+    const isBack = voters.some((voter) => voter.name === name);
+    const isKept = id !== null && plan.outcome.voters.includes(id);
+    return {
+      host: null,
+      member: name,
+      address,
+      dataDir: isSource ? dataDirectory(record) : (disk?.path ?? null),
+      version: null,
+      found:
+        id === null
+          ? null
+          : disk !== undefined
+            ? `data read: ${disk.health}`
+            : dead.includes(name)
+              ? 'lost'
+              : 'not read',
+      role: isSource
+        ? 'source of the recovery'
+        : isKept
+          ? 'kept as a voter'
+          : isBack
+            ? 'joined as a voter'
+            : 'not seen as a voter since',
+    };
+  });
 }
 
 /** The facts and decisions at the time of planning, as the screens show them. */
@@ -221,26 +326,34 @@ export function listKubernetesSteps(plan: RecoveryPlan, now: Date): ReportPage['
 }
 
 /** The tasks that are left to people. A case does not show whether they were done. */
-function listFollowUps(plan: RecoveryPlan, now: Date): ReportPage['followUps'] {
+function listFollowUps(plan: RecoveryPlan, { voters, fullStrengthMs }: Milestones, now: Date): ReportPage['followUps'] {
   const called = calledIn(plan);
   const row = (id: string, text: string): ReportPage['followUps'][number] => openTask(plan, now, id, text);
+  const joinRow = (member: string, at: number): ReportPage['followUps'][number] => {
+    const task = row(`join-${at + 1}`, `${member} joins with an empty directory, one member at a time`);
+    const seenMs = voters.find(({ name }) => name === member)?.sinceMs ?? fullStrengthMs;
+    return seenMs === null ? task : { ...task, state: 'closed', fate: `seen ${showTime(seenMs)}` };
+  };
   return [
     ...plan.fences.map((fence, at) => row(`fence-${at + 1}`, `${called(fence.member)}: ${fence.action}`)),
     ...listKubernetesSteps(plan, now),
-    ...plan.joins.map((join, at) =>
-      row(`join-${at + 1}`, `${called(join.member)} joins with an empty directory, one member at a time`),
-    ),
+    ...plan.joins.map((join, at) => joinRow(called(join.member), at)),
   ];
+}
+
+function listOperators({ transcript }: CaseRecord): string[] {
+  return [...new Set(transcript.map((line) => line.by).filter((name) => name !== ''))];
 }
 
 function listProvenance(record: CaseRecord, tool: string): ReportPage['provenance'] {
   const { plan, verification, events, problems } = record;
   const run = lastRun(events);
   const backup = run.find((line) => line.event === 'begin')?.backup ?? null;
-  const by = [...new Set(record.transcript.map((line) => line.by).filter((name) => name !== ''))];
+  const by = listOperators(record);
   return [
     { name: 'report by', value: `raft-inspector ${tool}` },
     { name: 'plan by', value: `raft-inspector ${plan.tool}` },
+    { name: 'method', value: plan.target },
     { name: 'plan id', value: plan.planId },
     { name: 'plan digest', value: plan.digest },
     ...(by.length === 0 ? [] : [{ name: 'initiator', value: by.join(', ') }]),
@@ -290,7 +403,9 @@ function whatWasDone({ plan }: CaseRecord, moments: Milestones): string {
   const deed = keepsVoters(plan) ? 'All voters got new addresses' : `${plan.source} was made a cluster of one`;
   const id =
     plan.newClusterId === null ? 'The cluster id stays the same' : `The new cluster id is ${plan.newClusterId}`;
-  return `${deed} in ${showDuration(appliedMs - applyMs)}, after a verified backup (plan ${short}). ${id}.`;
+  const joined = moments.voters.length - plan.outcome.voters.length;
+  const grown = joined > 0 ? ` Then ${counted(joined, 'more voter')} joined.` : '';
+  return `${deed} in ${showDuration(appliedMs - applyMs)}, after a verified backup (plan ${short}). ${id}.${grown}`;
 }
 
 function whatIsProven({ plan, verification, rehearsal }: CaseRecord, moments: Milestones): string {
@@ -311,7 +426,7 @@ const REHEARSED: Readonly<Record<NonNullable<CaseRecord['rehearsal']>['verdict']
   unverifiable: 'The rehearsal on a copy could not start a server.',
 };
 
-function whatIsNotProven({ plan, rehearsal }: CaseRecord, moments: Milestones): string {
+function whatIsNotProven({ plan, rehearsal, verification }: CaseRecord, moments: Milestones): string {
   if (wasUndone(moments))
     return 'Writes that clients made between apply and undo are not in these files: recover undo kept them apart.';
   const { quorum, loss } = plan.why;
@@ -333,7 +448,10 @@ function whatIsNotProven({ plan, rehearsal }: CaseRecord, moments: Milestones): 
     );
   }
   if (rehearsal === null) parts.push('The plan was not rehearsed.');
-  parts.push('Application owners still have to check their own data.');
+  else if (rehearsal.verdict === 'unverifiable') parts.push('No server was started on a copy first.');
+  const open = verification?.checks.filter(({ ok }) => ok === null).map(({ name }) => name) ?? [];
+  if (open.length > 0) parts.push(`These checks could not be made: ${open.join(', ')}.`);
+  parts.push('No restore from a backup was tried. Application owners still have to check their own data.');
   return parts.join(' ');
 }
 
@@ -349,10 +467,12 @@ function whatRemains(record: CaseRecord, moments: Milestones, undo: string): str
   if (verification === null && canBeAsked(plan)) parts.push('Run recover verify before clients come back.');
   if (verification === null && !canBeAsked(plan))
     parts.push(`Check the cluster with ${ownTools(plan)} before clients come back.`);
-  if (verification?.failuresTolerated === 0) {
-    const voters = verification.voters === 1 ? 'one voter' : `${verification.voters ?? 'these'} voters`;
-    parts.push(`With ${voters} no member may fail: add members one at a time, up to ${plan.targetMembers}.`);
-  }
+  const healthy = countVoters(record, moments);
+  if (healthy !== null && healthy < plan.targetMembers)
+    parts.push(
+      `The cluster was last seen with ${counted(healthy, 'healthy voter')}${healthy < 3 ? ', so one more failure stops it' : ''}. ` +
+        `Add members one at a time, up to ${plan.targetMembers}, then run recover verify again to record it.`,
+    );
   if (plan.fences.length > 0)
     parts.push(`Never start ${showList(plan.fences.map((fence) => calledIn(plan)(fence.member)))} with the old data.`);
   parts.push(`The way back: ${undo}, until ${plan.rollback.until}.`);
@@ -376,99 +496,4 @@ export function passed(checks: readonly CheckLine[]): string {
 
 export function sentence(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
-}
-
-/** The time after the last event is shown as a phase only if it is at least this long. */
-const SHORT_MS = 1000;
-
-/** Converts a time since the epoch to a position on the timeline. */
-type Clock = (atMs: number) => number;
-
-/** The timeline starts at the first command on the case, because the time of the outage is not recorded. */
-function buildTimeline(record: CaseRecord, moments: Milestones): DrillTimeline {
-  const from: Clock = (atMs) => Math.max(0, Math.round(atMs - moments.beganMs));
-  const toMs = Math.max(1000, from(moments.endMs));
-  return {
-    zeroAt: new Date(moments.beganMs).toISOString(),
-    zeroIs: 'first command on the case',
-    fromMs: 0,
-    toMs,
-    phases: buildPhases(record, moments, from),
-    lanes: buildLanes(record.plan, moments, from, toMs),
-    bucketMs: 1000,
-    writes: [],
-    ticks: record.transcript.flatMap(({ at, command }, index) => {
-      if (Date.parse(at) > moments.endMs) return [];
-      const step = index + 1;
-      return { n: step, atMs: from(Date.parse(at)), kind: 'command' as const, label: shortCommand(command), step };
-    }),
-    brackets: buildBrackets(moments, from),
-  };
-}
-
-function buildPhases(record: CaseRecord, moments: Milestones, from: Clock): DrillTimeline['phases'] {
-  const { beganMs, plannedMs, applyMs, appliedMs, undoneMs, verifiedMs, endMs } = moments;
-  const failed = lastRun(record.events).some((line) => line.event === 'failed') && appliedMs === null;
-  const stops: { name: string; atMs: number | null; ok: boolean }[] = [
-    { name: 'survey and plan', atMs: plannedMs, ok: true },
-    { name: 'review', atMs: applyMs, ok: true },
-    { name: 'apply', atMs: appliedMs ?? (applyMs === null ? null : endMs), ok: !failed && appliedMs !== null },
-    { name: 'undo', atMs: undoneMs !== null && appliedMs !== null && undoneMs > appliedMs ? undoneMs : null, ok: true },
-    { name: 'start and verify', atMs: verifiedMs, ok: true },
-    { name: 'afterwards', atMs: endMs, ok: true },
-  ];
-  const phases: DrillTimeline['phases'] = [];
-  let lastMs = beganMs;
-  for (const { name, atMs, ok } of stops) {
-    if (atMs === null || atMs <= lastMs || (name === 'afterwards' && atMs - lastMs < SHORT_MS)) continue;
-    phases.push({ name, fromMs: from(lastMs), toMs: from(atMs), ok });
-    lastMs = atMs;
-  }
-  return phases;
-}
-
-/** Shows when the source was down, being rebuilt and in service. The other members are shown as down. */
-function buildLanes(
-  plan: RecoveryPlan,
-  { applyMs, appliedMs, verifiedMs }: Milestones,
-  from: Clock,
-  toMs: number,
-): DrillTimeline['lanes'] {
-  const spans = (ends: readonly (readonly [LaneState, number | null])[]): DrillTimeline['lanes'][number]['spans'] => {
-    const made: DrillTimeline['lanes'][number]['spans'] = [];
-    let at = 0;
-    for (const [state, end] of ends) {
-      const until = end === null ? toMs : Math.min(toMs, end);
-      if (until > at) made.push({ state, fromMs: at, toMs: until });
-      at = Math.max(at, until);
-    }
-    return made;
-  };
-  const moment = (ms: number | null): number | null => (ms === null ? null : from(ms));
-  const source = spans([
-    ['down', moment(applyMs)],
-    ['rebuilding', moment(appliedMs)],
-    ['down', moment(verifiedMs)],
-    ['leader', null],
-  ]);
-  return [
-    { member: plan.source, spans: source },
-    ...plan.dead.filter((name) => name !== plan.source).map((member) => ({ member, spans: spans([['down', null]]) })),
-  ];
-}
-
-function buildBrackets({ applyMs, appliedMs, verifiedMs }: Milestones, from: Clock): DrillTimeline['brackets'] {
-  const bracket = (name: string, start: number | null, end: number | null, fromEvent: string, toEvent: string) =>
-    start === null || end === null ? [] : [{ name, fromMs: start, toMs: from(end), fromEvent, toEvent }];
-  return [
-    ...bracket('recovery', 0, verifiedMs, 'first command on the case', 'verified'),
-    ...bracket('change of the data', applyMs === null ? null : from(applyMs), appliedMs, 'apply began', 'applied'),
-  ];
-}
-
-/** A short label such as `recover apply --execute`. The list of steps has the full command. */
-function shortCommand(command: string): string {
-  const words = command.split(' ').slice(1);
-  const verb = words.slice(0, 2).join(' ');
-  return words.includes('--execute') ? `${verb} --execute` : verb;
 }

@@ -11,7 +11,16 @@ import { isFile } from '../../../system/file-source.ts';
 import { planIn, readPlanText } from '../case/case-files.ts';
 import { VERIFICATION_FILE } from '../case/case-results.ts';
 import { type CaseRecord, hashArtefacts, readCase, RUN_PAGE } from './case-record.ts';
-import { describeDecision, listKubernetesSteps, listResultChecks, passed, plainTile, sentence } from './page.ts';
+import {
+  describeDecision,
+  listKubernetesSteps,
+  listResultChecks,
+  lossVerdictWords,
+  OUTAGE_BEGAN_EARLIER,
+  passed,
+  plainTile,
+  sentence,
+} from './page.ts';
 import { buildRunTimeline, listRunEvents, stepTitle, wasOutage } from './run-timeline.ts';
 
 /**
@@ -187,23 +196,14 @@ function describeTimes(run: RunReport): string {
   else if (servingAt === null) parts.push('The cluster was not seen to serve again.');
   else parts.push(`The cluster served again at ${at(servingAt)}.`);
   if (fullStrengthAt !== null) parts.push(`It had all its voters at ${at(fullStrengthAt)}.`);
-  if (wasOutage(run))
-    parts.push(
-      'The outage began earlier, at a time that this tool did not observe. ' +
-        'Add that time before you compare with your recovery time objective (RTO).',
-    );
+  if (wasOutage(run)) parts.push(OUTAGE_BEGAN_EARLIER);
   return parts.join(' ');
 }
 
 function describeLoss({ state, loss }: RunReport): string {
   if (state === 'undone')
     return 'Writes made between the recovery and its undo are only in the data that was set aside.';
-  const verdict = {
-    none: 'No acknowledged write is lost, which meets any recovery point objective (RPO).',
-    possible: 'Acknowledged writes may be lost. Compare this with your recovery point objective (RPO):',
-    certain: 'Acknowledged writes are lost. Compare this with your recovery point objective (RPO):',
-  }[loss.verdict];
-  return [verdict, ...loss.lines.map(sentence)].join(' ');
+  return [lossVerdictWords(loss.verdict), ...loss.lines.map(sentence)].join(' ');
 }
 
 function doneEvents({ events }: RunReport, step: RunStep): RunEvent[] {
