@@ -106,11 +106,11 @@ export const placeArg = Args.custom<string>({
 
 /** The WAL directory of a server that keeps it apart from its data. */
 export const walDirFlag = Flags.string({
-  helpValue: '<dir>',
-  summary: 'WAL directory, if it is outside the data directory',
+  helpValue: '<[host:]dir>',
+  summary: 'WAL directory, if it is outside the data directory; for host:path, it is read on that host',
 });
 
 export const snapshotArg = Args.string({
   required: true,
-  description: 'Snapshot file, snapshot directory or data directory',
+  description: 'Snapshot file, snapshot directory or data directory: path or [user@]host:path',
 });

@@ -1,29 +1,18 @@
-import fs from 'node:fs';
-import { isIPv4 } from 'node:net';
 import { UsageError } from '../../engine/errors.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 
-/** `[user@]host:path`, as scp reads it. The path may be empty. */
-const HOST_PATH = /^((?:\w[\w.-]*@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.%]+\])):(.*)$/s;
-/** A name whose first colon is in a time of day, such as `backup-2026-12-26T05:51:25Z.snap`. */
-const TIME_OF_DAY = /^[^:]*(?:\d:[0-5]\d:[0-5]\d|(?:[01]\d|2[0-3]):[0-5]\d(?!\d))/;
+export { parseHostPath };
 
-/** A flag names a file or a directory if its value in the help says so: `<file>`, `<new dir>`, `<index|file>`. */
+/**
+ * A flag names a file or a directory if its value in the help says so: `<file>`, `<new dir>`, `<index|file>`. One
+ * that also takes a path on a host says `<[host:]file>`.
+ */
 const PATH_VALUE = /^<(?:new |index\|)?(?:file|dir|path|plan)\b[^=]*>$/;
-/** Arguments that name a local file or directory. `place` and the evidence `file` are read over ssh. */
-const PATH_ARGUMENTS = [
-  'plan',
-  'a',
-  'b',
-  'snapshot',
-  'older',
-  'newer',
-  'record',
-  'runbook',
-  'scenario',
-  'dir',
-  'directory',
-];
+/** Arguments that name a local file or directory. Places, snapshots and evidence are read over ssh. */
+const PATH_ARGUMENTS = ['plan', 'a', 'b', 'record', 'runbook', 'scenario', 'dir', 'directory'];
+
+const SNAPSHOT_ARGUMENTS = ['snapshot', 'older', 'newer'];
 
 /** Outputs, which can be written locally and copied afterwards. */
 const OUTPUTS = ['--output', '--log-file'];
@@ -32,7 +21,6 @@ const ON_HOST = [
   '--into',
   '--data',
   '--backup-dir',
-  '--wal-dir',
   '--from',
   '--case',
   '--dir',
@@ -45,19 +33,6 @@ const ON_HOST = [
 ];
 /** A secret that was given by mistake in place of its file is not repeated. */
 const SECRET = /token|key/;
-
-/**
- * The host and the path of a word that names something on another host; null for a local name. A word with a colon
- * before its first slash is local if it exists here, or if that colon is in a time of day.
- */
-export function parseHostPath(word: string): { host: string; path: string } | null {
-  const [, host, path] = HOST_PATH.exec(word) ?? [];
-  if (host === undefined || path === undefined) return null;
-  if (TIME_OF_DAY.test(word) && !isIPv4(host.replace(/^.*@/, ''))) return null;
-  // `a:b/new` is in the local directory `a:b`, if there is one. A directory `host:` is only ever made by mistake.
-  const [first = word] = word.split('/');
-  return fs.existsSync(first.endsWith(':') ? word : first) ? null : { host, path };
-}
 
 /** A command's flag definitions and its parsed command line. */
 interface CommandLine {
@@ -85,6 +60,16 @@ export function refuseHostPaths({ declared, flags, args, argv }: CommandLine): v
   ];
   for (const { name, value } of given)
     if (typeof value === 'string' && parseHostPath(value) !== null) throw notLocal(name, value);
+  // Where a host is allowed, `s3://bucket/name` must not lead to a login on the host s3.
+  const mayBeRemote = [
+    ...Object.keys(declared)
+      .filter((name) => String(declared[name]?.helpValue).includes('[host:]'))
+      .map((name) => flags[name]),
+    ...(names.some((name) => SNAPSHOT_ARGUMENTS.includes(name)) ? argv : []),
+  ];
+  for (const value of mayBeRemote)
+    if (typeof value === 'string' && parseHostPath(value)?.path.startsWith('//') === true)
+      throw new UsageError(`${value} is a URL, and not a path`, 'Name a local path, or [user@]host:/path');
 }
 
 /** @param name The flag, or the argument in angle brackets, that was given `word`. */

@@ -6,12 +6,15 @@ import {
   type InspectorError,
   PermissionError,
   UnknownStoreError,
+  UnreachableError,
   UnreadableError,
   UsageError,
 } from '../../engine/errors.ts';
+import { HostError } from '../../engine/hosts/host.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { MemberReading, Progress } from '../../engine/model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../../engine/places/open.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 import { unreadableFinding } from '../../engine/places/unreadable.ts';
 import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption.ts';
 import { textFlag, walDirFlag } from './common.ts';
@@ -78,7 +81,10 @@ function membersIn(directory: string, { detectReader }: Readers): string[] {
 /** The flags of every command that takes places. */
 export const placeFlags = {
   'wal-dir': walDirFlag,
-  from: textFlag('<file>', 'Read the data directory from a static pod manifest, systemd unit or server configuration'),
+  from: textFlag(
+    '<[host:]file>',
+    'Read the data directory from a static pod manifest, systemd unit or server configuration',
+  ),
   ...encryptionFlags,
 };
 
@@ -98,24 +104,63 @@ export async function openNamed(
 ): Promise<OpenedMember[]> {
   if (words.length === 0 && flags.from === undefined)
     throw new UsageError('no data directory given', 'Add one, or --from <manifest, unit or configuration>');
-  const walDir = flags['wal-dir'];
-  const opened = await openPlaces(words, {
+  const remote = await placeFromHost(flags.from);
+  const walDir = flags['wal-dir'] ?? remote?.walDir;
+  if (remote?.walDir !== undefined && words.length > 0 && flags['wal-dir'] === undefined)
+    throw new UsageError(
+      `--from ${flags.from} names a WAL directory, which the other places may not have`,
+      `Name the place as ${remote.word}, and give --wal-dir if all have the same one`,
+    );
+  const opened = await openPlaces(remote === null ? words : [...words, remote.word], {
     ...options,
     ...keysFrom(flags),
     ...(walDir === undefined ? {} : { walDir }),
-    ...(flags.from === undefined ? {} : { from: flags.from }),
+    ...(flags.from === undefined || remote !== null ? {} : { from: flags.from }),
   });
   return suggestRightPlaces(opened, command);
 }
 
+/** The data directory that `--from host:file` names. Null if that file is on this machine. */
+async function placeFromHost(from: string | undefined): Promise<{ word: string; walDir: string | undefined } | null> {
+  const file = from === undefined ? null : parseHostPath(from);
+  if (file === null) return null;
+  const { hostOf } = await import('../../engine/places/ssh.ts');
+  const { findServer } = await import('../../engine/workflows/hosts/find-server.ts');
+  const { data } = await findServer(hostOf(file), { from: file.path });
+  return {
+    word: `${file.host}:${data.dataDir}`,
+    walDir: data.walDir === null ? undefined : `${file.host}:${data.walDir}`,
+  };
+}
+
 /**
  * For commands that rank members. The data that this user may not read could be the best, so no result is given
- * without it.
+ * without it. The same holds for a host that could not be used, unless it may be lost.
  * @throws {PermissionError} With the command to type.
+ * @throws {HostError} Also if no host could be reached and nothing else was read.
  */
 export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
   for (const member of opened)
     if (member.kind === 'unreadable' && member.error instanceof PermissionError) throw member.error;
+  const errors = hostErrors(opened);
+  const answered = errors.find((error) => !error.mayBeLost);
+  if (answered !== undefined) throw answered;
+  if (nothingRead(opened) !== null) refuseUnreached(opened);
+}
+
+/** Why hosts could not be used. Nothing is known about the data on them. */
+export function hostErrors(opened: readonly OpenedMember[]): HostError[] {
+  return opened.flatMap((member) =>
+    member.kind === 'unreadable' && member.error instanceof HostError ? [member.error] : [],
+  );
+}
+
+/** @throws {UnreachableError} Naming each host that could not be used, if there is one. */
+export function refuseUnreached(opened: readonly OpenedMember[]): void {
+  const [first, ...others] = hostErrors(opened);
+  if (first === undefined) return;
+  const lines = [first, ...others].map(({ message }) => message);
+  throw others.length === 0 ? first : new UnreachableError(lines.join('; '), first.hint, { lines });
 }
 
 /** The errors, if no place could be read. Otherwise null. */

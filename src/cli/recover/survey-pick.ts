@@ -7,7 +7,7 @@ import { compareDisks, surveyDisks, type SurveyedDisk } from '../../engine/workf
 import { examine } from '../../engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import { NoSourceError } from '../../engine/workflows/recover/plan/refusals.ts';
-import { openNamed, type PlaceFlagValues, refuseUnpermitted, wrongPlaces } from '../flags/places.ts';
+import { openNamed, type PlaceFlagValues, refuseUnpermitted, refuseUnreached, wrongPlaces } from '../flags/places.ts';
 import { hashKey, type Redaction } from '../frame/escape.ts';
 import type { LogPosition } from '../../engine/raft/core/types.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -123,7 +123,10 @@ export async function surveyAndPick(
   const evidences = disks.map((disk) => disk.evidence);
   const pairs = compareDisks(disks);
   const showKey = (key: string): string => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key);
-  return { opened, disks, evidences, facts, outcome: examine(evidences, facts, { pairs, showKey }) };
+  const outcome = examine(evidences, facts, { pairs, showKey });
+  // A host that was not reached may hold the source, so it is too early to say that there is none.
+  if (outcome.report.source === null && !outcome.isMixed && outcome.histories.length === 0) refuseUnreached(opened);
+  return { opened, disks, evidences, facts, outcome };
 }
 
 /**

@@ -41,7 +41,7 @@ export function* memberLines(
   const sound = ({ snapshots }: ShownMember) => snapshots.find((snapshot) => snapshot.status !== 'bad');
   yield* shortTable(style, members, [
     { header: 'MEMBER', cell: (row) => row.label },
-    { header: 'HEALTH', cell: (row) => healthWords(style, row.health) },
+    { header: 'HEALTH', cell: (row) => (isUnreached(row, findings) ? 'not reached' : healthWords(style, row.health)) },
     { header: 'LAST ENTRY', cell: (row) => `${formatPosition(row.lastEntry)}${endsInSnapshot(row) ? ' (s)' : ''}` },
     { header: 'ENTRIES', cell: (row) => (row.store === null ? null : showSpans(readableSpans(row))) },
     { header: 'IN DOUBT', cell: doubt },
@@ -74,6 +74,11 @@ export function isFaulty(member: ShownMember, findings: readonly Finding[]): boo
   return member.store === null || findFault(member, own) !== null;
 }
 
+/** Whether its host could not be used, so that nothing is known about its data. */
+function isUnreached({ label }: ShownMember, findings: readonly Finding[]): boolean {
+  return findings.some(({ rule, member }) => rule === 'place-unreachable' && member === label);
+}
+
 function summarizeMembers(
   members: readonly ShownMember[],
   findings: readonly Finding[],
@@ -87,9 +92,12 @@ function summarizeMembers(
   if (sick.length === 0 && locked > 0)
     return ['ENCRYPTED', `${locked} of ${all}: checksums are valid, content not read`];
   if (sick.length === 0) return ['OK', `${all}${torn > 0 ? `, ${torn} with a torn tail (harmless)` : ''}`];
-  const states = new Set(sick.map((member) => (member.health === 'encrypted' ? 'ok' : member.health)));
+  const reached = sick.filter((member) => !isUnreached(member, findings));
+  if (reached.length === 0)
+    return ['NOT REACHED', `${sick.length} of ${all}: ${sick.map((member) => member.label).join(' ')}`];
+  const states = new Set(reached.map((member) => (member.health === 'encrypted' ? 'ok' : member.health)));
   const verdict = SICK[[...states].join(' ')] ?? 'DAMAGED';
-  return [verdict, `${sick.length} of ${all}: ${sick.map((member) => member.label).join(' ')}`];
+  return [verdict, `${reached.length} of ${all}: ${reached.map((member) => member.label).join(' ')}`];
 }
 
 /** Empty if reading stopped at damage, because the hard state is then not the member's latest. */

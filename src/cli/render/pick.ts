@@ -116,6 +116,7 @@ export interface PickScreen {
   showKey: (key: string) => string;
 }
 
+const UNREACHED = 'place-unreachable';
 const LABEL_WIDTH = 8;
 const UNREAD = { mark: '-', reason: '', disk: undefined, lastEntry: undefined, currentTerm: null, commitFloor: null };
 
@@ -144,7 +145,9 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const live = isLive ? 'preliminary: one of these members is running. Stop it and run this command again' : null;
   const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
   const fault = source && !explain && present === undefined ? describeStartFault(source) : null;
-  const unread = findings.filter(({ rule }) => rule === 'state-not-read').map(({ message }) => message);
+  const unread = findings
+    .filter(({ rule }) => rule === 'state-not-read' || rule === UNREACHED)
+    .map(({ message }) => message);
   const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
     ['Refused', source ? null : (refused ?? ''), style.bad],
@@ -168,10 +171,14 @@ function certainWords({ facts, outcome }: PickScreen, { evidence }: Survey): str
   return missing?.to == null ? '' : ` (${counted(missing.to - missing.from + 1, 'entry', 'entries')} or more)`;
 }
 
-function* rankingLines({ report, surveys, unread }: PickOutcome, style: Style): Lines {
-  const missing = unread.filter(({ name }) => !report.ranking.some((ranked) => ranked.label === name));
+function* rankingLines({ report, surveys, unread, findings }: PickOutcome, style: Style): Lines {
+  // A host that was not reached is not one more member: its member is among those without data.
+  const ranking = report.ranking.filter(
+    ({ label }) => !findings.some(({ rule, member }) => rule === UNREACHED && member === label),
+  );
+  const missing = unread.filter(({ name }) => !ranking.some((ranked) => ranked.label === name));
   const rows = [
-    ...report.ranking.map((ranked) => ({
+    ...ranking.map((ranked) => ({
       ...ranked,
       mark: ranked.label === report.source ? '*' : ranked.disqualified === null ? String(ranked.rank) : '-',
       disk: surveys.find((survey) => survey.member.label === ranked.label)?.evidence.report,

@@ -8,6 +8,7 @@ import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { shellCommand } from '../../engine/model/command.ts';
 import { outputFlag } from '../../cli/flags/common.ts';
+import { writeOutput } from '../../cli/flags/output-file.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 
@@ -31,7 +32,7 @@ HTML report is a single printable file without scripts, and includes the trend o
       helpValue: FORMATS.join('|'),
       summary: 'Output format (default table, or from the file name)',
     }),
-    output: outputFlag('<file>', 'File to create'),
+    output: outputFlag('<[host:]file>', 'File to create'),
     history: historyFlag('Directory of past runs, for the trend'),
   };
 
@@ -61,11 +62,11 @@ HTML report is a single printable file without scripts, and includes the trend o
       json: () => `${JSON.stringify(record, null, 1)}\n`,
     }[format];
     if (flags.output !== undefined && text !== undefined) {
-      (await import('../../engine/workflows/recover/case/case-directory.ts')).writeNewFile(flags.output, text());
+      const { isLocal } = await writeOutput(flags.output, text());
       return {
         data: record,
         findings,
-        next: [shellCommand('open', flags.output)],
+        next: isLocal ? [shellCommand('open', flags.output)] : [],
         screen: (style) => [`${style.good('WRITTEN')}  ${flags.output}`],
         markdown: () => [`Written to ${flags.output}.`],
       };

@@ -5,8 +5,9 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
 import { outputFlag, placeArg } from '../../cli/flags/common.ts';
+import { writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../cli/flags/measure.ts';
-import { openNamed, originals, placeFlags } from '../../cli/flags/places.ts';
+import { hostErrors, openNamed, originals, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { type Evidence, evidenceText } from '../../engine/model/evidence.ts';
@@ -14,7 +15,6 @@ import {
   caseDirectory,
   refuseFileInsideData,
   refuseInsideData,
-  writeNewFile,
 } from '../../engine/workflows/recover/case/case-directory.ts';
 import { CASE_EVIDENCE } from '../../engine/workflows/recover/case/case-files.ts';
 import { surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
@@ -40,7 +40,7 @@ doubt (may or may not be committed). It is not written next to the data unless y
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {
-    output: outputFlag('<file or dir>', 'File to write, or a directory for several members; - for stdout'),
+    output: outputFlag('<[host:]file or dir>', 'File to write, or a directory for several members; - for stdout'),
     ...caseFlags,
     'hash-state': Flags.boolean({
       hidden: true,
@@ -82,12 +82,13 @@ doubt (may or may not be committed). It is not written next to the data unless y
     const data: CollectReport = { files: [] };
     for (const { evidence, file } of files) {
       const text = evidenceText(evidence);
-      writeNewFile(file, text);
+      await writeOutput(file, text);
       data.files.push(describeFile(evidence, file, text));
     }
     return {
       data,
       findings: disks.flatMap((disk) => disk.evidence.findings),
+      exits: hostErrors(opened).map((error) => error.exitCode),
       next: [
         ...opened.flatMap((member) => (member.kind === 'unreadable' ? member.error.next : [])),
         command(

@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
-import { placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
+import { hostErrors, placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
@@ -63,7 +63,7 @@ one is violated.`;
           }),
         ),
       ],
-      exits: incomplete.length > 0 ? [EXIT.findings] : [],
+      exits: [...(incomplete.length > 0 ? [EXIT.findings] : []), ...hostErrors(opened).map((error) => error.exitCode)],
       next: [command('recover pick', places, { ...givenFlags(placeFlags, flags), explain: true })],
       screen: (style) =>
         compareScreen(

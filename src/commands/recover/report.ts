@@ -10,7 +10,6 @@ import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.t
 import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
 import { lastDirectory } from '../../engine/workflows/recover/apply/status.ts';
-import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { caseDirectories, planFiles, readPlanText } from '../../engine/workflows/recover/case/case-files.ts';
 import {
   type CaseRecord,
@@ -30,6 +29,7 @@ import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 import { outputFlag } from '../../cli/flags/common.ts';
+import { writeOutput } from '../../cli/flags/output-file.ts';
 
 export interface RecoverReport {
   page: ReportPage;
@@ -58,7 +58,7 @@ The HTML report is a single printable file without scripts.`;
       helpValue: FORMATS.join('|'),
       summary: 'Format (default: from the file name, else md)',
     }),
-    output: outputFlag('<file>', 'File to create (default: stdout)'),
+    output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     ...caseFlags,
   };
 
@@ -79,7 +79,7 @@ The HTML report is a single printable file without scripts.`;
         throw new UsageError('--json and -o - both want stdout', 'Leave one of them out');
       return { data: { page, output: null }, next, screen: lines, markdown: lines };
     }
-    writeNewFile(flags.output, text);
+    await writeOutput(flags.output, text);
     const output = {
       path: flags.output,
       format,

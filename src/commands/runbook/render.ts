@@ -13,11 +13,11 @@ import {
   runbookOfUpgrade,
 } from '../../cli/runbook/plans.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
 import { outputFlag, textFlag, type Values } from '../../cli/flags/common.ts';
+import { writeOutput } from '../../cli/flags/output-file.ts';
 
 export interface RunbookReport {
   /** Null for the replacement of a member, which has no plan file. */
@@ -64,7 +64,7 @@ you to start the members.`;
       helpValue: 'md|sh|yaml',
       summary: 'Format (default: from the file extension, else md)',
     }),
-    output: outputFlag('<file>', 'File to create (default: stdout)'),
+    output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     replace: textFlag('<member>', 'Write the steps for replacing this member of a running cluster'),
     by: Flags.string({
       helpValue: '<name>',
@@ -88,15 +88,15 @@ you to start the members.`;
     const text = await runbookText(runbook, format);
     const lines = (): string[] => text.trimEnd().split('\n');
     const file = flags.output === '-' ? undefined : flags.output;
-    if (file !== undefined) writeNewFile(file, text);
     const data: RunbookReport = { planId, format, text, path: file ?? null };
     if (file === undefined) return { data, next: [first], screen: lines, markdown: lines, yaml: lines };
+    const { isLocal } = await writeOutput(file, text);
     const what = planId === null ? 'runbook' : `runbook of plan ${planId.slice(0, 6)}`;
     const written = [`Runbook written to ${escapeControl(file)}`];
     const next = { md: first, sh: shellCommand('sh', file), yaml: command('runbook run', [file]) }[format];
     return {
       data,
-      next: [next],
+      next: [isLocal ? next : first],
       markdown: () => written,
       yaml: () => written.map((line) => `# ${line}`),
       screen: (style) => [`${style.strong('WRITTEN')}  ${what}  ${escapeControl(file)}`],

@@ -1,6 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { diffScreen } from '../../cli/render/snapshots.ts';
+import { withLocalCopies } from '../../engine/places/ssh.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
@@ -19,7 +20,7 @@ Vault re-encrypts a value on every write, so for Vault "changed" only means that
     '<%= config.bin %> <%= command.id %> before.db after.db --limit 1000 --json',
   ];
   static override args = {
-    older: Args.string({ required: true, description: 'Snapshot file or directory' }),
+    older: Args.string({ required: true, description: 'Snapshot file or directory: path or [user@]host:path' }),
     newer: Args.string({ required: true, description: 'A later snapshot of the same kind' }),
   };
   static override flags = {
@@ -36,7 +37,9 @@ Vault re-encrypts a value on every write, so for Vault "changed" only means that
   protected async execute(): Promise<Answer<SnapshotDiffData>> {
     const { args, flags } = await this.parse(SnapshotDiffCommand);
     const options = { maxChanges: flags.limit, progress: this.progress, makeRoom: scratchRoom, ...keysFrom(flags) };
-    const { findings, ...data } = await diffSnapshots(args.older, args.newer, options);
+    const { findings, ...data } = await withLocalCopies([args.older, args.newer], ([older, newer]) =>
+      diffSnapshots(older, newer, options),
+    );
     return { data, findings: [...findings], screen: (style) => diffScreen(data, style) };
   }
 }

@@ -2,7 +2,7 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { inspectScreen } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
-import { verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
+import { UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { givenFlags, snapshotArg } from '../../cli/flags/common.ts';
@@ -30,7 +30,10 @@ the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if i
     return {
       data: { snapshots: reports },
       findings,
-      exits: reports.some((report) => report.verdict === 'unverifiable') ? [EXIT.unverifiable] : [],
+      exits: [
+        ...(reports.some((report) => report.verdict === 'unverifiable') ? [EXIT.unverifiable] : []),
+        ...(findings.some(({ rule }) => rule === UNREACHED) ? [EXIT.unreachable] : []),
+      ],
       next: [
         command('snapshot verify', argv as string[], { ...givenFlags(encryptionFlags, flags), 'trial-restore': true }),
       ],

@@ -2,12 +2,15 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
-import { notLocal, parseHostPath } from '../../cli/flags/host-paths.ts';
+import { hostErrors } from '../../cli/flags/places.ts';
+import { HostError } from '../../engine/hosts/host.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
+import { fetchCopy, withNames } from '../../engine/places/ssh.ts';
 import { listScreen } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { UnknownStoreError } from '../../engine/errors.ts';
+import { EXIT, InspectorError, UnknownStoreError } from '../../engine/errors.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
-import { isFile } from '../../engine/system/file-source.ts';
+import { isDirectory, isFile } from '../../engine/system/file-source.ts';
 import { parsePlace } from '../../engine/places/place.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
@@ -26,7 +29,7 @@ export default class SnapshotList extends BaseCommand<SnapshotListData> {
 first, with their age, their size and the number of entries written since. Exits 3 if a snapshot is damaged, or if the
 log refers to one that is missing.
 
-A data directory can be read over ssh ([user@]host:path). Backups must be on this machine.`;
+A [user@]host:path is copied over ssh to a temporary directory, and verified there.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> /var/lib/etcd',
     '<%= config.bin %> <%= command.id %> n1 n2 n3 --json',
@@ -41,37 +44,20 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
     const walDir = flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] };
     this.keys = keysFrom(flags);
     const nowMs = Date.now();
-    const rows: SnapshotRow[] = [];
-    const findings: Finding[] = [];
-    const words = argv as string[];
-    const backups: string[] = [];
-    for (const word of words) if (await isBackupFile(argumentPath(word))) backups.push(word);
-    const others = words.filter((word) => !backups.includes(word));
-    const members =
-      others.length === 0
-        ? []
-        : await openPlaces(others, { depth: 'log', progress: this.progress, ...walDir, ...this.keys });
-    let count = 0;
-    for (const member of members) {
-      const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
-      // A member is read over ssh, but backups are verified only where they are stored.
-      if (isStranger && parseHostPath(member.path) !== null) throw notLocal('<place>', member.path);
-      if ((isStranger || isPackedBackup(member)) && (await this.addBackups(member.path, nowMs, rows, findings)))
-        continue;
-      count++;
-      await collect(member, nowMs, rows, findings, this.keys);
-    }
-    for (const word of backups) await this.addBackups(argumentPath(word), nowMs, rows, findings);
+    const { words, names, errors } = await copyRemote(argv as string[], flags['wal-dir'] !== undefined);
+    const { rows, findings, count, isUnreached } = await withNames(names, () => this.list(words, nowMs, walDir));
+    for (const error of errors)
+      findings.push(finding('member-unreadable', 'error', error.message, { fix: error.hint }));
     const warnings = findings
       .filter((finding) => finding.severity !== 'info')
       .map((finding) =>
         finding.rule === 'member-unreadable' ? `${finding.message}. ${finding.fix}` : finding.message,
       );
-    const local = rows.filter((row) => parseHostPath(row.path) === null);
-    const suspect = local.find((row) => row.verdict !== 'verified') ?? local[0];
+    const suspect = rows.find((row) => row.verdict !== 'verified') ?? rows[0];
     return {
       data: { snapshots: rows },
       findings,
+      exits: isUnreached || errors.some((error) => error instanceof HostError) ? [EXIT.unreachable] : [],
       next:
         suspect === undefined
           ? []
@@ -80,12 +66,63 @@ A data directory can be read over ssh ([user@]host:path). Backups must be on thi
     };
   }
 
+  private async list(words: readonly string[], nowMs: number, walDir: { walDir?: string }) {
+    const rows: SnapshotRow[] = [];
+    const findings: Finding[] = [];
+    const backups: string[] = [];
+    for (const word of words) if (await isBackupFile(argumentPath(word))) backups.push(word);
+    const others = words.filter((word) => !backups.includes(word));
+    const members = await openPlaces(others, { depth: 'log', progress: this.progress, ...walDir, ...this.keys });
+    let count = 0;
+    for (const member of members) {
+      const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
+      if ((isStranger || isPackedBackup(member)) && (await this.addBackups(member.path, nowMs, rows, findings)))
+        continue;
+      count++;
+      await collect(member, nowMs, rows, findings, this.keys);
+    }
+    for (const word of backups) await this.addBackups(argumentPath(word), nowMs, rows, findings);
+    return { rows, findings, count, isUnreached: hostErrors(members).length > 0 };
+  }
+
   private async addBackups(target: string, nowMs: number, rows: SnapshotRow[], findings: Finding[]): Promise<boolean> {
     const found = await listBackups(target, nowMs, { progress: this.progress, makeRoom: scratchRoom, ...this.keys });
     rows.push(...(found?.rows ?? []));
     findings.push(...(found?.findings ?? []));
     return found !== null;
   }
+}
+
+/**
+ * Replaces each `host:path` with a local copy, which may turn out to be a member or backups.
+ * @param hasWalDir Only members have a WAL, and `openPlaces` copies it with them.
+ * @throws {HostError} If no place is left.
+ */
+async function copyRemote(given: readonly string[], hasWalDir: boolean) {
+  const names = new Map<string, string>();
+  const labels = new Map<string, string>();
+  const errors: InspectorError[] = [];
+  const copies = await Promise.all(
+    given.map(async (word) => {
+      const { label, path: shown } = parsePlace(word);
+      const place = hasWalDir ? null : parseHostPath(shown);
+      if (place === null) return [word];
+      try {
+        const copy = await fetchCopy(place);
+        names.set(copy, shown.replace(/(?<=[^:])\/+$/, ''));
+        // A member without a name of its own would be called after the temporary directory.
+        if (isDirectory(copy)) labels.set(path.basename(copy), shown);
+        return [label === null ? copy : `${label}=${copy}`];
+      } catch (error) {
+        if (!(error instanceof InspectorError)) throw error;
+        errors.push(error);
+        return [];
+      }
+    }),
+  );
+  const words = copies.flat();
+  if (words.length === 0 && errors[0] instanceof HostError) throw errors[0];
+  return { words, names: new Map([...names, ...labels]), errors };
 }
 
 async function collect(

@@ -4,6 +4,9 @@ import { escapeControl } from '../../cli/frame/escape.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { showSize } from '../../cli/flags/measure.ts';
 import { CorruptDataError, UsageError } from '../../engine/errors.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
+import { writeOnHost } from '../../engine/places/ssh.ts';
+import { scratchDirectory } from '../../engine/places/unpack-room.ts';
 import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
@@ -38,7 +41,7 @@ is copied.`;
       '--cacert ca.crt --cert me.crt --key me.key',
   ];
   static override flags = {
-    output: outputFlag('<file>', 'File to create'),
+    output: outputFlag('<[host:]file>', 'File to create'),
     ...liveFlags,
   };
 
@@ -54,7 +57,10 @@ is copied.`;
         'a snapshot cannot go to stdout: it is verified before the file gets its name',
         'Name a new file with -o',
       );
-    const file = path.normalize(flags.output);
+    const place = parseHostPath(flags.output);
+    const file = place === null ? path.normalize(flags.output) : flags.output;
+    if (place !== null) await writeOnHost(place, null);
+    const local = place === null ? file : path.join(scratchDirectory(), 'snapshot');
     return readCluster(flags, async ({ cluster }) => {
       const offer = await cluster.takeSnapshot({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       const { id, member, memberName = member } = offer;
@@ -62,13 +68,14 @@ is copied.`;
       const taken = async (aside: string): Promise<void> => {
         covered = await check(aside, file, offer);
       };
-      const saved = await saveStream(file, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
+      const saved = await saveStream(local, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
         this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
       );
+      if (place !== null) await writeOnHost(place, { file: local });
       const { index, term } = covered;
       const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
       return {
-        data: { ...saved, id, member, index, term },
+        data: { ...saved, path: file, id, member, index, term },
         next: [command('snapshot verify', [file])],
         screen: (style) => [
           `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(saved.bytes)}`,

@@ -7,7 +7,7 @@ import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
-import { MEMBER_NOT_WHOLE, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
+import { MEMBER_NOT_WHOLE, UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -16,7 +16,7 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
+const NOTES = [MEMBER_NOT_WHOLE, UNREACHED, 'snapshot-too-old'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
   static override summary = 'Check that a snapshot is intact and can be restored';
@@ -61,6 +61,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
     const exits: ExitCode[] = [];
     if (reports.some((report) => report.verdict === 'unverifiable')) exits.push(EXIT.unverifiable);
     if (reports.some((report) => report.verdict === 'bad')) exits.push(EXIT.findings);
+    if (findings.some(({ rule }) => rule === UNREACHED)) exits.push(EXIT.unreachable);
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
     notes.push(...new Set(findings.flatMap(({ rule, fix }) => (rule === 'snapshot-age-unknown' ? [fix] : []))));

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError, UnreadableError } from '../errors.ts';
+import { InspectorError, UnreadableError, UsageError } from '../errors.ts';
+import { HostError } from '../hosts/host.ts';
 import type { Evidence } from '../model/evidence.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import type { MemberReading, ReadOptions } from '../model/reading.ts';
@@ -9,8 +10,7 @@ import { permissionError, readPermitted } from '../system/permission.ts';
 import { findMember, isArchive, unpackArchive } from './archive.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
 import { chooseLabels, localPlace, type Place, parsePlace } from './place.ts';
-import { scratchDirectory } from './unpack-room.ts';
-import { fetchRemote } from './ssh.ts';
+import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
 import { loadReaders } from '../products/index.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
 import { isStartBlocker } from '../system/start-blocker.ts';
@@ -62,10 +62,24 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
       walDir: options.walDir ?? server.walDir ?? undefined,
     });
   }
+  // All hosts are asked at once, so that the waits for those that are down overlap.
+  const fetches = await Promise.allSettled(
+    wanted.map(async ({ place, walDir }) => (place.kind === 'remote' ? fetchRemote(place, walDir, options) : null)),
+  );
   const opened: { place: Place; content: Content }[] = [];
-  for (const { place, walDir } of wanted) opened.push({ place, content: await tryOpen(place, walDir, options) });
+  for (const [at, { place, walDir }] of wanted.entries())
+    opened.push({ place, content: await tryOpen(place, () => open(place, walDir, fetches[at], options)) });
+  // A host that could not be used is called by its name, unless another place may be called that too.
+  const names = opened.map(
+    ({ place, content }) =>
+      place.label ??
+      (content.kind === 'unreadable' && content.error instanceof HostError ? content.error.host : content.own),
+  );
   const labels = chooseLabels(
-    opened.map(({ place, content }) => ({ given: place.label, own: content.own, path: place.path })),
+    opened.map(({ place, content }, at) => {
+      const isShared = names.filter((name) => name === names[at]).length > 1;
+      return { given: place.label, own: content.own ?? (isShared ? null : (names[at] ?? null)), path: place.path };
+    }),
   );
   return opened.map(({ place, content }, at) => toMember(content, labels[at] ?? place.path, place.path));
 }
@@ -86,9 +100,9 @@ function toMember(content: Content, label: string, shown: string): OpenedMember 
   return { label, path: shown, ...data };
 }
 
-async function tryOpen(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
+async function tryOpen(place: Place, attempt: () => Promise<Content>): Promise<Content> {
   try {
-    return await open(place, walDir, options);
+    return await attempt();
   } catch (error) {
     if (!(error instanceof InspectorError) || error.exitCode === 2) throw error;
     // A timeout applies to the whole command, and not to one local member.
@@ -97,14 +111,53 @@ async function tryOpen(place: Place, walDir: string | undefined, options: OpenOp
   }
 }
 
-async function open(place: Place, walDir: string | undefined, options: OpenOptions): Promise<Content> {
-  const { from: _from, need = 'records', idleMs, walDir: _walDir, ...rest } = options;
-  const read: ReadOptions = walDir === undefined ? rest : { ...rest, walDir };
-  if (place.kind === 'remote') {
-    const fetched = await fetchRemote(place, scratchDirectory(), need, idleMs);
-    if (fetched.kind === 'evidence') return openEvidence(fetched.file, place.path);
-    return openArchive(fetched.file, place.path, read);
+/** The temporary copies of a remote place and of its WAL directory. */
+interface Fetched {
+  readonly copy: string;
+  readonly walDir: string | undefined;
+}
+
+async function fetchRemote(
+  remote: Extract<Place, { kind: 'remote' }>,
+  walDir: string | undefined,
+  { need, idleMs, keys }: OpenOptions,
+): Promise<Fetched> {
+  const { fetchCopy, fetchEvidence } = await import('./ssh.ts');
+  const place: HostPath = { host: remote.path.slice(0, -remote.directory.length - 1), path: remote.directory };
+  const isReportEnough = need === 'report' && walDir === undefined && keys === undefined;
+  const copy = (isReportEnough ? await fetchEvidence(place, idleMs) : null) ?? (await fetchCopy(place, idleMs));
+  if (walDir === undefined) return { copy, walDir };
+  try {
+    return { copy, walDir: await fetchCopy(parseHostPath(walDir) ?? { ...place, path: walDir }, idleMs) };
+  } catch (error) {
+    // The operator may have copied the WAL to this machine.
+    if (error instanceof MissingOnHostError && isDirectory(walDir)) return { copy, walDir };
+    throw error;
   }
+}
+
+async function open(
+  place: Place,
+  givenWalDir: string | undefined,
+  fetch: PromiseSettledResult<Fetched | null> | undefined,
+  options: OpenOptions,
+): Promise<Content> {
+  if (fetch?.status === 'rejected') throw fetch.reason;
+  const { from: _from, need: _need, idleMs: _idleMs, walDir: _walDir, ...rest } = options;
+  const walDir = fetch?.value?.walDir ?? givenWalDir;
+  const read: ReadOptions = walDir === undefined ? rest : { ...rest, walDir };
+  if (fetch?.value != null) {
+    const { copy } = fetch.value;
+    if (isArchive(copy)) return openArchive(copy, place.path, read);
+    if (isFile(copy) && looksLikeEvidence(copy)) return openEvidence(copy, place.path);
+    const member = await findMember(isFile(copy) ? path.dirname(copy) : copy, place.path, read);
+    return readMember(member, place.path, read);
+  }
+  if (walDir !== undefined && parseHostPath(walDir) !== null)
+    throw new UsageError(
+      `--wal-dir ${walDir} is on another host, and ${place.path} is on this machine`,
+      'Name the data directory on that host too, as host:path',
+    );
   checkExists(place.path, place.label === null ? null : `${place.label}=${place.path}`);
   // The name counts too, so that an archive with a damaged beginning is reported as such.
   if (isArchive(place.path) || (place.kind === 'archive' && isFile(place.path)))

@@ -1,130 +1,254 @@
+// Reads and writes files that are named as `[user@]host:path`. Each is tried as the login user first, and then as root.
+import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { Transform } from 'node:stream';
-import { PermissionError, UnreachableError, UnreadableError } from '../errors.ts';
+import { pipeline } from 'node:stream/promises';
+import { InspectorError, PermissionError, UnreadableError, UsageError } from '../errors.ts';
+import { type Host, HostError, type HostResult } from '../hosts/host.ts';
+import { sshHost } from '../hosts/ssh.ts';
+import { shellQuote } from '../model/shell-quote.ts';
+import { cannotWrite } from '../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../system/not-data.ts';
-import { shellQuote, singleQuoted } from '../model/shell-quote.ts';
-import { run, type RunResult } from '../system/process.ts';
+import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
-import type { Place } from './place.ts';
-import { MAX_UNPACKED_BYTES } from './unpack-room.ts';
-
-type Remote = Extract<Place, { kind: 'remote' }>;
-
-export interface Fetched {
-  kind: 'evidence' | 'archive';
-  /** A file in the scratch directory. */
-  file: string;
-}
+import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
+import { MAX_UNPACKED_BYTES, scratchDirectory } from './unpack-room.ts';
 
 const IDLE_MS = 60_000;
-const SSH_OPTIONS = ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=15'];
-const NO_TOOL = 127;
 const MAX_EVIDENCE_BYTES = 64 * 1024 ** 2;
+const DENIED = /permission denied/i;
+/** What no reader needs: preallocated and unfinished files, gossip state, and reserved space. */
+const LEFT_OUT = [
+  '*.tmp',
+  'db.tmp*',
+  '*.part',
+  '*.snap.broken',
+  'serf',
+  'ballast',
+  LOST_AND_FOUND,
+  `${WORK_DIRECTORY}*`,
+];
+
+const COLLECT = 'command -v raft-inspector >/dev/null && exec raft-inspector recover collect --quiet -o - -- "$1"';
+
+/** The archive has one entry at its top: `.` for a directory, and otherwise the file. Links are followed. */
+const PACK = `
+place=$1 parent=$2 name=$3
+shift 3
+ls -dL -- "$place" >/dev/null || exit 3
+if [ -d "$place" ]; then set -- "$@" -C "$place" .
+elif [ -f "$place" ]; then set -- -C "$parent" "./$name"; echo file >&2
+else echo 'is neither a file nor a directory' >&2; exit 3; fi
+case $(tar --version 2>/dev/null) in *GNU*) set -- -S "$@" ;; esac
+command -v gzip >/dev/null || exec tar -chf - "$@"
+{ code=$( { { tar -chf - "$@"; echo $? >&4; } | gzip -1 >&3; } 4>&1 ) || exit 2; } 3>&1
+exit "$code"`;
+
+const EXISTS = 17;
+/** Without a checksum, it only finds out whether the file could be written. */
+const WRITE = `
+file=$1 directory=$2 sum=$3
+if [ -e "$file" ] || [ -L "$file" ]; then exit ${EXISTS}; fi
+umask 077
+mkdir -p -- "$directory" && aside=$(mktemp "$directory/.raft-inspector-XXXXXX") || exit 1
+trap 'rm -f -- "$aside"' EXIT
+trap 'exit 1' HUP PIPE TERM
+[ -n "$sum" ] || exit 0
+cat > "$aside" || exit 1
+[ "$(sha256sum < "$aside")" = "$sum  -" ] || { echo 'the copy differs from the original' >&2; exit 1; }
+sync "$aside" || exit 1
+ln -- "$aside" "$file" 2>/dev/null || { mv -n -- "$aside" "$file" && [ ! -e "$aside" ]; } || exit ${EXISTS}
+sync "$directory"`;
+
+const hosts = new Map<string, Host>();
+
+/** The host of a path. Paths on one host share its connection, which ends with this process. */
+export function hostOf(place: HostPath): Host {
+  const key = `${process.env['RAFT_INSPECTOR_SSH']} ${place.host}`;
+  const host = hosts.get(key) ?? sshHost(place.host);
+  hosts.set(key, host);
+  return host;
+}
+
+/** Scripts start in the home directory. A relative path gets `./`, so that it cannot be taken for an option. */
+export function pathForScript({ path: given }: HostPath): string {
+  return given.startsWith('/') ? given : `./${given.replace(/^~(?:\/|$)/, '')}`;
+}
+
+function shown(place: HostPath): string {
+  return `${place.host}:${place.path}`;
+}
+
+/** @throws {PermissionError} If the login user may not do it, and sudo cannot be used. */
+async function asUserThenRoot<End extends HostResult>(
+  place: HostPath,
+  verb: 'read' | 'write',
+  attempt: (asLoginUser: boolean) => Promise<End>,
+): Promise<End> {
+  // Some versions of tar skip files that they may not read, and the result would look like a damaged member.
+  const first = await attempt(true);
+  if (!DENIED.test(first.stderr)) return first;
+  const asRoot = shellQuote(`root@${place.host.replace(/^.*@/, '')}:${place.path}`);
+  const denied = (why: string, hint: string): PermissionError =>
+    new PermissionError(shown(place), 'another user', `the login user may not ${verb} it, and ${why}`, hint);
+  const second = await attempt(false).catch((error: unknown) => {
+    if (!(error instanceof HostError) || error.fault !== 'sudo') throw error;
+    throw denied(
+      error.message,
+      `Allow sudo without a password there, or connect as a user who may ${verb} it: ${asRoot}`,
+    );
+  });
+  if (!DENIED.test(second.stderr)) return second;
+  throw denied(`neither may root (${complaint(second)})`, 'Check the permissions on that host');
+}
+
+function complaint({ stderr, code }: HostResult): string {
+  // GNU tar's last line only says that there were errors before it.
+  const line = stderr.split('\n').findLast((each) => each !== '' && !each.includes('Exiting with failure status'));
+  return line?.slice(0, 200) ?? `exit ${code}`;
+}
 
 /**
- * Copies a remote member to this machine. If a report is enough and the tool is installed on the host, it fetches
- * evidence; otherwise it fetches the files as a tar stream. Nothing is written on the host. `RAFT_INSPECTOR_SSH` names
- * a program to call instead of ssh, with the same arguments.
- * @throws {UnreachableError} If the host cannot be reached, refuses the login, or stops sending.
- * @throws {UnreadableError} If the host answers but the directory cannot be read.
+ * Asks the tool on the host, if it is installed there, for the evidence of a member. That saves copying its data.
+ * @returns A temporary file, or null if the files are needed.
  */
-export async function fetchRemote(
-  place: Remote,
-  scratch: string,
-  need: 'report' | 'records',
-  idleMs = IDLE_MS,
-): Promise<Fetched> {
-  if (need === 'report') {
-    const file = path.join(scratch, 'remote.evidence.json');
-    const tool =
-      `command -v raft-inspector >/dev/null 2>&1 || exit ${NO_TOOL}; exec ` +
-      `raft-inspector recover collect --quiet -o - -- ${singleQuoted(place.directory)}`;
-    const end = await ssh(place, tool, file, idleMs, MAX_EVIDENCE_BYTES);
-    if (end.code === 0 && looksLikeEvidence(file)) return { kind: 'evidence', file };
-    fs.rmSync(file, { force: true });
-  }
-  const file = path.join(scratch, 'remote.tgz');
-  const end = await ssh(place, tarCommand(place.directory), file, idleMs, MAX_UNPACKED_BYTES);
-  // Some versions of tar skip files that they may not read, and the result would look like a damaged member.
-  const denied = end.stderr.split('\n').find((line) => /permission denied/i.test(line));
-  if (denied !== undefined)
-    throw new PermissionError(
-      place.path,
-      'another user',
-      `${place.user ?? 'this user'} may not read it on ${place.host} (${denied.trim().slice(0, 200)})`,
-      `Connect as a user who may read it: ${shellQuote(`root@${bracketed(place.host)}:${place.directory}`)}`,
+export async function fetchEvidence(place: HostPath, idleMs = IDLE_MS): Promise<string | null> {
+  const file = path.join(scratchDirectory(), 'remote.evidence.json');
+  const limits = { asLoginUser: true, idleMs, maxBytes: MAX_EVIDENCE_BYTES };
+  const { code } = await download(place, COLLECT, [pathForScript(place)], file, limits);
+  return code === 0 && looksLikeEvidence(file) ? file : null;
+}
+
+/**
+ * Copies a file or a directory to a temporary directory, which exists until this process ends. The files keep their
+ * times. Nothing is written on the host.
+ * @returns The path of the copy. That of a file ends in its name.
+ * @throws {HostError} If the host cannot be used, or stops sending.
+ * @throws {UnreadableError} If the host answers but the path cannot be read.
+ */
+export async function fetchCopy(place: HostPath, idleMs = IDLE_MS): Promise<string> {
+  const target = pathForScript(place);
+  const name = path.posix.basename(target);
+  const args = [target, path.posix.dirname(target), name, ...LEFT_OUT.map((each) => `--exclude=${each}`)];
+  const archive = path.join(scratchDirectory(), 'remote.tar');
+  try {
+    const end = await asUserThenRoot(place, 'read', (asLoginUser) =>
+      download(place, PACK, args, archive, { asLoginUser, idleMs, maxBytes: MAX_UNPACKED_BYTES }),
     );
-  // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
-  if (end.code === 0 || (end.code === 1 && fs.statSync(file).size > 0)) return { kind: 'archive', file };
-  // GNU tar's last line only says that there were errors before it.
-  const lines = end.stderr.trim().split('\n');
-  const words = lines.findLast((line) => !line.includes('Exiting with failure status')) ?? '';
-  throw new UnreadableError(
-    place.path,
-    `${place.host} cannot read the directory: ${words || `exit ${end.code}`}`,
-    'Check the path, and that the remote user may read it',
-  );
+    // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
+    const hasChanged = end.code === 1 && /changed as we read|removed before we read|shrank by/.test(end.stderr);
+    if (end.code !== 0 && !hasChanged) {
+      const hint = `Check the path on ${hostOf(place).name}`;
+      if (end.code === 3 && end.stderr.includes('No such file'))
+        throw new MissingOnHostError(shown(place), 'no such file or directory', hint);
+      throw new UnreadableError(shown(place), complaint(end), hint);
+    }
+    const { directory } = await unpackArchive(archive, shown(place));
+    return end.stderr.startsWith('file\n') ? path.join(directory, name) : directory;
+  } finally {
+    fs.rmSync(archive, { force: true });
+  }
 }
 
-/** Leaves out what no reader needs: preallocated and unfinished files, gossip state, and reserved space. */
-function tarCommand(directory: string): string {
-  const left = ['*.tmp', 'db.tmp*', '*.part', '*.snap.broken', 'serf', 'ballast', LOST_AND_FOUND, `${WORK_DIRECTORY}*`]
-    .map((name) => `--exclude=${singleQuoted(name)}`)
-    .join(' ');
-  const where = singleQuoted(directory);
-  return (
-    `if test -d ${where}; then cd ${where} && exec env LC_ALL=C tar -czSf - ${left} ` +
-    '.; else exec env LC_ALL=C tar -czSf - -C ' +
-    `${singleQuoted(path.posix.dirname(directory))} -- ${singleQuoted(path.posix.basename(directory))}; fi`
-  );
-}
-
-async function ssh(place: Remote, command: string, file: string, idleMs: number, maxBytes: number): Promise<RunResult> {
-  const program = process.env['RAFT_INSPECTOR_SSH'] || 'ssh';
-  const target = place.user === null ? place.host : `${place.user}@${place.host}`;
+async function download(
+  place: HostPath,
+  script: string,
+  args: readonly string[],
+  file: string,
+  { asLoginUser, idleMs, maxBytes }: { asLoginUser: boolean; idleMs: number; maxBytes: number },
+): Promise<HostResult> {
+  const host = hostOf(place);
+  const stop = new AbortController();
+  const idle = setTimeout(() => {
+    const message = `${host.name} sent nothing for ${Math.round(idleMs / 1000)} s`;
+    stop.abort(new HostError(host.name, 'timeout', message, 'Check its disks and the network'));
+  }, idleMs);
   let bytes = 0;
-  const bound = new Transform({
+  const output = new Transform({
     transform(chunk: Buffer, _encoding, done): void {
+      idle.refresh();
       bytes += chunk.length;
-      if (bytes > maxBytes)
-        done(
-          new UnreadableError(
-            place.path,
-            `sends more than ${maxBytes} bytes`,
-            'Pack the directory on that host, and copy the archive here',
-          ),
-        );
-      else done(null, chunk);
+      if (bytes <= maxBytes) return done(null, chunk);
+      const hint = 'Pack the directory on that host, and copy the archive here';
+      done(new UnreadableError(shown(place), `sends more than ${maxBytes} bytes`, hint));
     },
   });
-  const out = fs.createWriteStream(file, { mode: 0o600, flags: 'wx' });
-  bound.pipe(out);
-  const written = new Promise<void>((resolve, reject) => out.once('close', resolve).once('error', reject));
-  const end = await run(program, [...SSH_OPTIONS, '--', target, command], { output: bound, idleMs }).finally(() =>
-    bound.end(),
-  );
-  await written;
-  if (end.startError !== null)
-    throw new UnreachableError(
-      `${place.path}: the program ${program} is not installed`,
-      'Install ssh, or copy the directory here',
-    );
-  if (end.exceeded === 'time')
-    throw new UnreachableError(
-      `${place.path}: ${place.host} sent nothing for ${Math.round(idleMs / 1000)} s`,
-      'Check the network, or copy the directory here',
-    );
-  if (end.code === 255 || end.code === null) {
-    const words = end.stderr.trim().split('\n').at(-1) ?? '';
-    throw new UnreachableError(
-      `${place.path}: cannot reach ${place.host}${words === '' ? '' : `: ${words}`}`,
-      `Try: ssh -o BatchMode=yes ${target} true (it must work with a key, without a password)`,
-    );
-  }
-  return end;
+  const out = fs.createWriteStream(file, { mode: 0o600 }).once('error', (cause: NodeJS.ErrnoException) => {
+    if (cause.syscall === undefined) return;
+    const problem = `cannot be copied to the temporary directory: ${cause.code}`;
+    stop.abort(new UnreadableError(shown(place), problem, 'Set TMPDIR to a larger disk'));
+  });
+  const [ran, written] = await Promise.allSettled([
+    host.run(script, args, { asLoginUser, output, signal: stop.signal }),
+    pipeline(output, out),
+  ]);
+  clearTimeout(idle);
+  if (ran.status === 'rejected') throw stop.signal.reason ?? ran.reason;
+  if (written.status === 'rejected') throw stop.signal.reason ?? written.reason;
+  return ran.value;
 }
 
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host;
+/**
+ * Calls `work` with local paths. Each `host:path` is copied to this machine first, and is put back in place of the
+ * copy's path in the result, which must be plain data, and in an error.
+ */
+export async function withLocalCopies<Words extends readonly string[], Result>(
+  words: readonly [...Words],
+  work: (paths: Words) => Promise<Result>,
+): Promise<Result> {
+  const names = new Map<string, string>();
+  const paths: string[] = [];
+  for (const word of words) {
+    const place = parseHostPath(word);
+    const copy = place === null ? word : await fetchCopy(place);
+    if (place !== null) names.set(copy, word.replace(/(?<=[^:])\/+$/, '').replace(/:$/, ':.'));
+    paths.push(copy);
+  }
+  try {
+    return await withNames(names, () => work(paths as unknown as Words));
+  } finally {
+    for (const copy of names.keys()) fs.rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+/** Replaces temporary paths with the names that the operator knows, in the result of `work` or in its error. */
+export async function withNames<Result>(
+  names: ReadonlyMap<string, string>,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  if (names.size === 0) return work();
+  const rename = (value: unknown): unknown => {
+    if (typeof value === 'string') return [...names].reduce((text, [copy, name]) => text.split(copy).join(name), value);
+    if (Array.isArray(value)) return value.map(rename);
+    if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+    return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, rename(each)]));
+  };
+  try {
+    return rename(await work()) as Result;
+  } catch (error) {
+    if (error instanceof InspectorError) Object.assign(error, rename({ ...(error as object), message: error.message }));
+    throw error;
+  }
+}
+
+/**
+ * Creates a file on a host, completely or not at all, and never overwrites one. Only its owner may read it.
+ * @param content A local file, or the text. Null only checks that the file could be written, and makes its directory.
+ * @throws {UsageError} If the name is taken, or the file cannot be written.
+ */
+export async function writeOnHost(place: HostPath, content: { file: string } | { text: string } | null): Promise<void> {
+  if (/(?:^~?|\/)$/.test(place.path))
+    throw new UsageError(`${shown(place)} is a directory`, 'Add the name of a new file');
+  const read = (): AsyncIterable<Buffer> | Buffer[] =>
+    content === null ? [] : 'text' in content ? [Buffer.from(content.text)] : fs.createReadStream(content.file);
+  const digest = crypto.createHash('sha256');
+  for await (const chunk of read()) digest.update(chunk);
+  const file = pathForScript(place);
+  const args = [file, path.posix.dirname(file), content === null ? '' : digest.digest('hex')];
+  const end = await asUserThenRoot(place, 'write', (asLoginUser) =>
+    hostOf(place).run(WRITE, args, { asLoginUser, input: read() }),
+  );
+  if (end.code !== 0)
+    throw cannotWrite(shown(place), end.code === EXISTS ? { code: 'EEXIST' } : new Error(complaint(end)));
 }

@@ -1,5 +1,7 @@
 import path from 'node:path';
 import { InspectorError } from '../../errors.ts';
+import { HostError } from '../../hosts/host.ts';
+import { withLocalCopies } from '../../places/ssh.ts';
 import { assessMember } from '../inspect/verdict.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReading } from '../../model/reading.ts';
@@ -13,6 +15,7 @@ import { commandText } from '../../model/command.ts';
 import { loadReaders, SNAPSHOT_FORMATS } from '../../products/index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 
+export const UNREACHED = 'place-unreachable';
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
 
 export interface VerifyAllOptions extends VerifyOptions {
@@ -32,15 +35,17 @@ export interface VerificationOfAll extends Verification {
 export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
   const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
   for (const target of paths) {
-    const { against, maxAgeMs, nowMs = Date.now() } = options;
-    const { reports, findings, origins } = await verifyOne(target, paths.length, {
-      ...options,
-      readsOrigin: against !== undefined,
-    });
-    const placed =
-      against === undefined
-        ? await compareWithEnclosingMember(reports, target, findings)
-        : reports.map((report) => compareWithMember(report, origins?.get(report.path) ?? {}, against, findings));
+    const { maxAgeMs, nowMs = Date.now() } = options;
+    const { reports: placed, findings } = await withLocalCopies([target], ([local]) => verifyOne(local, options)).catch(
+      (error: unknown): Verification => {
+        // With several paths, an unreadable one becomes a finding, so that it does not hide the others.
+        if (paths.length === 1 || !(error instanceof InspectorError)) throw error;
+        const isUnreached = error instanceof HostError;
+        const where = { file: target, namesPlace: !isUnreached, fix: error.hint };
+        const rule = isUnreached ? UNREACHED : 'snapshot-unreadable';
+        return { reports: [], findings: [finding(rule, 'error', error.message, where)] };
+      },
+    );
     const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
     all.reports.push(...(aged?.reports ?? placed));
     all.findings.push(...findings, ...(aged?.findings ?? []));
@@ -49,15 +54,17 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
   return all;
 }
 
-/** With several paths, an unreadable one becomes a finding, so that it does not hide the others. */
-async function verifyOne(target: string, paths: number, options: VerifyAllOptions): Promise<Verification> {
-  try {
-    return await verifySnapshotPath(target, options);
-  } catch (error) {
-    if (paths === 1 || !(error instanceof InspectorError)) throw error;
-    const where = { file: target, namesPlace: true, fix: error.hint };
-    return { reports: [], findings: [finding('snapshot-unreadable', 'error', error.message, where)] };
-  }
+async function verifyOne(target: string, options: VerifyAllOptions): Promise<Verification> {
+  const { against } = options;
+  const { reports, findings, origins } = await verifySnapshotPath(target, {
+    ...options,
+    readsOrigin: against !== undefined,
+  });
+  const placed =
+    against === undefined
+      ? await compareWithEnclosingMember(reports, target, findings)
+      : reports.map((report) => compareWithMember(report, origins?.get(report.path) ?? {}, against, findings));
+  return { reports: placed, findings };
 }
 
 async function compareWithEnclosingMember(

@@ -1,0 +1,9 @@
+import { parseHostPath } from '../../engine/places/host-path.ts';
+
+/** Creates the file that `-o` names, on this machine or as `[user@]host:path`. It never overwrites one. */
+export async function writeOutput(file: string, text: string): Promise<{ isLocal: boolean }> {
+  const place = parseHostPath(file);
+  if (place === null) (await import('../../engine/workflows/recover/case/case-directory.ts')).writeNewFile(file, text);
+  else await (await import('../../engine/places/ssh.ts')).writeOnHost(place, { text });
+  return { isLocal: place === null };
+}
