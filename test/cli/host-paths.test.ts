@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { parseHostPath } from '../../src/cli/flags/host-paths.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
-import { unpackCase, unpackMember } from '../helpers/corpus.ts';
+import { unpackCase } from '../helpers/corpus.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const REMOTE = 'ops@etcd-1.invalid:/var/lib/etcd';
@@ -45,7 +45,8 @@ describe('a [user@]host:path where a local path is needed', () => {
     const tried = new Set<string>();
     for (const [id, { flags, args }] of Object.entries(commands))
       for (const { name, helpValue = '' } of Object.values(flags)) {
-        if (!/file|dir|path/.test(helpValue) || tried.has(`${name} ${helpValue}`)) continue;
+        if (!/file|dir|path/.test(helpValue) || helpValue.includes('host:') || tried.has(`${name} ${helpValue}`))
+          continue;
         tried.add(`${name} ${helpValue}`);
         const needed = Object.values(flags).filter((flag) => flag.required === true && flag.name !== name);
         assertRefused([
@@ -60,9 +61,9 @@ describe('a [user@]host:path where a local path is needed', () => {
   });
 
   it('is refused by the arguments that are not read over ssh', () => {
-    for (const command of ['recover fence', 'recover show', 'recover diff x', 'doctor host', 'snapshot verify x y'])
+    for (const command of ['recover fence', 'recover show', 'recover diff x', 'doctor host'])
       assertRefused([...command.split(' '), REMOTE]);
-    for (const command of ['snapshot diff x', 'drill report', 'drill run', 'runbook run', 'upgrade status'])
+    for (const command of ['drill report', 'drill run', 'runbook run', 'upgrade status'])
       assertRefused([...command.split(' '), REMOTE]);
   });
 
@@ -85,27 +86,11 @@ describe('a [user@]host:path where a local path is needed', () => {
     }
   });
 
-  it('snapshot list reads a member over ssh, and refuses a folder of backups there', () => {
-    const host = temporaryDirectory('raft-inspector-host-');
-    try {
-      // A stand-in for ssh, which runs its last argument on this machine.
-      const env = { RAFT_INSPECTOR_SSH: path.join(host, 'ssh') };
-      fs.writeFileSync(env.RAFT_INSPECTOR_SSH, '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n', {
-        mode: 0o755,
-      });
-      fs.mkdirSync(path.join(host, 'offsite'));
-      for (const name of ['a.snap', 'b.snap'])
-        fs.copyFileSync(
-          path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db'),
-          path.join(host, 'offsite', name),
-        );
-      assert.match(assertRefused(['snapshot', 'list', `h.invalid:${host}/offsite`], env), /scp -rp h.invalid:/);
-      const member = `h.invalid:${unpackMember('etcd/quorum-loss-3516', 'n1')}`;
-      const { code, stderr } = runCli(['snapshot', 'list', member], { cwd, env });
-      assert.equal(code, 0, stderr);
-      assert.doesNotMatch(stderr, /snapshot verify/);
-    } finally {
-      fs.rmSync(host, { recursive: true, force: true });
+  it('does not take a URL for a host', () => {
+    for (const words of ['snapshot verify s3://bucket/a.snap', 'snapshot save -o s3://bucket/a.snap']) {
+      const { code, stderr } = runCli(words.split(' '), { cwd, env: { RAFT_INSPECTOR_SSH: 'false' } });
+      assert.equal(code, 2, stderr);
+      assert.match(stderr, /is a URL/);
     }
   });
 });

@@ -1,7 +1,6 @@
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
-import readline from 'node:readline';
 import { UsageError } from '../errors.ts';
 import { run } from '../system/process.ts';
 import { sleep } from '../system/wait.ts';
@@ -264,9 +263,9 @@ class SshClient {
     if (typeof end !== 'string' && link.master !== null && failedOpens(end.words).length !== 1)
       end = await this.probe({ args: ['-S', 'none'], master: null }, address, timeoutMs);
     if (typeof end === 'string') return end;
-    const [reason] = failedOpens(end.words);
-    if (reason === undefined) throw explainFailure(this.name, this.destination, end, await this.route());
-    if (reason !== 'prohibited') return reason;
+    const [outcome] = failedOpens(end.words);
+    if (outcome === undefined) throw explainFailure(this.name, this.destination, end, await this.route());
+    if (outcome !== 'prohibited') return outcome;
     throw new HostError(
       this.name,
       'forwarding',
@@ -291,7 +290,7 @@ class SshClient {
     master?.stderr.on('data', noteChunk);
     // The ssh to a jump host is verbose too, and opens a channel of its own first.
     const question = `stdio_fwd: ${address.replace(/[[\]]/g, '')}`;
-    readline.createInterface(child.stderr).on('line', (line) => {
+    const onLine = (line: string): void => {
       if (!line.startsWith('debug')) note(line);
       else if (line.includes('master session id') || (seen.isAsked && line.includes('open confirm'))) endWith('open');
       else if (!seen.isAsked && (line.includes(question) || line.includes('mux_client_hello_exchange'))) {
@@ -299,6 +298,12 @@ class SshClient {
         clearTimeout(timer);
         timer = setTimeout(() => setImmediate(endWith, 'silent'), timeoutMs);
       }
+    };
+    let unfinished = '';
+    child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
+      const lines = (unfinished + chunk).split('\n');
+      unfinished = lines.pop()?.slice(-4096) ?? '';
+      for (const line of lines) onLine(line);
     });
     child.on('error', () => undefined).stdout.resume();
     const exitCode = await new Promise<number | null>((resolve) => child.once('close', resolve));

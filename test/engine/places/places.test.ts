@@ -143,16 +143,20 @@ describe('places', function () {
 
   it('a host: its files as a stream; an unreachable one is exit 6', async () => {
     const ssh = path.join(work, 'ssh');
-    fs.writeFileSync(
-      ssh,
-      '#!/bin/sh\nfor last; do :; done\n' +
-        'case "$*" in ' +
-        '*dead*) echo "Connection refused" >&2; exit 255;; ' +
-        '*closed*) echo "tar: ./member/wal: Cannot open: Permission denied" >&2; ' +
-        'tar -czf - --files-from /dev/null; exit 1;; esac\n' +
-        'exec sh -c "$last"\n',
-      { mode: 0o755 },
-    );
+    // Stand-ins for ssh, and for a host on which tar skips what it may not read and sudo asks for a password.
+    const closed = path.join(work, 'closed-host');
+    fs.mkdirSync(closed);
+    const programs = {
+      [ssh]:
+        'for last; do :; done\n' +
+        `case "$*" in *dead*) echo "Connection refused" >&2; exit 255;; *ops@*) PATH=${closed}:$PATH;; esac\n` +
+        'exec sh -c "$last"',
+      [`${closed}/tar`]: 'echo "tar: ./member/wal: Cannot open: Permission denied" >&2; exit 1',
+      [`${closed}/id`]: 'echo 1000',
+      [`${closed}/sudo`]: 'echo "sudo: a password is required" >&2; exit 1',
+    };
+    for (const [file, text] of Object.entries(programs))
+      fs.writeFileSync(file, `#!/bin/sh\n${text}\n`, { mode: 0o755 });
     const before = process.env['RAFT_INSPECTOR_SSH'];
     process.env['RAFT_INSPECTOR_SSH'] = ssh;
     try {
@@ -162,9 +166,10 @@ describe('places', function () {
       assert.equal(live.reading.report.log.lastIndex, 1178);
       assert.equal(dead?.kind, 'unreadable');
       assert.equal(dead.error.exitCode, 6);
-      const [closed] = await openPlaces(['ops@cp-1:/closed'], { depth: 'log' });
-      assert.ok(closed?.kind === 'unreadable' && closed.error instanceof PermissionError);
-      assert.match(closed.error.hint, /root@cp-1:\/closed$/);
+      const [denied] = await openPlaces([`ops@cp-1:${closed}`], { depth: 'log' });
+      assert.ok(denied?.kind === 'unreadable' && denied.error instanceof PermissionError);
+      assert.match(denied.error.message, /sudo on cp-1 asks for a password/);
+      assert.ok(denied.error.hint.endsWith(`root@cp-1:${closed}`));
     } finally {
       if (before === undefined) delete process.env['RAFT_INSPECTOR_SSH'];
       else process.env['RAFT_INSPECTOR_SSH'] = before;
