@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { useBed } from './bed/bed.ts';
+import {
+  actions,
+  assertFullStrength,
+  assertSurvivesRestart,
+  previewAndExecute,
+  recoverRun,
+  writeKeys,
+} from './run-helpers.ts';
+
+const DIGESTS = 'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum; cat /etc/default/etcd';
+
+describe('recover run on three hosts with etcd', function () {
+  this.timeout(300_000);
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
+  let isUsed = false;
+  beforeEach(async () => {
+    if (isUsed) await theBed().reset();
+    isUsed = true;
+  });
+
+  it('leaves a healthy cluster alone, and starts servers that are only stopped', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 1);
+    const healthy = await recoverRun(bed, ['--execute']);
+    assert.equal(healthy.data.situation, 'healthy', healthy.said);
+    await assertFullStrength(bed, healthy, keys);
+    assert.equal(fs.existsSync(bed.laptopPath(healthy.data.caseDir)), false);
+
+    await Promise.all([1, 2, 3].map((n) => bed.stopService(n)));
+    const started = await recoverRun(bed, ['--execute']);
+    assert.equal(started.data.situation, 'start', started.said);
+    await assertFullStrength(bed, started, keys);
+  });
+
+  it('replaces a member whose data is damaged while the majority serves, and keeps that data', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 1);
+    await bed.stopService(2);
+    await bed.root(2, 'rm /var/lib/etcd/member/wal/*.wal; echo mine > /var/lib/etcd/member/note');
+    const unconfirmed = await recoverRun(bed, ['--execute', '--yes']);
+    assert.equal(unconfirmed.code, 2, unconfirmed.said);
+
+    const result = await previewAndExecute(bed, 'replace');
+    assert.deepEqual(actions(result), ['keep', 'rejoin', 'keep']);
+    await assertFullStrength(bed, result, keys);
+    assert.equal((await bed.root(2, 'find /var/lib/etcd -name note | xargs cat')).trim(), 'mine');
+    await assertSurvivesRestart(bed, keys);
+  });
+
+  it('recovers from the last survivor, and undoes that', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 3);
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+    await bed.stopService(3);
+    const before = await bed.root(3, DIGESTS);
+
+    const result = await previewAndExecute(bed, 'recover');
+    assert.equal(result.data.source, 'etcd-3');
+    assert.equal(result.data.loss.verdict, 'possible');
+    assert.equal(result.data.events.find(({ step }) => step === 'rehearse')?.status, 'done', result.said);
+    await assertFullStrength(bed, result, keys);
+    assert.match(fs.readFileSync(bed.laptopPath(`${result.data.caseDir}/report.html`), 'utf8'), /etcd-3/);
+    await assertSurvivesRestart(bed, keys);
+
+    const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
+    assert.equal(refused.code, 7, refused.stdout);
+    const [advice] = (JSON.parse(refused.stdout) as { next: string[] }).next;
+    const undone = await bed.laptop(advice!);
+    assert.equal(undone.code, 0, undone.stdout + undone.stderr);
+    assert.equal(await bed.root(3, DIGESTS), before);
+  });
+
+  it('finishes without hosts that are off, and adds them when they are back with the old cluster', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 3);
+    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    const partial = await previewAndExecute(bed, 'recover');
+    assert.equal(partial.code, 8, partial.said);
+    assert.deepEqual(actions(partial), ['missing', 'missing', 'recover']);
+    assert.match(partial.data.risks.join(' '), /etcd-1 and etcd-2 cannot be reached, and may still be running/);
+    const later = await writeKeys(bed, 'later', 3);
+
+    await Promise.all([bed.powerOn(1), bed.powerOn(2)]);
+    const result = await recoverRun(bed, ['--execute', '--confirm', partial.data.confirm]);
+    await assertFullStrength(bed, result, { ...keys, ...later });
+    assert.equal(result.data.situation, 'recover');
+    await assertSurvivesRestart(bed, { ...keys, ...later });
+  });
+
+  it('restores a snapshot when no host has data, and not before', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 1);
+    await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'backup.db']);
+    assert.equal((await recoverRun(bed, ['--snapshot', 'backup.db'])).data.situation, 'healthy');
+
+    await Promise.all([1, 2, 3].map((n) => bed.wipe(n)));
+    const without = await recoverRun(bed);
+    assert.deepEqual([without.code, without.data.situation], [9, 'conflict'], without.said);
+    const result = await previewAndExecute(bed, 'restore', ['--snapshot', 'backup.db']);
+    await assertFullStrength(bed, result, keys);
+    await assertSurvivesRestart(bed, keys);
+  });
+
+  it('stops at a host of another cluster, until it is told which cluster to keep', async () => {
+    const bed = theBed();
+    const keys = await writeKeys(bed, 'before', 1);
+    await bed.wipe(3);
+    await bed.root(3, `sed -i 's/^\\(ETCD_INITIAL_CLUSTER=.\\?\\)etcd-1=.*,etcd-3=/\\1etcd-3=/' /etc/default/etcd`);
+    await bed.startService(3);
+    await bed.put('foreign', 'value', 3);
+
+    const conflict = await recoverRun(bed, ['--execute', '--confirm', 'whatever']);
+    assert.deepEqual([conflict.code, conflict.data.situation], [4, 'conflict'], conflict.said);
+    assert.deepEqual(await bed.readAll(3), { foreign: 'value' });
+    await bed.stopService(3);
+    assert.match((await recoverRun(bed)).data.summary, /etcd-3 holds data of another cluster/i);
+
+    await assertFullStrength(bed, await previewAndExecute(bed, 'replace', ['--keep', 'etcd-1']), keys);
+  });
+});

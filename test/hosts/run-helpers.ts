@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import type { RunReport } from '../../src/engine/model/run-report.ts';
+import type { Bed } from './bed/bed.ts';
+
+export interface RunResult {
+  readonly code: number | null;
+  readonly data: RunReport;
+  readonly error: { message: string } | null;
+  readonly next: string[];
+  /** Everything that the command printed, for the message of an assertion. */
+  readonly said: string;
+}
+
+/** Runs `recover run` on the laptop. `hosts` are the members of the first cluster by default. */
+export async function recoverRun(bed: Bed, args: readonly string[] = [], hosts?: readonly number[]): Promise<RunResult> {
+  const { code, stdout, stderr } = await bed.cli(['recover', 'run', ...bed.hostFlags(hosts), ...args, '--json']);
+  const envelope = JSON.parse(stdout) as Pick<RunResult, 'data' | 'error' | 'next'>;
+  return { ...envelope, code, said: `${stderr}\n${stdout}` };
+}
+
+/** Previews a run, checks its situation, and executes it with the word that the preview gives. */
+export async function previewAndExecute(
+  bed: Bed,
+  situation: RunReport['situation'],
+  args: readonly string[] = [],
+  hosts?: readonly number[],
+): Promise<RunResult> {
+  const preview = await recoverRun(bed, args, hosts);
+  assert.equal(preview.code, 0, preview.said);
+  assert.equal(preview.data.situation, situation, preview.said);
+  return recoverRun(bed, [...args, '--execute', '--confirm', preview.data.confirm], hosts);
+}
+
+/** Writes a few keys through one host, which therefore holds them, and returns them. */
+export async function writeKeys(bed: Bed, prefix: string, via: number): Promise<Record<string, string>> {
+  const keys = Object.fromEntries([1, 2, 3].map((number) => [`${prefix}-${number}`, `value ${number}`]));
+  for (const [key, value] of Object.entries(keys)) await bed.put(key, value, via);
+  return keys;
+}
+
+export async function assertFullStrength(
+  bed: Bed,
+  result: RunResult,
+  keys: Record<string, string>,
+  hosts: readonly number[] = bed.members,
+): Promise<void> {
+  assert.equal(result.code, 0, result.said);
+  assert.deepEqual(result.data.voters, { healthy: hosts.length, wanted: hosts.length });
+  await bed.waitHealthy(hosts);
+  for (const n of hosts) assert.deepEqual(await bed.readAll(n), keys, bed.name(n));
+}
+
+/** Restarts every member with the settings that the run has left. */
+export async function assertSurvivesRestart(
+  bed: Bed,
+  keys: Record<string, string>,
+  hosts: readonly number[] = bed.members,
+): Promise<void> {
+  await Promise.all(hosts.map((n) => bed.stopService(n)));
+  await Promise.all(hosts.map((n) => bed.startService(n)));
+  await bed.waitHealthy(hosts);
+  for (const n of hosts) assert.deepEqual(await bed.readAll(n), keys, bed.name(n));
+}
+
+export function actions({ data }: RunResult): string[] {
+  return data.hosts.map(({ action }) => action);
+}
