@@ -8,8 +8,8 @@ import {
   assertAsShown,
   NOT_RUN,
   type PageCommand,
-  readGettingStarted,
-} from '../helpers/getting-started.ts';
+  readStepByStep,
+} from '../helpers/step-by-step.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -21,7 +21,7 @@ interface Member {
 }
 
 function commandsIn(section: string): PageCommand[] {
-  const commands = readGettingStarted().filter((command) => command.section === section && !(command.name in NOT_RUN));
+  const commands = readStepByStep().filter((command) => command.section === section && !(command.name in NOT_RUN));
   assert.notDeepEqual(commands, [], `the page has no commands under "${section}"`);
   return commands;
 }
@@ -30,7 +30,7 @@ function listMembers(endpoint: string): Member[] {
   return runJson<{ members: Member[] }>(['member', 'list', '--endpoint', endpoint]).envelope.data.members;
 }
 
-describe('live: the commands of docs/getting-started.md', function () {
+describe('live: the commands of docs/step-by-step.md', function () {
   this.timeout(300_000);
   const cleanups: (() => unknown)[] = [];
 

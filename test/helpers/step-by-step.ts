@@ -14,7 +14,7 @@ export interface PageCommand {
   readonly output: string;
 }
 
-/** Commands that test/live/getting-started.test.ts does not run, with the reason. */
+/** Commands that test/live/step-by-step.test.ts does not run, with the reason. */
 export const NOT_RUN: Readonly<Record<string, string>> = {
   'drill run': 'Its verdict depends on the speed of the machine. test/lab/drills.test.ts runs the same recovery.',
 };
@@ -31,8 +31,8 @@ export function parseCommands(page: string): PageCommand[] {
   });
 }
 
-export function readGettingStarted(): PageCommand[] {
-  return parseCommands(fs.readFileSync(path.join(ROOT, 'docs/getting-started.md'), 'utf8'));
+export function readStepByStep(): PageCommand[] {
+  return parseCommands(fs.readFileSync(path.join(ROOT, 'docs/step-by-step.md'), 'utf8'));
 }
 
 /** The words in capitals that begin the first line of a result, such as `SOURCE` or `APPLIED`. */

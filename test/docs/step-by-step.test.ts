@@ -3,14 +3,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { copyMember, truthOf } from '../helpers/corpus.ts';
-import { adaptWords, assertAsShown, NOT_RUN, parseCommands, readGettingStarted } from '../helpers/getting-started.ts';
+import { adaptWords, assertAsShown, NOT_RUN, parseCommands, readStepByStep } from '../helpers/step-by-step.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 
 /** The commands that this file runs on captured data. */
 const OFFLINE = ['recover pick', 'recover plan', 'recover apply', 'recover report'];
 
-/** The commands that need a server, by section. test/live/getting-started.test.ts runs these sections in full. */
+/** The commands that need a server, by section. test/live/step-by-step.test.ts runs these sections in full. */
 const LIVE: Readonly<Record<string, readonly string[]>> = {
   etcd: ['recover rehearse', 'recover verify', 'member add', 'member wait', 'member promote'],
   Consul: ['recover rehearse', 'recover verify'],
@@ -22,8 +22,8 @@ const SURVIVORS = [
   { section: 'Consul', fixture: 'consul/quorum-loss-187', member: 'consul-3', nameOnPage: 's3' },
 ];
 
-describe('docs/getting-started.md', () => {
-  const commands = readGettingStarted();
+describe('docs/step-by-step.md', () => {
+  const commands = readStepByStep();
 
   it('has only commands that a test runs, or that are listed with a reason', () => {
     const untested = commands.filter(({ section, name }) => {
