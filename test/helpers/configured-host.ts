@@ -37,7 +37,7 @@ export function configuredHosts(): (files: Readonly<Record<string, string>>) => 
   };
 }
 
-/** The etcd manifest of kubeadm, shortened. */
+/** The etcd manifest of kubeadm, shortened. Its own data directory keeps a real etcd from being taken for it. */
 export const KUBEADM_MANIFEST = `apiVersion: v1
 kind: Pod
 metadata:
@@ -48,14 +48,14 @@ spec:
   - command:
     - etcd
     - --advertise-client-urls=https://192.0.2.1:2379
-    - --data-dir=/var/lib/etcd
+    - --data-dir=@/inside
     # Written by kubeadm init.
     - --initial-cluster=cp-1=https://192.0.2.1:2380
     - --name=cp-1
     image: registry.k8s.io/etcd:3.5.16-0
     name: etcd
     volumeMounts:
-    - mountPath: /var/lib/etcd
+    - mountPath: @/inside
       name: etcd-data
   volumes:
   - hostPath:

@@ -32,6 +32,8 @@ export interface HostRules {
   readonly settingNames: Readonly<Partial<Record<SettingRole, readonly string[]>>>;
   /** Flags without a value that are kept, as `true` or `false`. */
   readonly switches: readonly string[];
+  /** Settings with several values, which are kept separated by commas. Their flags can be repeated. */
+  readonly lists: readonly string[];
   /** Adds the settings in the nested blocks of a configuration file to those from its top level. */
   addNestedSettings(settings: Settings, document: ConfigurationDocument): void;
   /** Returns how these settings would create a new cluster on an empty data directory, or null if they would not. */
@@ -76,6 +78,24 @@ export interface Installation {
   memberFiles(settings: ReadonlyMap<string, string>): readonly string[] | null;
   /** The arguments with which the program prints its version. */
   readonly versionArguments: readonly string[];
+  /** How a new value, or the removal of a setting, is written in a configuration file that has these settings now. */
+  inFile(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileSetting;
+}
+
+export type FileValue = string | number | boolean | readonly string[];
+
+export interface FileSetting {
+  /** The keys, from the top level down. */
+  readonly path: readonly string[];
+  readonly value: FileValue | null;
+  /** Whether another file can set it without repeating the rest of its block. */
+  readonly isMerged: boolean;
+}
+
+/** Converts the text of a number or a boolean. */
+export function typedValue(value: string | null): FileValue | null {
+  if (value === 'true' || value === 'false') return value === 'true';
+  return value !== null && /^(?:0|[1-9]\d{0,14})$/.test(value) ? Number(value) : value;
 }
 
 /** An executable that runs a server. */
@@ -96,6 +116,8 @@ export interface ServerProgram {
    * - `self-contained`: the same, and relative paths start at the file instead of the working directory.
    */
   readonly configFiles: 'merged' | 'exclusive' | 'self-contained';
+  /** Whether the flags of a list add to the list in the files, instead of replacing it. */
+  readonly appendsLists: boolean;
   /** Whether this is the server that is meant when a pod runs several known programs. */
   readonly hasPriorityInPod: boolean;
   /** Adds the settings that do not come from a flag or file of the same name, such as a default data directory. */
@@ -148,6 +170,7 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
     script: null,
     variablePrefix: null,
     configFiles: 'merged',
+    appendsLists: false,
     hasPriorityInPod: false,
     addImpliedSettings: () => {},
     ...differences,

@@ -6,28 +6,23 @@ import { readPermitted } from '../system/permission.ts';
 import { firstSetting, type Settings } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
 import { extractSettings, parseDocument, readSettingsFiles } from './from/documents.ts';
+import { readScriptEnvironment } from './from/environment.ts';
 import { LOCAL_FILES, type ServerFiles } from './from/files.ts';
 import {
   findSetting,
   type Launch,
+  LISTS,
   NAME_IT,
   parseCommand,
   PROGRAMS,
   readProcessLaunch,
+  refuseUnresolved,
   resolved,
   splitWords,
   SWITCHES,
   toKey,
 } from './from/launch.ts';
-import {
-  findTemplate,
-  isUnit,
-  openUnit,
-  parseEnvironmentFile,
-  readUnitLaunch,
-  underRoot,
-  type UnitFile,
-} from './from/systemd.ts';
+import { findTemplate, isUnit, openUnit, readUnitLaunch, underRoot, type UnitFile } from './from/systemd.ts';
 import { orElse } from '../system/or-else.ts';
 
 /** What a manifest, unit or configuration says about the server on this machine. */
@@ -142,7 +137,7 @@ function splitList(value: string | null): string[] {
   return (value ?? '')
     .split(',')
     .map((text) => text.trim())
-    .filter((text) => text !== '');
+    .filter((text) => text !== '' && resolved(text) !== null);
 }
 
 /**
@@ -154,8 +149,12 @@ export async function readSettings(file: string, files = LOCAL_FILES): Promise<T
   const root = files.foreignRoot(file);
   const isDirectory = files.kind(file) === 'directory';
   // A relative path starts at the directory of the configuration.
-  const locate = (named: string): string =>
-    path.isAbsolute(named) ? underRoot(root, named) : path.resolve(isDirectory ? file : path.dirname(file), named);
+  const locate = (named: string): string => {
+    refuseUnresolved(file, named);
+    return path.isAbsolute(named)
+      ? underRoot(root, named)
+      : path.resolve(isDirectory ? file : path.dirname(file), named);
+  };
   const origin = { form: 'configuration', launch: null, unit: null, configurations: [file], isFileOnly: true } as const;
   if (isDirectory) return { settings: await readSettingsFiles(file, files), locate, origin };
   const text = files.read(findTemplate(file, files) ?? file);
@@ -166,7 +165,7 @@ export async function readSettings(file: string, files = LOCAL_FILES): Promise<T
     return { ...read, origin: { ...read.origin, unit }, ...(user === undefined ? {} : { user }) };
   }
   if (isEnvironment(text)) {
-    const environment = parseEnvironmentFile(text);
+    const environment = readScriptEnvironment(text, files);
     const words = [...environment.values()].filter((value) => value.startsWith('-')).flatMap(splitWords);
     const launch = { ...parseCommand(words), file, environment, environmentFiles: [file], missing: [], locate };
     return fromLaunch({ ...launch, hasWorkingDirectory: false, isContained: false }, 'environment', files);
@@ -236,7 +235,8 @@ function variableSettings({ program, environment }: Launch): Settings {
   for (const prefix of (program === null ? PROGRAMS : [program]).flatMap((known) => known.variablePrefix ?? []))
     for (const [name, value] of environment) {
       const flag = name.startsWith(prefix) ? name.slice(prefix.length) : '';
-      if (/^[A-Z]/.test(flag) && value !== '') settings.set(toKey(flag), value);
+      // A variable such as ETCD_OPTS holds arguments, and is no setting itself.
+      if (/^[A-Z]/.test(flag) && value !== '' && !/^\s*--?[a-z]/.test(value)) settings.set(toKey(flag), value);
     }
   return settings;
 }
@@ -260,7 +260,14 @@ async function mergeFilesAndFlags(
     }
   }
   refuseMissing(launch, flags);
-  for (const [name, value] of [...flags, ...switchSettings(launch)]) settings.set(name, value);
+  const lists = LISTS.filter((name) => flags.has(name)).map((name): [string, string] => {
+    const inFiles = launch.program?.appendsLists === false ? [] : splitList(settings.get(name) ?? null);
+    return [
+      name,
+      [...inFiles, ...launch.flags.filter((flag) => flag.name === name).map(({ value }) => value)].join(','),
+    ];
+  });
+  for (const [name, value] of [...flags, ...switchSettings(launch), ...lists]) settings.set(name, value);
   return { settings, configurations };
 }
 

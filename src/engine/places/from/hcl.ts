@@ -10,7 +10,12 @@ export interface HclRecord {
 const TOKEN =
   /\s+|#[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|<<-?([A-Za-z_]\w*)\r?\n|"((?:[^"\\\n]|\\.)*)"|([{}[\],=:])|([^\s{}[\],="#:]+)/gy;
 
-type Token = { readonly kind: 'text' | 'word' | 'mark'; readonly value: string };
+export interface Token {
+  readonly kind: 'text' | 'word' | 'mark';
+  readonly value: string;
+  readonly start: number;
+  readonly end: number;
+}
 
 /**
  * Parses HCL: `key = value`, `block "label" { ... }`, the three forms of comment, and here-documents. A block becomes a
@@ -76,7 +81,7 @@ function put(record: HclRecord, names: readonly string[], value: HclValue): void
   put(inner, rest, value);
 }
 
-function tokenize(text: string): Token[] {
+export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];
   TOKEN.lastIndex = 0;
   while (TOKEN.lastIndex < text.length) {
@@ -89,10 +94,12 @@ function tokenize(text: string): Token[] {
       continue;
     }
     const [, document, quoted, mark, word] = match;
-    if (document !== undefined) tokens.push({ kind: 'text', value: readHereDocument(text, document) });
-    else if (quoted !== undefined) tokens.push({ kind: 'text', value: unescape(quoted) });
-    else if (mark !== undefined) tokens.push({ kind: 'mark', value: mark });
-    else if (word !== undefined) tokens.push({ kind: 'word', value: word });
+    const add = (kind: Token['kind'], value: string): void =>
+      void tokens.push({ kind, value, start, end: TOKEN.lastIndex });
+    if (document !== undefined) add('text', readHereDocument(text, document));
+    else if (quoted !== undefined) add('text', unescape(quoted));
+    else if (mark !== undefined) add('mark', mark);
+    else if (word !== undefined) add('word', word);
   }
   return tokens;
 }

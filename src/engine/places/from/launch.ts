@@ -9,6 +9,7 @@ export const HOST_RULES = FAMILIES.flatMap(({ host }) => host ?? []);
 export const SERVER_PROFILES = HOST_RULES.flatMap(({ servers }) => servers);
 export const PROGRAMS = SERVER_PROFILES.flatMap(({ programs }) => programs);
 export const SWITCHES = HOST_RULES.flatMap(({ switches }) => switches);
+export const LISTS = HOST_RULES.flatMap(({ lists }) => lists);
 
 export const NAME_IT = 'Name the data directory itself';
 
@@ -229,6 +230,7 @@ export function processLaunch(
     missing: [],
     hasWorkingDirectory: workingDirectory !== null,
     locate(name) {
+      refuseUnresolved(`process ${pid}`, name);
       const inside = path.resolve(workingDirectory ?? '/', name);
       return isContained ? path.join(proc, String(pid), 'root', inside) : inside;
     },

@@ -2,6 +2,7 @@ import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { readPermitted } from '../../system/permission.ts';
 import { parseContainerRun } from './containers.ts';
+import { parseEnvironmentFile } from './environment.ts';
 import type { ServerFiles } from './files.ts';
 import {
   type Launch,
@@ -134,56 +135,6 @@ function withVariables(word: string, environment: ReadonlyMap<string, string>): 
   return [
     substitute(word, /\$\$|\$\{(\w+)\}/g, (_, inner) => (inner === undefined ? '$' : (environment.get(inner) ?? ''))),
   ];
-}
-
-/**
- * Parses the `NAME=value` lines of an environment file. Quotes group parts of a value, and a backslash continues a
- * line. `#` and `;` begin a comment only at the start of a line. A leading `export` is ignored.
- * @see man 5 systemd.exec, EnvironmentFile=
- */
-export function parseEnvironmentFile(text: string): Map<string, string> {
-  const variables = new Map<string, string>();
-  const start = /[ \t]*(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=|[^\n]*\n?/gy;
-  for (let at = 0; at < text.length;) {
-    start.lastIndex = at;
-    const match = start.exec(text);
-    if (match === null) break;
-    at = start.lastIndex;
-    if (match[1] === undefined) continue;
-    const [value, end] = parseValue(text, at);
-    variables.set(match[1], value);
-    at = end;
-  }
-  return variables;
-}
-
-/** Returns the value that begins at `from`, and the offset of the next line. */
-function parseValue(text: string, from: number): [string, number] {
-  let value = '';
-  let keep = 0; // Trailing blanks count only within quotes.
-  let quote: string | null = null;
-  let at = from;
-  for (; at < text.length; at += 1) {
-    const character = text[at] ?? '';
-    if (character === '\\' && quote !== "'") {
-      at += 1;
-      const next = text[at] ?? '';
-      if (next === '\r' && text[at + 1] === '\n') at += 1;
-      else if (next !== '\n') value += quote === '"' && !'"\\$`'.includes(next) ? `\\${next}` : next;
-      keep = value.length;
-    } else if (quote !== null) {
-      if (character === quote) quote = null;
-      else value += character;
-      keep = value.length;
-    } else if (character === '\n') break;
-    else if (character === '"' || character === "'") quote = character;
-    else if (/\s/.test(character)) value += value === '' ? '' : character;
-    else {
-      value += character;
-      keep = value.length;
-    }
-  }
-  return [value.slice(0, keep), at + 1];
 }
 
 /** Translates an absolute path of another root into a path on this machine. */

@@ -1,4 +1,4 @@
-import { type HostRules, type ServerProfile, serverProgram } from '../../model/host-rules.ts';
+import { type HostRules, type ServerProfile, serverProgram, typedValue } from '../../model/host-rules.ts';
 
 const server: ServerProfile = {
   kind: 'native',
@@ -24,6 +24,12 @@ const server: ServerProfile = {
     isMember: () => true,
     memberFiles: () => null,
     versionArguments: ['--version'],
+    // A setting is named as in the file, with dots between the levels.
+    inFile: (name, value) => ({
+      path: name.split('.'),
+      value: ['generation', 'join', 'insecureLoopback'].includes(name) ? typedValue(value) : value,
+      isMerged: false,
+    }),
   },
 };
 
@@ -37,6 +43,7 @@ export const host: HostRules = {
     cert: ['cert'],
     key: ['key'],
   },
+  lists: [],
   switches: ['join'],
   addNestedSettings(settings, document) {
     // The file lists the other members too, but `member` is this one.

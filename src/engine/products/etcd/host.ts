@@ -5,6 +5,7 @@ import {
   type ServerProfile,
   type ServerProgram,
   serverProgram,
+  typedValue,
 } from '../../model/host-rules.ts';
 
 const QUOTA = 'quota-backend-bytes';
@@ -74,6 +75,16 @@ const server: ServerProfile = {
     isMember: (settings) => (settings.get('proxy') ?? 'off') === 'off',
     memberFiles: () => null,
     versionArguments: ['--version'],
+    inFile(name, value) {
+      const [, peer, security] =
+        /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)$/.exec(name) ?? [];
+      const path = security === undefined ? [name] : [`${peer ?? 'client-'}transport-security`, security];
+      return {
+        path,
+        value: ['name', 'initial-cluster-token'].includes(name) ? value : typedValue(value),
+        isMerged: false,
+      };
+    },
   },
 };
 
@@ -114,6 +125,7 @@ export const host: HostRules = {
     heartbeatMs: ['heartbeat-interval'],
     electionMs: ['election-timeout'],
   },
+  lists: [],
   switches: ['cluster-init', 'force-new-cluster'],
   addNestedSettings(settings, document) {
     for (const [name, value] of document.readBlock('client-transport-security')) settings.set(name, value);

@@ -10,6 +10,7 @@ import {
   type Settings,
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 
 /** Any other program that is built on hashicorp/raft. */
 const other: ServerProfile = {
@@ -34,7 +35,7 @@ const other: ServerProfile = {
 const consul: ServerProfile = {
   ...other,
   kind: 'consul',
-  programs: [serverProgram('consul', { subcommand: 'agent' })],
+  programs: [serverProgram('consul', { subcommand: 'agent', appendsLists: true })],
   account: 'consul',
   usualDataDirs: ['/opt/consul', '/var/lib/consul'],
   usualPorts: [8300, 8301, 8500],
@@ -46,6 +47,7 @@ const consul: ServerProfile = {
     // The agent's own services, checks and tokens stay where they are.
     memberFiles: () => ['raft', 'serf', 'node-id'],
     versionArguments: ['version'],
+    inFile: consulSetting,
   },
 };
 
@@ -72,6 +74,7 @@ const nomad: ServerProfile = {
     // The same agent may be a client too, with client/ and alloc/ beside server/.
     memberFiles: (settings) => (settings.has('server.data-dir') ? null : ['server']),
     versionArguments: ['version'],
+    inFile: nomadSetting,
   },
 };
 
@@ -97,6 +100,7 @@ const vault: ServerProfile = {
     isMember: (settings) => settings.get('storage') === 'raft',
     memberFiles: () => ['vault.db', 'raft', 'node-id'],
     versionArguments: ['version'],
+    inFile: vaultSetting,
   },
 };
 
@@ -105,6 +109,7 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
   for (const [name, value] of document.readBlock('server', ['data-dir', 'bootstrap-expect'])) settings.set(name, value);
   for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled']))
     settings.set(`server.${name}`, value);
+  addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, document.content[name], document.file);
 }
 
@@ -147,6 +152,7 @@ export const host: HostRules = {
     cert: ['cert-file'],
     key: ['key-file'],
   },
+  lists: ['retry-join'],
   switches: ['bootstrap', 'server', 'enabled'],
   addNestedSettings,
   bootstrap,

@@ -191,7 +191,9 @@ export function identify(
   const variables = [...(origin.launch?.environment.keys() ?? [])];
   return (
     SERVER_KINDS.find(({ installation }) => installation.recognises(settings)) ??
-    SERVER_KINDS.find(({ program: { variablePrefix } }) => variables.includes(`${variablePrefix}DATA_DIR`)) ??
+    SERVER_KINDS.find(({ program: { variablePrefix } }) =>
+      ['DATA_DIR', 'CONFIG_FILE'].some((name) => variables.includes(`${variablePrefix}${name}`)),
+    ) ??
     assumed ??
     null
   );

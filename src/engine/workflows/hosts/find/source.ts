@@ -5,9 +5,9 @@ import type { HostProcess } from '../../../hosts/processes.ts';
 import { MAKE_STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { fromLaunch, readSettings, type TracedSettings } from '../../../places/from.ts';
+import { readScriptEnvironment } from '../../../places/from/environment.ts';
 import type { ServerFiles } from '../../../places/from/files.ts';
-import { processLaunch } from '../../../places/from/launch.ts';
-import { parseEnvironmentFile } from '../../../places/from/systemd.ts';
+import { processLaunch, resolved } from '../../../places/from/launch.ts';
 import { orElse } from '../../../system/or-else.ts';
 import type { ServerKind } from './kinds.ts';
 
@@ -41,10 +41,15 @@ export async function readSource(source: SettingsSource, files: ServerFiles): Pr
   const environmentFiles = environmentFile === null ? [] : [environmentFile];
   const environment = new Map([
     ...Object.entries(variables),
-    ...environmentFiles.flatMap((file) => [...parseEnvironmentFile(files.read(file))]),
+    ...environmentFiles.flatMap((file) => [...knownVariables(files.read(file), files)]),
   ]);
   const launch = processLaunch({ pid: 0, words, environment, workingDirectory, isContained: false });
   return fromLaunch({ ...launch, file: `the command line of ${words[0]}`, environmentFiles }, 'process', files);
+}
+
+/** The process knows the values that only a shell could work out. */
+function knownVariables(text: string, files: ServerFiles): Map<string, string> {
+  return new Map([...readScriptEnvironment(text, files)].filter(([, value]) => resolved(value) !== null));
 }
 
 /** The manifest of a stopped static pod is parked outside the kubelet's directory. */
@@ -66,7 +71,10 @@ export function startedCommand(
   const isSetting = (name: string): boolean => prefix !== null && name.startsWith(prefix);
   const variablesIn = (file: string | null): Map<string, string> =>
     file !== null && files.kind(file) === 'file'
-      ? parseEnvironmentFile(orElse(() => files.read(file), ''))
+      ? knownVariables(
+          orElse(() => files.read(file), ''),
+          files,
+        )
       : new Map<string, string>();
   const agrees = (file: string): boolean => {
     const written = variablesIn(file);

@@ -1,0 +1,186 @@
+// Changes one value in the text of a YAML or JSON document, and leaves the rest as it is written. The text may be shaped
+// in ways that this does not handle, so callers parse the result and compare it with what they wanted.
+import { COLLECTION_STYLE, EVENT_ID, getScalarValue, parseEvents, SCALAR_STYLE } from 'js-yaml';
+import type { FileValue } from '../model/host-rules.ts';
+import { yamlText } from '../model/yaml-text.ts';
+
+type Path = readonly (string | number)[];
+
+interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+interface YamlNode extends Span {
+  readonly kind: 'scalar' | 'mapping' | 'sequence';
+  /** Whether it is in brackets, or in double quotes. */
+  readonly isDelimited: boolean;
+  readonly entries: readonly Entry[];
+}
+
+/** A key with its value, or an item. */
+interface Entry extends Span {
+  readonly key: string;
+  readonly keyEnd: number;
+  readonly value: YamlNode;
+}
+
+/** Sets the value at a path, and creates the mappings on the way. Null removes it. */
+export function editYaml(text: string, path: Path, value: FileValue | null): string {
+  let holder = parse(text);
+  if (holder.kind === 'scalar') return value === null ? text : `${text}${blockLines(path, value, '').join('\n')}\n`;
+  for (const [depth, key] of path.entries()) {
+    // In JSON that is converted from HCL, a block is a list of one mapping.
+    if (holder.kind === 'sequence' && typeof key === 'string') holder = holder.entries[0]?.value ?? holder;
+    const entry = holder.entries.find((each) => each.key === String(key));
+    if (entry === undefined) return value === null ? text : addEntry(text, holder, path.slice(depth), value);
+    const rest = path.slice(depth + 1);
+    if (rest.length > 0 && entry.value.kind !== 'scalar') holder = entry.value;
+    else if (value === null) return rest.length > 0 ? text : removeEntry(text, holder, entry);
+    else {
+      const isQuoted = isJson(text) || (entry.value.kind === 'scalar' && entry.value.isDelimited);
+      const written = flowText(rest, value, isQuoted, holder.isDelimited);
+      const isOnItsLine =
+        entry.value.end > entry.value.start && !text.slice(entry.keyEnd, entry.value.start).includes('\n');
+      if (holder.kind === 'sequence' || isOnItsLine) return splice(text, entry.value, written);
+      return splice(text, { start: entry.keyEnd, end: entry.end }, `: ${written}`);
+    }
+  }
+  return text;
+}
+
+/** Inserts an item into the sequence at a path, after the item with this index. */
+export function insertYamlItem(text: string, path: Path, after: number, item: string): string {
+  let holder: YamlNode | undefined = parse(text);
+  for (const key of path) holder = holder?.entries.find((each) => each.key === String(key))?.value;
+  const previous = holder?.entries[after];
+  if (holder === undefined || previous === undefined) return text;
+  const isQuoted = isJson(text) || previous.value.isDelimited;
+  const written = flowText([], item, isQuoted, holder.isDelimited);
+  return insertAfter(text, holder, previous, [holder.isDelimited ? written : `- ${written}`]);
+}
+
+/** Writes a value below its keys, one key on each line. */
+function blockLines(path: Path, value: FileValue, indent: string): string[] {
+  const [key, ...rest] = path;
+  if (rest.length === 0) return [`${indent}${key}: ${flowText([], value, false, false)}`];
+  return [`${indent}${key}:`, ...blockLines(rest, value, `${indent}  `)];
+}
+
+function isJson(text: string): boolean {
+  return /^\s*\{/.test(text);
+}
+
+/** A flag or a list of URLs needs no quotes outside brackets, and is usually written without. */
+const PLAIN_IN_BLOCK = /^(?:--?[a-z][\w-]*|[A-Za-z][\w.-]*(?==|:\/\/)|\/)(?:[\w=:/.,@[\]-]*[\w/\]])?$/;
+
+export function flowText(path: Path, value: FileValue, isQuoted: boolean, isInFlow: boolean): string {
+  const [key, ...rest] = path;
+  if (key !== undefined) return `{${flowEntry(key, rest, value, isQuoted)}}`;
+  if (typeof value === 'object') return `[${value.map((item) => flowText([], item, isQuoted, true)).join(', ')}]`;
+  if (typeof value !== 'string' || isQuoted) return JSON.stringify(value);
+  return !isInFlow && PLAIN_IN_BLOCK.test(value) ? value : yamlText(value);
+}
+
+function flowEntry(key: string | number, rest: Path, value: FileValue, isQuoted: boolean): string {
+  return `${isQuoted ? JSON.stringify(String(key)) : key}: ${flowText(rest, value, isQuoted, true)}`;
+}
+
+function addEntry(text: string, holder: YamlNode, path: Path, value: FileValue): string {
+  const [key = '', ...rest] = path;
+  const lines = holder.isDelimited ? [flowEntry(key, rest, value, isJson(text))] : blockLines(path, value, '');
+  const last = holder.entries.at(-1);
+  if (last !== undefined) return insertAfter(text, holder, last, lines);
+  return splice(text, { start: holder.start + 1, end: holder.start + 1 }, lines.join(''));
+}
+
+function insertAfter(text: string, holder: YamlNode, previous: Entry, lines: readonly string[]): string {
+  const lineBreak = text.includes('\r\n') ? '\r\n' : '\n';
+  if (holder.isDelimited) {
+    const before = text.slice(lineStart(text, previous.start), previous.start);
+    const gap = before.trim() === '' ? `${lineBreak}${before}` : ' ';
+    return splice(text, { start: previous.end, end: previous.end }, `,${gap}${lines.join('')}`);
+  }
+  const indent = ' '.repeat(holder.start - lineStart(text, holder.start));
+  const at = lineEnd(text, previous.end);
+  return splice(text, { start: at, end: at }, lines.map((line) => `${lineBreak}${indent}${line}`).join(''));
+}
+
+function removeEntry(text: string, holder: YamlNode, entry: Entry): string {
+  const at = holder.entries.indexOf(entry);
+  const [previous, next] = [holder.entries[at - 1], holder.entries[at + 1]];
+  if (holder.entries.length === 1) return splice(text, holder, holder.kind === 'mapping' ? '{}' : '[]');
+  if (holder.isDelimited)
+    return splice(
+      text,
+      next === undefined ? { start: previous?.end ?? 0, end: entry.end } : { start: entry.start, end: next.start },
+      '',
+    );
+  // The lines stay as a comment, so that a reader of the file sees what was there.
+  const lines = { start: lineStart(text, entry.start), end: lineEnd(text, entry.end) };
+  return splice(text, lines, text.slice(lines.start, lines.end).replaceAll(/^([ \t]*)(?=\S)/gm, '$1# '));
+}
+
+function splice(text: string, { start, end }: Span, inserted: string): string {
+  return text.slice(0, start) + inserted + text.slice(end);
+}
+
+function lineStart(text: string, at: number): number {
+  return at === 0 ? 0 : text.lastIndexOf('\n', at - 1) + 1;
+}
+
+function lineEnd(text: string, at: number): number {
+  return at + text.slice(at).search(/\r?\n|$/);
+}
+
+/** Returns the first document, with the place of each node in the text. */
+function parse(text: string): YamlNode {
+  const events = parseEvents(text, {});
+  let at = 1;
+  /** @param from The end of what comes before the node. */
+  const readNode = (from: number): YamlNode & { readonly text: string } => {
+    const event = events[at];
+    at += 1;
+    const leaf = { kind: 'scalar', isDelimited: false, entries: [], text: '' } as const;
+    if (event?.type === EVENT_ID.ALIAS) return { ...leaf, start: event.anchorStart - 1, end: event.anchorEnd };
+    if (event?.type === EVENT_ID.SCALAR && event.valueStart >= 0) {
+      const { valueStart, valueEnd, style } = event;
+      const scalar = { ...leaf, text: getScalarValue(text, event), isDelimited: style === SCALAR_STYLE.DOUBLE_QUOTED };
+      if (style === SCALAR_STYLE.PLAIN) return { ...scalar, start: valueStart, end: valueEnd };
+      if (style === SCALAR_STYLE.SINGLE_QUOTED || scalar.isDelimited)
+        return { ...scalar, start: valueStart - 1, end: valueEnd + 1 };
+      const header = from + text.slice(from, valueStart).search(/[|>][^\n]*\n$/);
+      return { ...scalar, start: header, end: text.slice(0, valueEnd).trimEnd().length };
+    }
+    if (event?.type !== EVENT_ID.MAPPING && event?.type !== EVENT_ID.SEQUENCE) {
+      const end = from + (/^[ \t]*:/.exec(text.slice(from))?.[0].length ?? 0);
+      return { ...leaf, start: end, end };
+    }
+    const entries: Entry[] = [];
+    let end = event.start;
+    while (at < events.length && events[at]?.type !== EVENT_ID.POP) {
+      const key = event.type === EVENT_ID.MAPPING ? readNode(end) : null;
+      const value = readNode(key?.end ?? end);
+      ({ end } = value);
+      entries.push({
+        key: key?.text ?? String(entries.length),
+        start: (key ?? value).start,
+        keyEnd: key?.end ?? 0,
+        end,
+        value,
+      });
+    }
+    at += 1;
+    const isDelimited = event.style === COLLECTION_STYLE.FLOW;
+    if (isDelimited) end += /^(?:#[^\n]*\n|[^#\]}])*[\]}]/.exec(text.slice(end))?.[0].length ?? 0;
+    return {
+      kind: event.type === EVENT_ID.MAPPING ? 'mapping' : 'sequence',
+      isDelimited,
+      entries,
+      start: event.start,
+      end,
+      text: '',
+    };
+  };
+  return readNode(0);
+}
