@@ -214,7 +214,9 @@ export class Bed extends Machines {
     await Promise.all(all.map((n) => this.powerOff(n)));
     await this.authority();
     await Promise.all(all.map((n) => this.install(n, this.members.includes(n))));
-    await Promise.all(all.map((n) => this.powerOn(n)));
+    await Promise.all(
+      all.map((n) => this.powerOn(n, { services: n === LAPTOP || !this.installer.needsInitializeToStart })),
+    );
     await this.installer.initialize?.(this);
     await this.waitHealthy();
   }

@@ -15,6 +15,8 @@ export interface Installer {
   /** Installs the server on host `n`. It starts at boot if `isEnabled`. */
   installHost(bed: Bed, disk: Disk, n: number, isEnabled: boolean): void | Promise<void>;
   installLaptop(bed: Bed, disk: Disk): void | Promise<void>;
+  /** Set if the servers must not start at the first boot, because `initialize` starts them. */
+  readonly needsInitializeToStart?: boolean;
   /** Runs once after the first boot, before the cluster has to be healthy. */
   initialize?(bed: Bed): Promise<void>;
   /** Does what an operator has to do after each start of a server. */

@@ -100,16 +100,16 @@ export function installLaptopSystem(disk: Disk, userKey: SshKeys, knownHosts: re
   disk.write(`${home}/.ssh/known_hosts`, knownHosts.join(''), { owner });
   disk.write(`${home}/.ssh/config`, `Host *\n  User ${LOGIN_USER}\n`, { owner });
   disk.write('/bed/init', `#!/bin/sh\n: >/run/booted\n${IDLE}`, { mode: 0o755 });
-  installTool(disk);
+  installTool(disk, ROOT);
 }
 
-/** Installs Node and `raft-inspector`. The work tree has the same path as on the real machine, and is read-only. */
-export function installTool(disk: Disk): void {
+/** Installs Node and `raft-inspector`. The latter is the work tree, read-only at `directory`. */
+export function installTool(disk: Disk, directory: string): void {
   disk.share(process.execPath, '/usr/local/bin/node');
-  disk.share(ROOT, ROOT);
+  disk.share(ROOT, directory);
   const modules = fs.realpathSync(path.join(ROOT, 'node_modules'));
   if (!modules.startsWith(`${ROOT}/`)) disk.share(modules, modules);
-  disk.link('/usr/local/bin/raft-inspector', path.join(ROOT, 'bin/run.js'));
+  disk.link('/usr/local/bin/raft-inspector', path.join(directory, 'bin/run.js'));
 }
 
 /** The certificate of the laptop's user. */

@@ -1,0 +1,29 @@
+// A client of the embedded engine, which runs on the laptop and uses the built library.
+// Usage: native-client.mjs ENDPOINT put KEY <value | ENDPOINT read | ENDPOINTS statuses
+import fs from 'node:fs';
+import { KvClient, RaftClient } from '../../../../dist/engine/library/index.js';
+
+const [endpoints, action, key] = process.argv.slice(2);
+const read = (name) => fs.readFileSync(`${process.env.HOME}/pki/${name}`, 'utf8');
+const tls = { ca: read('ca.crt'), certificate: read('client.crt'), key: read('client.key') };
+const client = new RaftClient({ endpoints: endpoints.split(','), tls });
+const timeoutMs = 5000;
+
+async function readAll(kind) {
+  const all = {};
+  for await (const pair of new KvClient(client).range(new Uint8Array(), { level: { kind }, timeoutMs }))
+    all[Buffer.from(pair.key).toString()] = Buffer.from(pair.value).toString();
+  return all;
+}
+
+const actions = {
+  put: () => new KvClient(client).put(Buffer.from(key), fs.readFileSync(0), { timeoutMs }),
+  read: () => readAll('linearizable').catch(() => readAll('stale')),
+  statuses: () => client.statuses({ timeoutMs }),
+};
+
+try {
+  console.log(JSON.stringify(await actions[action]()));
+} finally {
+  client.close();
+}
