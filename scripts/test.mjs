@@ -1,6 +1,6 @@
 // npm test: builds what the command line tests run, then runs the quick tests under mocha. `--all` adds the slow suites: real servers, crashes,
-// practice clusters, long simulations; `--slow` runs those alone; `--times` shows the time of every file. Other arguments go to mocha
-// (files, --grep ...).
+// practice clusters, long simulations; `--slow` runs those alone; `--hosts` runs the tests on the bed of hosts, and is the only scope with their
+// campaigns; `--times` shows the time of every file. Other arguments go to mocha (files, --grep ...).
 // In CI (CI=true) a file that fails is run once more, alone: what fails beside other work only is named, and passes.
 // The last line is `N passed, N failed`, with `, N skipped` where tests were skipped.
 import { spawnSync } from 'node:child_process';
@@ -9,17 +9,17 @@ import os from 'node:os';
 import path from 'node:path';
 
 const root = path.resolve(import.meta.dirname, '..');
-const OWN = ['--all', '--slow', '--times'];
+const OWN = ['--all', '--slow', '--hosts', '--times'];
 const has = (flag) => process.argv.includes(flag);
 const given = process.argv.slice(2).filter((argument) => !OWN.includes(argument));
 const options = given.filter((argument) => !argument.endsWith('.test.ts'));
-const scope = has('--all') ? 'all' : has('--slow') ? 'slow' : 'quick';
+const scope = ['all', 'slow', 'hosts'].find((name) => has(`--${name}`)) ?? 'quick';
 /** With more failing files than this something is broken, and a second look says nothing new. */
 const SECOND_LOOK_FILES = 8;
 
 /** Real servers, crash suites, installs, practice clusters under load, long simulations. */
 const SLOW = [
-  /^test\/(live|crash|install)\//,
+  /^test\/(live|crash|install|hosts)\//,
   /\/long\//,
   /^test\/engine\/(workflows\/rehearsal\/(circumstances|rehearse-etcd|start-consul)|live\/servers\/)/,
   /^test\/(commands\/recover-verify|lab\/(drills|lab-commands))\.test\.ts$/,
@@ -31,6 +31,12 @@ const isSampled = (file) => fs.readFileSync(path.join(root, file), 'utf8').inclu
 // it, so its tests are a run of their own.
 const isSimulated = (file) => file.startsWith('test/sim/');
 
+function isInScope(file) {
+  if (scope === 'hosts') return file.startsWith('test/hosts/');
+  if (file.startsWith('test/hosts/campaigns/')) return false;
+  return scope === 'all' || isSlow(file) === (scope === 'slow') || (scope === 'slow' && isSampled(file));
+}
+
 /** Files at a time. Tests of real servers mostly wait, so more of them than there are cores. */
 const jobsFor = (files) => (files.some((file) => isSlow(file) && !isSimulated(file)) ? 4 : 2);
 
@@ -40,11 +46,7 @@ function groups() {
   const files = fs
     .readdirSync(path.join(root, 'test'), { recursive: true })
     .map((name) => `test/${name.replaceAll(path.sep, '/')}`)
-    .filter(
-      (name) =>
-        name.endsWith('.test.ts') &&
-        (scope === 'all' || isSlow(name) === (scope === 'slow') || (scope === 'slow' && isSampled(name))),
-    )
+    .filter((name) => name.endsWith('.test.ts') && isInScope(name))
     .sort();
   const groupOf = (file) => (isSimulated(file) ? 2 : isSlow(file) || (scope !== 'quick' && isSampled(file)) ? 1 : 0);
   return [0, 1, 2].map((group) => files.filter((file) => groupOf(file) === group)).filter((group) => group.length > 0);
