@@ -73,7 +73,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/products': BASE,
 
   'engine/report': ['engine/model', 'engine/raft/core'],
-  'engine/hosts': BASE,
+  'engine/hosts': [...BASE, REGISTRY],
   'engine/places': [...BASE, REGISTRY, 'engine/hosts'],
   'engine/workflows': [...BASE, REGISTRY, 'engine/hosts', 'engine/places', 'engine/report'],
 

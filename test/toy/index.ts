@@ -34,6 +34,7 @@ const store: Store = {
     targets: [{ kind: 'toy-append', ...APPENDS_TO_LOG, load: async () => (await import('./target.ts')).toyTarget }],
     honorsFenceFile: false,
     reportsProgram: false,
+    layout: { directories: [], movableLog: null, keyFiles: [], spareFiles: [] },
     findDataRoot: (place) => Promise.resolve(place),
     findMemberFiles: () => Promise.resolve(null),
     checkFence: () => Promise.resolve(),

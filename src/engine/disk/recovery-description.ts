@@ -13,6 +13,7 @@ export interface StoreRecovery {
   readonly honorsFenceFile: boolean;
   /** Whether a member report names the product that uses this store. Plans record that name as their `product`. */
   readonly reportsProgram: boolean;
+  readonly layout: DataLayout;
   /**
    * Finds the directory that the server is started with. `place` is that directory or a part of it, such as `raft/`.
    * Returns null if only a part of the member's data is there.
@@ -30,6 +31,18 @@ export interface StoreRecovery {
    * @param from Where the snapshot can be read. Messages name `request.file`, which may be compressed.
    */
   restoreRecipe(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Promise<Recipe | null>;
+}
+
+/** What has to be known about a data directory on another host before it is read. Paths are relative to it. */
+export interface DataLayout {
+  /** The names of the directories that the server creates in it. Only links with these names are followed. */
+  readonly directories: readonly string[];
+  /** The usual place of the log, if a setting can move it out of the data directory; otherwise null. */
+  readonly movableLog: string | null;
+  /** Files that hold keys or tokens. They never leave the host, and stay in place when the data is replaced. */
+  readonly keyFiles: readonly RegExp[];
+  /** Files that only reserve space, and that the server creates again. They are not copied. */
+  readonly spareFiles: readonly RegExp[];
 }
 
 /** The properties of a recovery target that are needed to check and display a plan without loading the target. */

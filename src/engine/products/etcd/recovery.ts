@@ -25,6 +25,12 @@ export const storeRecovery: StoreRecovery = {
   ],
   honorsFenceFile: false,
   reportsProgram: true,
+  layout: {
+    directories: ['member', 'snap', 'wal'],
+    movableLog: 'member/wal',
+    keyFiles: [/^fixtures\//], // written by --auto-tls and --peer-auto-tls
+    spareFiles: [/(?:^|\/)wal\/\d+\.tmp$/],
+  },
   findDataRoot: async (place) => (await dataDirectory()).findDataRoot(place),
   findMemberFiles: () => Promise.resolve(null),
   checkFence: async (dataDir) => (await dataDirectory()).refuseFenceWithoutLog(dataDir),

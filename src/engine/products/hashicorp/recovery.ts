@@ -45,6 +45,12 @@ export const storeRecovery: StoreRecovery = {
   targets: TARGETS,
   honorsFenceFile: false,
   reportsProgram: true,
+  layout: {
+    directories: ['server', 'raft', 'wal', 'snapshots', 'serf'],
+    movableLog: null,
+    keyFiles: [/\.keyring$/, /(?:^|\/)keystore\//, /^(?:acl-tokens|auto-config)\.json$/, /(?:^|\/)secret-id$/],
+    spareFiles: [],
+  },
   findDataRoot,
   findMemberFiles,
   checkFence: () => Promise.resolve(),

@@ -1,19 +1,96 @@
-import type { HostData } from '../../../hosts/data.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { DriftError, InspectorError, UnreadableError } from '../../../errors.ts';
+import { contentOf, finishChange, type HostData, journalsOf, keptIn } from '../../../hosts/data.ts';
+import { checkMayChange, findBlocker, stageChange } from '../../../hosts/data/change.ts';
+import { listData, type Listing } from '../../../hosts/data/listing.ts';
+import { updateMirror } from '../../../hosts/data/mirror.ts';
+import { placeName } from '../../../hosts/data/shape.ts';
+import type { AppliedStep } from '../../../model/apply-report.ts';
+import { commandText } from '../../../model/command.ts';
+import { counted } from '../../../model/measure-words.ts';
+import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import type { Progress } from '../../../model/reading.ts';
-import type { OpenedMember, OpenOptions } from '../../../places/open.ts';
+import { type OpenedMember, type OpenOptions, openPlaces } from '../../../places/open.ts';
+import { copyFile } from '../../../system/copy.ts';
+import { makeDirectories, removeTree, renameDurably } from '../../../system/durable.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { differences, listTree, type TreeFile } from '../../../system/tree.ts';
+import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
+import { buildResult, checkResult, filesNow, syncTree } from './build.ts';
+import type { ApplyStepId, JournalEvent } from './journal.ts';
+import { type OnStep, reportedStep, systemFailure } from './run-steps.ts';
+import { tryLink } from './staged.ts';
+import { recordedEvents } from './status.ts';
+import { isBelow, listFirstFew } from './work-area.ts';
+import { createJob, REAL_WORLD, type RecoveryJob } from './world.ts';
+
+/** The directory in which a case keeps its copy of the data on a host. It does not depend on the user who logs in. */
+export function mirrorOf({ host, dataDir }: Pick<HostData, 'host' | 'dataDir'>, caseDir: string): string {
+  const digest = crypto.hash('sha256', `${host.name}:${path.posix.join(dataDir, '.')}`).slice(0, 8);
+  return path.resolve(caseDir, CASE_COPIES, `${host.name.replaceAll(/[^A-Za-z0-9._-]/g, '-')}-${digest}`);
+}
+
+/** The directory in which a case keeps the data that a plan was applied to. It never changes afterwards. */
+export function backupOf(plan: RecoveryPlan, { host }: Pick<HostData, 'host'>, caseDir: string): string {
+  return path.resolve(caseDir, CASE_BACKUPS, `${shortPlanId(plan)}-${host.name.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`);
+}
 
 /**
  * Brings the copy of a member's data in the case up to date, and reads it. Only what has changed since the last call
- * crosses the network. The host is only read. The member's `path` is `host:dataDir`, and a plan made from it can be
- * given to `applyOnHost`.
+ * crosses the network. The host is only read. The member's `path` is `host:dataDir`, its `directory` is the copy, and a
+ * plan made from it can be given to `applyOnHost`.
  * @throws {HostError} A host that cannot be used is never returned as an unreadable member.
  */
-export declare function openHostData(
+export async function openHostData(
   data: HostData,
   caseDir: string,
-  options: OpenOptions & { readonly label?: string },
-): Promise<OpenedMember>;
+  { label, from: _from, walDir: _walDir, ...options }: OpenOptions & { readonly label?: string },
+): Promise<OpenedMember> {
+  const [shown, mirror] = [placeName(data), mirrorOf(data, caseDir)];
+  try {
+    await refresh(await listData(data), mirror, options.progress);
+  } catch (cause) {
+    const error = systemFailure(cause, 'before');
+    // Only what is wrong with the data itself may count against the member.
+    if (!(error instanceof UnreadableError)) throw error;
+    return { kind: 'unreadable', label: label ?? data.host.name, path: shown, error };
+  }
+  const [member] = await openPlaces([mirror], options);
+  if (member?.kind !== 'reading') {
+    const cause = member?.kind === 'unreadable' ? member.error : undefined;
+    if (cause !== undefined) cause.message = cause.message.replaceAll(mirror, shown);
+    const error = cause ?? new UnreadableError(shown, 'is not a data directory');
+    return { kind: 'unreadable', label: label ?? data.host.name, path: shown, error };
+  }
+  const { report, findings } = member.reading;
+  Object.assign(report, { label: label ?? report.name ?? data.host.name, path: shown });
+  for (const finding of findings) if (finding.member === member.label) finding.member = report.label;
+  return { ...member, label: report.label, path: shown, isOriginal: false };
+}
+
+/** Updates a copy, unless the host is in the middle of a swap. Its files are then of no use, and the copy still is. */
+export function refresh(listing: Listing, mirror: string, progress: Progress | undefined): Promise<Listing> {
+  const blocker = findBlocker(listing);
+  if (blocker === undefined) return updateMirror(listing, mirror, progress);
+  throw new UnreadableError(
+    placeName(listing.data),
+    `a recovery or its undo was interrupted here, and ${blocker.path} keeps the server from starting`,
+    `No data is lost. Run that command again to finish it; ${commandText('recover status')} shows where it stopped`,
+  );
+}
+
+export interface HostApplyOptions {
+  readonly caseDir: string;
+  readonly changeId: string;
+  readonly progress?: Progress | undefined;
+  /** The rules that were overridden, for the record. */
+  readonly overrides?: readonly string[];
+  readonly onStep?: OnStep | undefined;
+  /** Runs when the new files are ready on the host. If it throws, the data stays as it is. */
+  readonly beforeSwap?: () => Promise<unknown>;
+}
 
 /**
  * Applies a plan to the data on a host, whose server must be stopped. The result is built and checked on this machine,
@@ -21,8 +98,160 @@ export declare function openHostData(
  * with the same id brings them back. The same call finishes an interrupted one. The caller asks the other voters.
  * @throws {DriftError} If the data on the host is not what the plan was made for.
  */
-export declare function applyOnHost(
+export async function applyOnHost(
   plan: RecoveryPlan,
   data: HostData,
-  options: { readonly caseDir: string; readonly changeId: string; readonly progress?: Progress | undefined },
-): Promise<{ keptIn: string }>;
+  options: HostApplyOptions,
+): Promise<{ keptIn: string; steps: AppliedStep[] }> {
+  const { caseDir, changeId, progress, overrides = [] } = options;
+  const run = new HostRun(plan, data, caseDir, options.onStep);
+  let listing = await listData(data);
+  const backup = backupOf(plan, data, caseDir);
+  const { change } = journalsOf(listing, changeId);
+  if (change !== undefined) {
+    if (change.plan !== plan.planId)
+      throw new DriftError('drift', `another plan was applied to ${placeName(data)}`, 'Undo it, or plan again');
+    if (change.state === 'begun')
+      await run.step('swap', async () => (await finishChange(listing, changeId), 'finished after an interruption'));
+    else await finishChange(listing, changeId);
+    run.noteOnce({ event: 'applied' });
+    return { keptIn: keptIn(listing, change) ?? data.dataDir, steps: run.taken };
+  }
+  checkMayChange(listing);
+  const mirror = mirrorOf(data, caseDir);
+  listing = await refresh(listing, mirror, progress);
+  const job = mirrorJob(plan, mirror, progress);
+  await checkMirror(job, data);
+  run.note({ event: 'begin', digest: plan.digest, dataDir: placeName(data), backup, overrides, tool: plan.tool });
+  await run.step('backup', async () => {
+    await keepBackup(mirror, backup);
+    return `${counted(plan.files.length, 'file')}, sha256 equal`;
+  });
+  const built = `${mirror}.new`;
+  try {
+    await run.build(job, built);
+    // What is outside the plan's scope stays where it is.
+    const scoped = plan.scope === undefined ? listing : withinScope(listing, plan.scope);
+    let kept: string | null = null;
+    await run.step('swap', async () => {
+      const content = contentOf(scoped, built, mirror);
+      const staged = await stageChange(scoped, {
+        journal: `change-${changeId}`,
+        plan: plan.planId,
+        progress,
+        ...content,
+      });
+      await options.beforeSwap?.();
+      await staged.swap();
+      kept = keptIn(listing, staged.note);
+      return `${counted(plan.changes.length, 'file')} exchanged on ${data.host.name}`;
+    });
+    run.note({ event: 'applied' });
+    return { keptIn: kept ?? data.dataDir, steps: run.taken };
+  } finally {
+    removeTree(REAL_FILES, built);
+  }
+}
+
+function withinScope(listing: Listing, scope: readonly string[]): Listing {
+  const isIn = ({ path: below }: { path: string }): boolean =>
+    scope.some((part) => isBelow(below, part) || isBelow(part, below));
+  const { data, files, directories } = listing;
+  return {
+    ...listing,
+    data: { ...data, only: scope },
+    files: files.filter(isIn),
+    directories: directories.filter(isIn),
+  };
+}
+
+/** The job that builds the result of a plan from a copy. */
+export function mirrorJob(plan: RecoveryPlan, mirror: string, progress: Progress | undefined): RecoveryJob {
+  return createJob(plan, { dataDir: mirror, caseDir: null, overrides: [], progress }, REAL_WORLD);
+}
+
+/** @throws {DriftError} If the copy, which equals the data on the host, is not what the plan was made for. */
+export async function checkMirror(job: RecoveryJob, data: HostData): Promise<string> {
+  const { plan, shortId } = job;
+  const rows = differences(plan.files, await filesNow(job));
+  if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
+  const unexpected = listFirstFew(
+    rows.map((row) => `${row.path} ${row.what}`),
+    '; ',
+  );
+  throw new DriftError(
+    'drift',
+    `${placeName(data)} is not what plan ${shortId} was made for: ${unexpected}`,
+    'A server ran on it, or it is another copy. Pick and plan again from what is there now',
+    rows.map((row) => row.path),
+  );
+}
+
+/** Links the files of the copy into the backup. An update of the copy replaces a linked file before it changes it. */
+async function keepBackup(mirror: string, backup: string): Promise<void> {
+  const ops = REAL_FILES;
+  if (ops.facts(backup) !== null) return;
+  const part = `${backup}.part`;
+  removeTree(ops, part);
+  makeDirectories(ops, part, 0o700);
+  for (const { path: below, facts } of listTree(mirror)) {
+    const [from, to] = [path.join(mirror, below), path.join(part, below)];
+    if (facts.kind === 'directory') fs.mkdirSync(to, { mode: 0o700 });
+    else if (!tryLink(from, to, ops)) await copyFile(from, to);
+  }
+  syncTree(part, ops);
+  renameDurably(ops, part, backup);
+}
+
+/** Times the steps of a change on a host, and records them in the case. The journal that decides is on the host. */
+export class HostRun {
+  readonly taken: AppliedStep[] = [];
+
+  constructor(
+    private readonly plan: RecoveryPlan,
+    private readonly data: HostData,
+    private readonly caseDir: string | null,
+    private readonly onStep?: OnStep,
+  ) {}
+
+  note(event: JournalEvent): void {
+    if (this.caseDir === null) return;
+    const line = { at: new Date().toISOString(), plan: this.plan.planId, dataDir: placeName(this.data), ...event };
+    REAL_WORLD.copyToCase(this.caseDir, `${JSON.stringify(line)}\n`);
+  }
+
+  /** Adds the line that ends a change, if the run that made the change was cut off before it could. */
+  noteOnce(event: JournalEvent): void {
+    if (this.caseDir !== null && recordedEvents(this.plan, this.caseDir).at(-1)?.event !== event.event)
+      this.note(event);
+  }
+
+  /** @param work Returns what it has done, in a few words. */
+  async step(id: ApplyStepId | 'restore', work: () => Promise<string>): Promise<void> {
+    const from = performance.now();
+    const end = (status: 'done' | 'failed', detail: string): void => {
+      if (id !== 'restore') this.note({ event: status, step: id, detail });
+      this.taken.push(reportedStep(id, status, detail, Math.round(performance.now() - from)));
+      this.onStep?.(id, status, this.taken.at(-1));
+    };
+    this.onStep?.(id, 'started');
+    if (id !== 'restore') this.note({ event: 'started', step: id });
+    try {
+      end('done', await work());
+    } catch (cause) {
+      const error = cause instanceof InspectorError ? cause : systemFailure(cause, 'before');
+      end('failed', error instanceof Error ? error.message : String(error));
+      throw error;
+    }
+  }
+
+  /** Builds the result in a directory of this machine, and checks it there. */
+  async build(job: RecoveryJob, into: string): Promise<void> {
+    let result: TreeFile[] = [];
+    await this.step('build', async () => {
+      result = await buildResult(job, into, 'links');
+      return `${job.plan.changes.filter(({ kind }) => kind !== 'remove').length} of ${result.length} files differ`;
+    });
+    await this.step('check', () => checkResult(job, into, result));
+  }
+}

@@ -135,15 +135,19 @@ export function journalLost(plan: RecoveryPlan, dataDir: string): UsageError {
 }
 
 function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
-  // This copy is only a convenience. The journal beside the data is authoritative.
+  return recordedEvents(plan, caseDir).at(-1)?.dataDir ?? null;
+}
+
+/** The lines of a plan in the case's copy of the journal. The journal beside the data is authoritative. */
+export function recordedEvents({ planId }: RecoveryPlan, caseDir: string): (JournalLine & { dataDir: string })[] {
   const bytes = orElse(() => readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES), null);
-  const text = bytes?.toString('utf8') ?? '';
-  for (const line of text.split('\n').toReversed()) {
-    const value = tryParseJson(line);
-    if (isRecord(value) && value['plan'] === plan.planId && typeof value['dataDir'] === 'string')
-      return value['dataDir'];
-  }
-  return null;
+  return (bytes?.toString('utf8') ?? '')
+    .split('\n')
+    .map((line) => tryParseJson(line))
+    .filter(
+      (value): value is JournalLine & { dataDir: string } =>
+        isRecord(value) && value['plan'] === planId && typeof value['dataDir'] === 'string',
+    );
 }
 
 /**

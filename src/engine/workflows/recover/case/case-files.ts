@@ -12,6 +12,9 @@ import type { Readers } from '../../../products/index.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
+/** The copies of the data on hosts, which follow that data, and the backups, which do not. */
+export const CASE_COPIES = 'copies';
+export const CASE_BACKUPS = 'backups';
 export const CASE_JOURNAL = 'journal.ndjson';
 export const CASE_TRANSCRIPT = 'transcript.ndjson';
 

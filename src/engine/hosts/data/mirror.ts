@@ -1,0 +1,279 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { Writable } from 'node:stream';
+import { z } from 'zod';
+import { RefusedError, UnreadableError } from '../../errors.ts';
+import { tryParseJson } from '../../model/is-record.ts';
+import { showSize } from '../../model/measure-words.ts';
+import { copyFile } from '../../system/copy.ts';
+import { readSmallFile, removeTree, replaceDurably, syncPath } from '../../system/durable.ts';
+import { REAL_FILES as ops } from '../../system/file-ops.ts';
+import { orElse } from '../../system/or-else.ts';
+import { type FileProgress, listFiles, listTree } from '../../system/tree.ts';
+import { scriptError } from './call.ts';
+import { type HostEntry, listData, type Listing } from './listing.ts';
+import { BLOCK_BYTES, HASH_BLOCKS, READ_BLOCKS } from './scripts.ts';
+import { type HostData, isMainFile, isSpareFile } from './shape.ts';
+
+/** What is stored beside a copy, in `<copy>.json`. */
+const recordSchema = z.object({
+  walDir: z.string().nullable(),
+  only: z.array(z.string()).readonly().nullable(),
+  owner: z.string().nullable(),
+  /** The files that were verified while no process had them open: their versions on the host and here. */
+  verified: z.array(z.tuple([z.string(), z.string()])),
+});
+
+const MAX_RECORD_BYTES = 16 * 1024 ** 2;
+const ZEROS = Buffer.alloc(BLOCK_BYTES);
+
+function readRecord(copy: string): z.infer<typeof recordSchema> | null {
+  const text = orElse(() => readSmallFile(ops, `${copy}.json`, MAX_RECORD_BYTES)?.toString('utf8'), undefined);
+  return recordSchema.safeParse(tryParseJson(text ?? '')).data ?? null;
+}
+
+/** How the data was laid out on its host when a copy was last updated; null if there is no such copy. */
+export function mirroredShape(copy: string): Pick<HostData, 'walDir' | 'only' | 'owner'> | null {
+  const record = readRecord(copy);
+  return record && { walDir: record.walDir, only: record.only, owner: record.owner };
+}
+
+/**
+ * Makes a directory of this machine equal to a member's data. Only the blocks that differ are fetched, and each is
+ * checked against a digest from the host. The copy of a running server may mix two moments. Returns the listing that the
+ * copy corresponds to.
+ * @throws {UnreadableError} If files keep changing although no process has them open, or cannot be read.
+ */
+export async function updateMirror(first: Listing, copy: string, progress?: FileProgress): Promise<Listing> {
+  let listing = first;
+  keepIfOnlyCopy(listing, copy);
+  const verified = new Map(readRecord(copy)?.verified);
+  // A process that maps a file can change it without changing its times.
+  if (listing.user !== null) verified.clear();
+  const versions = (file: HostEntry): string | null => {
+    const here = ops.facts(path.join(copy, file.path));
+    return file.version === null || here === null ? null : `${file.version} ${here.bytes} ${here.mtimeNs}`;
+  };
+  const save = (entries: Iterable<[string, string]>): void => {
+    const { walDir, only, owner } = listing.data;
+    replaceDurably(ops, `${copy}.json`, JSON.stringify({ walDir, only, owner, verified: [...entries] }), 0o600);
+  };
+  for (let round = 1; ; round += 1) {
+    const files = listing.files.filter((file) => !isSpareFile(file.path));
+    matchNames(listing, files, copy);
+    const due = files.filter((file) => verified.get(file.path) !== versions(file));
+    if (due.length === 0) return listing;
+    for (const file of due) verified.delete(file.path);
+    save(listing.user === null ? verified : []);
+    const changing = await fetchFiles(listing, due, copy, progress);
+    for (const file of due) {
+      const version = changing.has(file) ? null : versions(file);
+      if (version !== null) verified.set(file.path, version);
+    }
+    for (const directory of listing.directories) syncPath(ops, path.join(copy, directory.path));
+    if (listing.user === null) save(verified);
+    const [unsettled] = changing;
+    if (unsettled === undefined || (listing.user !== null && round > 1)) return listing;
+    if (round === 3)
+      throw new UnreadableError(
+        `${listing.data.host.target}:${unsettled.source}`,
+        'has other content each time it is read',
+        'Something writes to it, or the disk is failing',
+      );
+    listing = await listData(listing.data);
+  }
+}
+
+/** If a host has lost its database since it was copied, the copy may be the last one, so it is moved out of the way. */
+function keepIfOnlyCopy({ files }: Listing, copy: string): void {
+  if (ops.facts(copy) === null || files.some((file) => isMainFile(file.path))) return;
+  if (!listFiles(copy).some((file) => isMainFile(file.path))) return;
+  fs.renameSync(copy, `${copy}-until-${new Date().toISOString().replaceAll(/[-:.]/g, '')}`);
+}
+
+/** Removes what the host does not have, and creates its directories. */
+function matchNames({ directories }: Listing, files: readonly HostEntry[], copy: string): void {
+  fs.mkdirSync(copy, { recursive: true, mode: 0o700 });
+  const wanted = new Map<string, string>(files.map((file) => [file.path, 'file']));
+  for (const entry of [...directories, ...files])
+    for (let at = wanted.get(entry.path) === 'file' ? path.dirname(entry.path) : entry.path; at !== '.' && at !== '';) {
+      wanted.set(at, 'directory');
+      at = path.dirname(at);
+    }
+  for (const { path: below, facts } of listTree(copy).toReversed())
+    if (wanted.get(below) !== facts.kind) removeTree(ops, path.join(copy, below));
+  for (const [below, kind] of wanted)
+    if (kind === 'directory') fs.mkdirSync(path.join(copy, below), { recursive: true, mode: 0o700 });
+}
+
+interface Block {
+  readonly file: HostEntry;
+  readonly index: number;
+  readonly bytes: number;
+}
+
+/** A block that differs here, with its digest on the host. */
+type Wanted = Block & { readonly digest: string };
+
+function blocksOf(file: HostEntry): Block[] {
+  return Array.from({ length: Math.ceil(file.bytes / BLOCK_BYTES) }, (_, index) => {
+    return { file, index, bytes: Math.min(BLOCK_BYTES, file.bytes - index * BLOCK_BYTES) };
+  });
+}
+
+/** Returns the files that changed between hashing and reading. */
+async function fetchFiles(
+  listing: Listing,
+  files: readonly HostEntry[],
+  copy: string,
+  progress: FileProgress | undefined,
+): Promise<Set<HostEntry>> {
+  const blocks = files.flatMap(blocksOf);
+  const digest = digester(listing);
+  const [there, here] = await Promise.all([hashOnHost(listing, files, blocks.length), hashHere(files, copy, digest)]);
+  const differing = blocks
+    .map((block, at): Wanted => ({ ...block, digest: there[at] ?? '' }))
+    .filter((block, at) => block.digest !== here[at]);
+  const isZero = (block: Wanted): boolean => block.digest === digest(ZEROS.subarray(0, block.bytes));
+  const wanted = differing.filter((block) => !isZero(block));
+  const total = wanted.reduce((sum, block) => sum + block.bytes, 0);
+  const touched = new Set(differing.map((block) => block.file));
+  checkRoom(listing, [...touched], copy, total);
+  for (const file of files) await prepareFile(path.join(copy, file.path), file, touched.has(file));
+  for (const block of differing.filter(isZero)) writeBlock(copy, block, ZEROS.subarray(0, block.bytes));
+  const changing = new Set<HostEntry>();
+  let done = 0;
+  await readBlocks(listing, wanted, (block, content) => {
+    if (digest(content) !== block.digest) changing.add(block.file);
+    writeBlock(copy, block, content);
+    progress?.((done += block.bytes), total, block.file.path);
+  });
+  for (const file of files) {
+    const local = path.join(copy, file.path);
+    // A time in the future would look like a write during the survey.
+    const seconds = Math.min(file.modifiedMs, Date.now()) / 1000;
+    if (Math.abs(fs.statSync(local).mtimeMs - seconds * 1000) >= 1) fs.utimesSync(local, seconds, seconds);
+    syncPath(ops, local);
+  }
+  return changing;
+}
+
+/** Preallocated files consist mostly of zeros, whose digest is computed only once. */
+function digester({ hasher }: Listing): (content: Buffer) => string {
+  const ofZeros = new Map<number, string>();
+  return (content) => {
+    if (!content.equals(ZEROS.subarray(0, content.length))) return crypto.hash(hasher.algorithm, content);
+    if (!ofZeros.has(content.length)) ofZeros.set(content.length, crypto.hash(hasher.algorithm, content));
+    return ofZeros.get(content.length) ?? '';
+  };
+}
+
+async function hashOnHost({ data, hasher }: Listing, files: readonly HostEntry[], count: number): Promise<string[]> {
+  const input = files.map((file) => Buffer.from(`${Math.ceil(file.bytes / BLOCK_BYTES)}\t${file.source}\n`));
+  const result = await data.host.run(HASH_BLOCKS, [hasher.program], { input, maxBytes: 140 * (count + 1) });
+  const digests = result.stdout.match(/^[0-9a-f]{64,128}(?= )/gm) ?? [];
+  if (result.code !== 0 || digests.length !== count) throw scriptError(data, result, 'read');
+  return digests;
+}
+
+/** What is missing here counts as zeros, which is what extending a file gives. */
+async function hashHere(
+  files: readonly HostEntry[],
+  copy: string,
+  digest: (content: Buffer) => string,
+): Promise<string[]> {
+  const digests: string[] = [];
+  const buffer = Buffer.allocUnsafe(BLOCK_BYTES);
+  for (const file of files) {
+    const local = path.join(copy, file.path);
+    await using handle = ops.facts(local) === null ? null : await fs.promises.open(local);
+    for (const { index, bytes } of blocksOf(file)) {
+      const read = (await handle?.read(buffer, 0, bytes, index * BLOCK_BYTES))?.bytesRead ?? 0;
+      digests.push(digest(buffer.fill(0, read, bytes).subarray(0, bytes)));
+    }
+  }
+  return digests;
+}
+
+function checkRoom({ data }: Listing, touched: readonly HostEntry[], copy: string, fetched: number): void {
+  const local = touched.flatMap((file) => fs.statSync(path.join(copy, file.path), { throwIfNoEntry: false }) ?? []);
+  const shared = local.filter(({ nlink }) => nlink > 1).reduce((sum, { blocks }) => sum + blocks * 512, 0);
+  const [needed, free] = [fetched + shared, ops.freeBytes(copy)];
+  if (free === null || needed <= free) return;
+  throw new RefusedError(
+    'no-space',
+    `the copy of the data of ${data.host.name} needs ${showSize(needed)} in ${copy}, and ${showSize(free)} are free`,
+    'Free some space on this machine, or name a directory on another disk with --case',
+  );
+}
+
+/** Gives a file its size. One that is linked into a backup is replaced by a copy before it changes. */
+async function prepareFile(local: string, { bytes }: HostEntry, isTouched: boolean): Promise<void> {
+  const stats = fs.statSync(local, { throwIfNoEntry: false });
+  if (stats === undefined) fs.writeFileSync(local, '', { mode: 0o600 });
+  else if (stats.nlink > 1 && (isTouched || stats.size !== bytes)) {
+    const part = `${local}.${crypto.randomUUID()}`;
+    await copyFile(local, part);
+    fs.renameSync(part, local);
+  }
+  if (stats?.size !== bytes) fs.truncateSync(local, bytes);
+}
+
+function writeBlock(copy: string, { file, index }: Block, content: Buffer): void {
+  const fd = fs.openSync(path.join(copy, file.path), 'r+');
+  try {
+    ops.write(fd, content, index * BLOCK_BYTES);
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/** Fetches blocks in one call, and holds one of them in memory at a time. */
+async function readBlocks(
+  { data }: Listing,
+  blocks: readonly Wanted[],
+  take: (block: Wanted, content: Buffer) => void,
+): Promise<void> {
+  if (blocks.length === 0) return;
+  const ranges: { file: HostEntry; first: number; count: number; bytes: number }[] = [];
+  for (const { file, index, bytes } of blocks) {
+    const last = ranges.at(-1);
+    if (last?.file === file && last.first + last.count === index) {
+      last.count += 1;
+      last.bytes += bytes;
+    } else ranges.push({ file, first: index, count: 1, bytes });
+  }
+  const input = ranges.map(({ file, first, count, bytes }) =>
+    Buffer.from(`${first}\t${count}\t${bytes}\t${file.source}\n`),
+  );
+  const buffer = Buffer.allocUnsafe(BLOCK_BYTES);
+  let [next, filled] = [0, 0];
+  const receive = (chunk: Buffer): void => {
+    for (let at = 0; at < chunk.length;) {
+      const block = blocks[next];
+      if (block === undefined)
+        throw new UnreadableError(`${data.host.target}:${data.dataDir}`, 'the host sent more than was asked for');
+      const copied = chunk.copy(buffer, filled, at, Math.min(chunk.length, at + block.bytes - filled));
+      [at, filled] = [at + copied, filled + copied];
+      if (filled < block.bytes) return;
+      take(block, buffer.subarray(0, filled));
+      [next, filled] = [next + 1, 0];
+    }
+  };
+  const failed = new AbortController();
+  const output = new Writable({
+    write(chunk: Buffer, _encoding, done) {
+      try {
+        if (!failed.signal.aborted) receive(chunk);
+      } catch (error) {
+        failed.abort(error);
+      }
+      done();
+    },
+  });
+  const result = await data.host
+    .run(READ_BLOCKS, [], { input, output, signal: failed.signal })
+    .finally(() => failed.signal.throwIfAborted());
+  if (result.code !== 0 || next < blocks.length) throw scriptError(data, result, 'read');
+}

@@ -1,0 +1,54 @@
+import { STORES } from '../../products/index.ts';
+import type { Host } from '../host.ts';
+
+/** The data of one member on a host. The directories may be mount points, links, or missing. */
+export interface HostData {
+  readonly host: Host;
+  readonly dataDir: string;
+  readonly walDir: string | null;
+  /** The names in `dataDir` that belong to the member, if the program keeps other things there too; otherwise null. */
+  readonly only: readonly string[] | null;
+  /** The user that the server runs as, who owns new directories. Null if that is root or unknown. */
+  readonly owner: string | null;
+}
+
+// The store is not known before its files have been read, so the descriptions of all stores are used together.
+const LAYOUTS = STORES.map((store) => store.recovery.layout);
+
+/** The names of the directories in which servers keep their data. Links with other names are not followed. */
+export const STORE_DIRECTORIES = [...new Set(LAYOUTS.flatMap((layout) => layout.directories))];
+
+/** Where a copy of a data directory holds the files of a separate log directory. */
+export const LOG_PLACE = LAYOUTS.find((layout) => layout.movableLog !== null)?.movableLog ?? 'wal';
+
+const KEY_FILE = /\.(?:key|pem|p12|pfx)$/;
+
+/** Whether a file holds keys or tokens. Such a file is never read or moved. */
+export function isKeyFile(file: string): boolean {
+  return KEY_FILE.test(file) || LAYOUTS.some((layout) => layout.keyFiles.some((pattern) => pattern.test(file)));
+}
+
+/** Whether a file only reserves space, so that a copy does not need it. */
+export function isSpareFile(file: string): boolean {
+  return LAYOUTS.some((layout) => layout.spareFiles.some((pattern) => pattern.test(file)));
+}
+
+/** Whether this may be the database that a server opens first, which the start blocker replaces. */
+export function isMainFile(file: string): boolean {
+  return STORES.some((store) => store.reading.mainFiles.some((pattern) => pattern.test(file)));
+}
+
+/** Whether `file` is `directory` or inside it. The data directory itself is `''`. */
+export function isWithin(file: string, directory: string): boolean {
+  return directory === '' || file === directory || file.startsWith(`${directory}/`);
+}
+
+/** The directory that holds a file or directory below the data directory. */
+export function parentOf(file: string): string {
+  return file.slice(0, Math.max(0, file.lastIndexOf('/')));
+}
+
+/** `host:dataDir`. */
+export function placeName({ host, dataDir }: Pick<HostData, 'host' | 'dataDir'>): string {
+  return `${host.target}:${dataDir}`;
+}
