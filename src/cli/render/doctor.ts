@@ -3,6 +3,7 @@ import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { counted } from '../../engine/report/words.ts';
+import { endpointLines } from './endpoints.ts';
 import { capitals, hang, head, steps } from './screen.ts';
 import { type Lines, type Style, padTo } from './style.ts';
 import { EXIT } from '../../engine/errors.ts';
@@ -11,6 +12,7 @@ import { finding } from '../../engine/model/finding.ts';
 /** The screen of `doctor`: the failed checks first, then the steps that would fix them. */
 export function* doctorLines(report: DoctorReport, style: Style): Lines {
   yield* head(style, healthWord(report), verdict(report.checks), `${report.kind}  cluster ${report.clusterId}`);
+  if (report.endpoints !== undefined) yield* endpointLines(report.endpoints, style);
   // Without a leader the checks keep their order, because the first failure is the one to fix.
   const hasLeader = report.checks.find(({ name }) => name === 'leader')?.ok !== false;
   yield* checkRows(hasLeader ? worstFirst(report.checks) : report.checks, style);

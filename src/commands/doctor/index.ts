@@ -3,6 +3,7 @@ import { ChangeCommand, changeFlags, consentTo } from '../../cli/frame/change-co
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
 import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
+import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
   applyCures,
@@ -11,9 +12,15 @@ import {
   type Examination,
   type DoctorReport,
   buildReport,
+  NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
-import { labNeeds, nextOnHosts } from '../../engine/workflows/doctor/cluster/next-steps.ts';
+import {
+  labNeeds,
+  type Naming,
+  nextOnHosts,
+  nextWithoutList,
+} from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { command, type Command } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
@@ -27,8 +34,8 @@ and which are down, whether all endpoints agree on the leader, and whether entri
 versions, addresses, clocks and certificates. For etcd, it compares the members' state and checks disk latency and free
 database space.
 
-Give every endpoint, because each one is queried separately. If there is no leader, fix the failed checks in the order
-shown. The output ends with the commands to run next, for example on the host of a member that is down.
+Give every endpoint or host, because each one is queried separately. If there is no leader, a table shows what each
+server says about itself. Fix the failed checks in the order shown. The output ends with the commands to run next.
 
 An etcd database that is full rejects writes. With --execute, this command compacts the history, defragments one member
 at a time (the leader last), and clears the alarm. It never clears a corruption alarm.
@@ -37,6 +44,7 @@ Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but 
 not be read.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --endpoint 10.0.0.11:2379,10.0.0.12:2379,10.0.0.13:2379',
+    '<%= config.bin %> <%= command.id %> --host etcd-1,etcd-2,etcd-3',
     '<%= config.bin %> <%= command.id %> --endpoint https://10.0.0.11:2379 --execute',
   ];
   static override flags = {
@@ -50,9 +58,13 @@ not be read.`;
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
+      const naming = { connection, hasHosts: opened.hosts !== null };
       const look = () => {
         this.progress(0, 0, 'asking the members, twice');
-        return examine(cluster, opened, { timeoutMs, ...REAL_CLOCK });
+        return examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch((failure: unknown) => {
+          if (!(failure instanceof NoListError)) throw failure;
+          throw withEndpoints(failure.error, failure.rows, nextWithoutList(failure.rows, naming));
+        });
       };
       const found = await look();
       const again = command('doctor', [], { ...connection, execute: true });
@@ -62,7 +74,7 @@ not be read.`;
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
         return buildAnswer(
           buildReport(cluster.kind, found, false),
-          found.cures.length === 0 ? nextCommands(found, cluster.kind, flags.lab) : [again],
+          found.cures.length === 0 ? nextCommands(found, cluster.kind, naming, flags.lab) : [again],
         );
       this.changing(again);
       await applyCures(cluster, found.cures, {
@@ -73,12 +85,18 @@ not be read.`;
       const after = await look();
       return buildAnswer(buildReport(cluster.kind, { ...after, cures: found.cures }, true), []);
     };
-    return withCluster(flags, work, { looks: flags.execute !== true });
+    return withCluster(flags, work, { looks: flags.execute !== true, showsHosts: true });
   }
 }
 
-function nextCommands({ list }: Examination, kind: ClusterKind, lab: string | undefined): Command[] {
-  if (lab === undefined) return nextOnHosts(list, kind);
+function nextCommands(
+  { list, endpoints = [] }: Examination,
+  kind: ClusterKind,
+  naming: Naming,
+  lab: string | undefined,
+): Command[] {
+  if (list.members.length === 0) return nextWithoutList(endpoints, naming);
+  if (lab === undefined) return nextOnHosts(list, kind, naming);
   const { start, needsHealing } = labNeeds(list);
   const heal = needsHealing ? [command('lab heal', [], { dir: lab })] : [];
   return [...start.map((id) => command('lab start', [id], { dir: lab })), ...heal];

@@ -1,9 +1,10 @@
 import { Flags } from '@oclif/core';
 import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/base-command.ts';
 import { FORMATS } from '../../cli/flags/common.ts';
-import { liveFlags, readCluster, withStream } from '../../cli/cluster/live-command.ts';
+import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
 import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
+import { endpointLines, withEndpoints } from '../../cli/render/endpoints.ts';
 import { isTerminal } from '../../cli/frame/output.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
 import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
@@ -17,17 +18,25 @@ import {
 } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { command, type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
+import { command, type Command, commandText } from '../../engine/model/command.ts';
 import { sleep } from '../../engine/system/wait.ts';
+import type { Naming } from '../../engine/workflows/doctor/cluster/next-steps.ts';
+import { type EndpointRow, isWorthShowing, lookAt } from '../../engine/workflows/doctor/cluster/survey.ts';
+
+/** `endpoints` is present if there is no leader, or the endpoints disagree. */
+type ListData = List & { readonly endpoints?: readonly EndpointRow[] };
+
+const loadNextSteps = () => import('../../engine/workflows/doctor/cluster/next-steps.ts');
 
 const TIMEOUT_MS = 5000;
 const WATCH_MS = 2000;
 const SHORTEST_WATCH_MS = 200;
 
-export default class MemberList extends StreamCommand<List | null> {
+export default class MemberList extends StreamCommand<ListData | null> {
   static override summary = 'Show members, leader, lag and failure tolerance';
   static override description = `A member counts as down if the leader has not heard from it for 1.5 s. If there is no
 leader, a member counts as down when it does not answer. You get a warning if the cluster cannot lose another member.
+If there is no leader or the endpoints disagree, a second table shows what each server says about itself.
 
 --watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. End it with q, Ctrl-C or --timeout.
 When the output is a pipe, each refresh prints one line of JSON.
@@ -49,7 +58,7 @@ not be read.`;
     ...liveFlags,
   };
 
-  protected async execute(): Promise<Answer<List | null>> {
+  protected async execute(): Promise<Answer<ListData | null>> {
     const everyMs = this.takeInterval();
     const { flags } = await this.parse(MemberList);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
@@ -62,17 +71,29 @@ not be read.`;
       this.stopAtTimeout();
       return withStream(flags, (cluster) => this.watching(cluster, everyMs, timeoutMs));
     }
-    return readCluster(flags, async ({ cluster, connection }) => {
-      const list = await cluster.memberList({ timeoutMs });
+    const work = async (opened: OpenedCluster): Promise<Answer<ListData>> => {
+      const { cluster, connection } = opened;
+      const naming = { connection, hasHosts: opened.hosts !== null };
+      const look = await lookAt(cluster, opened, timeoutMs);
+      const { list, rows } = look;
+      if (list === null) {
+        const { describeOutage } = await import('../../engine/workflows/doctor/cluster/outage.ts');
+        const { nextWithoutList } = await loadNextSteps();
+        throw withEndpoints(describeOutage(look.error, rows), rows, nextWithoutList(rows, naming));
+      }
+      const isShown = isWorthShowing(look);
       return {
-        data: list,
+        data: isShown ? { ...list, endpoints: rows } : list,
         findings: clusterFindings(list),
         exits: clusterExits(list),
-        next: nextAfter(list, cluster.kind, connection),
+        next: await nextAfter(list, cluster.kind, naming),
         screen: (style) =>
-          flags.format === 'prom' ? prometheusLines(list, cluster.kind) : memberListLines(list, cluster.kind, style),
+          flags.format === 'prom'
+            ? prometheusLines(list, cluster.kind)
+            : [...memberListLines(list, cluster.kind, style), ...(isShown ? ['', ...endpointLines(rows, style)] : [])],
       };
-    });
+    };
+    return withCluster(flags, work, { looks: true, showsHosts: true });
   }
 
   /** `--watch=500ms`: oclif has no flags with an optional value. */
@@ -185,8 +206,14 @@ function clusterExits(list: List): ExitCode[] {
   return list.unreadEndpoints === undefined ? [] : [EXIT.unverifiable];
 }
 
-function nextAfter(list: List, kind: ClusterKind, connection: ConnectionFlags): Command[] {
-  if (list.leader === null) return [command('doctor', [], connection)];
+async function nextAfter(list: List, kind: ClusterKind, naming: Naming): Promise<Command[]> {
+  const { connection } = naming;
+  if (list.leader === null) {
+    const addresses = list.members.flatMap((member) => member.addresses.slice(0, 1));
+    const isAnyDown = list.members.some(({ healthy }) => !healthy);
+    const recover = isAnyDown ? (await loadNextSteps()).recoverCommand(addresses, naming) : [];
+    return [...recover, command('doctor', [], connection)];
+  }
   if (productNamed(kind).membership.joinsByItself) return [];
   const learner = list.members.find((member) => member.role === 'learner' && member.healthy);
   return learner === undefined ? [] : [command('member promote', [nameOf(list, learner.id)], connection)];

@@ -19,6 +19,8 @@ export interface EndpointState {
   readonly clusterId: string | null;
   readonly version: string | null;
   readonly isLeader: boolean;
+  /** Absent if the product does not tell it. */
+  readonly term?: number | null;
   /** The last entry that it has applied. */
   readonly index: number | null;
   readonly revision: number | null;
@@ -44,11 +46,6 @@ export const NO_LEADER = { state: 'no-leader', problem: 'it knows no leader' } a
 
 export function endpointState(endpoint: string, facts: EndpointFacts): EndpointState {
   const unknown = { memberId: null, name: null, clusterId: null, version: null, isLeader: false };
-  const amounts = { index: null, revision: null, dataBytes: null };
+  const amounts = { term: null, index: null, revision: null, dataBytes: null };
   return { endpoint, state: 'silent', ...unknown, ...amounts, problem: null, ...facts };
-}
-
-/** Whether a process of a server is known to run at the endpoint. */
-export function isAnswering({ state }: EndpointState): boolean {
-  return state !== 'closed' && state !== 'silent';
 }

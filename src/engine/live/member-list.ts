@@ -17,6 +17,8 @@ export interface LiveMember {
   readonly version: string | null;
   /** True if it answers its leader (or this tool, if there is no leader) and can count towards the quorum. */
   readonly healthy: boolean;
+  /** Set if there is no leader and nothing shows whether it runs. It then does not count as healthy. */
+  readonly isUnknown?: true;
   /** The time since the leader last heard from it. It is 0 for the leader itself, and null if unknown. */
   readonly lastContactMs: number | null;
   /** Why it is not healthy, or null if it is. */

@@ -11,7 +11,7 @@ const PROMPT_MS = 300;
 const WITHOUT_ANSWER: Readonly<Record<PortState, EndpointFacts>> = {
   open: { state: 'no-leader', problem: 'it accepts connections but does not answer' },
   closed: { state: 'closed', problem: 'nothing listens there' },
-  silent: { state: 'silent', problem: 'nothing answers there' },
+  silent: { state: 'silent', problem: 'it does not answer in time' },
 };
 
 /** Asks one endpoint about itself. It needs no leader, and a server that does not answer is a result too. */
@@ -33,7 +33,7 @@ export async function askEndpoint(
     answered.abort();
     if (facts.state !== undefined) return endpointState(endpoint, facts);
     const found = await port;
-    return endpointState(endpoint, { ...WITHOUT_ANSWER[found], ...(found === 'open' && facts) });
+    return endpointState(endpoint, { ...facts, ...WITHOUT_ANSWER[found], ...(found === 'silent' && facts) });
   } finally {
     clearTimeout(timer);
     answered.abort();

@@ -3,6 +3,7 @@ import type { ClusterKind } from '../../live/cluster.ts';
 import type { Connection } from '../../live/connection.ts';
 import { isPortOpen } from '../../live/probes.ts';
 import { PREFERRED_KIND, PRODUCTS } from '../../products/index.ts';
+import { addressOf, splitAddress } from '../../system/route.ts';
 
 const LOCAL_CONNECT_MS = 500;
 
@@ -14,7 +15,17 @@ export async function detectKind(connection: Connection): Promise<ClusterKind | 
     return kind;
   });
   const hasUrl = connection.endpoints.some((endpoint) => /^https?:\/\//i.test(endpoint));
-  return Promise.any(probes).catch(() => (hasUrl ? PREFERRED_KIND : null));
+  return Promise.any(probes).catch(() => kindOfPorts(connection) ?? (hasUrl ? PREFERRED_KIND : null));
+}
+
+/** If no server says what it is, as in an outage, its default port is the best guess. */
+function kindOfPorts({ endpoints }: Connection): ClusterKind | null {
+  const portOf = (endpoint: string): number => splitAddress(addressOf(endpoint)).port;
+  const usual = PRODUCTS.find(
+    ({ client: { localEndpoint } }) =>
+      localEndpoint !== null && endpoints.every((endpoint) => portOf(endpoint) === portOf(localEndpoint)),
+  );
+  return usual?.name ?? null;
 }
 
 /**

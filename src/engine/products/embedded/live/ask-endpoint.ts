@@ -13,8 +13,8 @@ import type { Route } from '../../../system/route.ts';
 export const askNativeEndpoint: AskEndpoint = async ({ endpoints, tls, route }, timeoutMs, learn) => {
   try {
     const status = await readStatus(endpoints[0] ?? '', { tls, route }, timeoutMs);
-    const { memberId, name, clusterId, version, appliedIndex: index } = status;
-    learn({ ...stateOf(status), memberId, name, clusterId, version, index, isLeader: status.role === 'leader' });
+    const { memberId, name, clusterId, version, term, appliedIndex: index } = status;
+    learn({ ...stateOf(status), memberId, name, clusterId, version, term, index, isLeader: status.role === 'leader' });
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     const isDenied = error.isMismatch || (error.rule !== 'unreachable' && error.rule !== 'timeout');

@@ -23,6 +23,7 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
       clusterId,
       version,
       revision,
+      term: status.term,
       isLeader: leader === memberId,
       index: status.appliedIndex ?? status.commitIndex,
       dataBytes: status.dbBytes,
@@ -33,7 +34,7 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
   } catch (error) {
     if (!(error instanceof EtcdCallError)) throw error;
     if (error.trouble?.isMismatch === true) return learn({ state: 'denied', problem: `it ${error.trouble.says}` });
-    if (!error.wasSent) return;
+    if (!error.wasSent) return learn({ problem: `it ${error.trouble?.says}` });
     if (error.isUnknownCall) return learn({ state: 'denied', problem: 'it does not answer like etcd' });
     const shown = await readMetrics(connection, endpoint, leftMs());
     const cause = denialCause(error);

@@ -39,6 +39,7 @@ import {
 } from './membership.ts';
 import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
+import { addressOf } from '../../../system/route.ts';
 import { sleep } from '../../../system/wait.ts';
 
 /** The timeout of one status request. */
@@ -321,7 +322,7 @@ class EtcdCluster implements LiveCluster {
   private async readState({ timeoutMs }: CallOptions): Promise<ClusterState> {
     const endsAt = performance.now() + timeoutMs;
     const { endpoints } = this.connection;
-    const { statuses: first, unread } = await readStatuses(this.client, endpoints, timeoutMs, true);
+    const { statuses: first, unread, late } = await readStatuses(this.client, endpoints, timeoutMs, true);
     refuseMixed(first.map((status) => ({ ...status, memberIds: [], addresses: [] })));
     const clusterId = first[0]?.clusterId ?? '';
     const { leader } = findLeader(first);
@@ -340,7 +341,7 @@ class EtcdCluster implements LiveCluster {
         !first.some((status) => status.memberId === member.id),
     );
     // All URLs are tried, because some may not be reachable from this host.
-    const urls = silent.flatMap((member) => member.clientUrls);
+    const urls = silent.flatMap((member) => member.clientUrls).filter((url) => !late.includes(addressOf(url)));
     const leftMs = Math.max(1, endsAt - performance.now());
     const { statuses: more } = await readStatuses(this.client, urls, leftMs, false);
     const isListed = (id: string): boolean => members.some((member) => member.id === id);
@@ -404,7 +405,8 @@ function uniqueBy<T>(items: readonly T[], key: (item: T) => string): T[] {
 }
 
 /**
- * Reads the status at each endpoint, and records why the others gave none.
+ * Reads the status at each endpoint, and records why the others gave none. `late` has the addresses that accepted no
+ * connection in time, which are not worth a second wait.
  * @throws {InspectorError} The most informative failure, when `needsOne` is set and no endpoint answers.
  */
 async function readStatuses(
@@ -412,7 +414,7 @@ async function readStatuses(
   endpoints: readonly string[],
   timeoutMs: number,
   needsOne: boolean,
-): Promise<{ statuses: EtcdStatus[]; unread: UnreadEndpoint[] }> {
+): Promise<{ statuses: EtcdStatus[]; unread: UnreadEndpoint[]; late: string[] }> {
   const answers = await Promise.allSettled(
     endpoints.map(async (endpoint) =>
       toEtcdStatus(await client.call(endpoint, METHODS.status, {}, Math.min(timeoutMs, STATUS_MS)), endpoint),
@@ -423,8 +425,13 @@ async function readStatuses(
     answer.status === 'rejected' ? [{ endpoint: endpoints[at] ?? '', reason: answer.reason as unknown }] : [],
   );
   const failures = failed.map(({ reason }) => toEtcdFailure(reason, 'status', 'none', SAFE_TO_REPEAT));
+  const late = failed.filter(({ reason }) => reason instanceof EtcdCallError && reason.trouble?.isSilent === true);
   if (statuses.length > 0 || !needsOne)
-    return { statuses, unread: failed.map(({ endpoint }, at) => unreadEndpoint(endpoint, failures[at])) };
+    return {
+      statuses,
+      late: late.map(({ endpoint }) => addressOf(endpoint)),
+      unread: failed.map(({ endpoint }, at) => unreadEndpoint(endpoint, failures[at])),
+    };
   // An error from a running member is more useful than a failed connection.
   const leaderless = failed.find(({ reason }) => reason instanceof EtcdCallError && isTransient(reason))?.reason;
   const mostUseful =

@@ -176,6 +176,17 @@ const healths = z.object({
 
 export const HEALTH = z.union([healths, z.object({ data: healths }).transform(({ data }) => data)]);
 
+const gossip = z.array(
+  z.object({ status: z.union([z.string(), z.number()]), tags: z.object({ id: z.string().optional() }) }),
+);
+
+/** The ids of the agents that have failed or left. Nomad names their status, and Consul numbers it. */
+export const FAILED_SERVERS = z
+  .union([gossip, z.object({ members: gossip }).transform(({ members }) => members)])
+  .transform((agents) =>
+    agents.flatMap(({ status, tags }) => (status === 'alive' || status === 1 ? [] : (tags.id ?? []))),
+  );
+
 const UNITS_MS: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
@@ -235,20 +246,25 @@ export function withScope(path: string, { region, namespace, partition }: Scope)
 }
 
 /** Calls that each product answers without a token, and that no other product answers in the same way. */
-const SIGNATURES: Readonly<Record<HashicorpKind, readonly [path: string, answer: RegExp]>> = {
-  consul: ['/v1/agent/health/service/name/raft-inspector', /^(?:\[|Permission denied|ACL not found)/],
-  nomad: ['/v1/agent/health', /"(?:server|client)":/],
-  vault: ['/v1/sys/health', /"sealed":/],
+const SIGNATURES: Readonly<Record<HashicorpKind, readonly (readonly [path: string, answer: RegExp])[]>> = {
+  consul: [['/v1/agent/health/service/name/raft-inspector', /^(?:\[|Permission denied|ACL not found)/]],
+  // Without a leader, Nomad holds a request for its health for 5 s, but lists its regions at once.
+  nomad: [
+    ['/v1/agent/health', /"(?:server|client)":/],
+    ['/v1/regions', /^\["[^"]/],
+  ],
+  vault: [['/v1/sys/health', /"sealed":/]],
 };
 
 /** Returns `kind` if one of the endpoints runs that product. */
 export function detectOverHttp(kind: HashicorpKind, connection: Connection): Promise<HashicorpKind | null> {
   const { client, urls } = openApi(kind, { ...connection, token: null });
-  const [path, answer] = SIGNATURES[kind];
-  const probes = urls.map(async (url) => {
-    const { body } = await client.ask(`${url}${path}`, { timeoutMs: DETECT_MS });
-    if (!answer.test(body)) throw new Error(`not ${kind}`);
-    return kind;
-  });
+  const probes = urls.flatMap((url) =>
+    SIGNATURES[kind].map(async ([path, answer]) => {
+      const { body } = await client.ask(`${url}${path}`, { timeoutMs: DETECT_MS });
+      if (!answer.test(body)) throw new Error(`not ${kind}`);
+      return kind;
+    }),
+  );
   return Promise.any(probes).catch(() => null);
 }

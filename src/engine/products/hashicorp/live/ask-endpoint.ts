@@ -23,6 +23,7 @@ export async function askHashicorpEndpoint(
     client.ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now() }).catch((error: unknown) => {
       if (!(error instanceof NoAnswerError)) throw error;
       if (error.isMismatch) learn({ state: 'denied', problem: error.message });
+      else if (!error.wasConnected) learn({ problem: error.message });
       return null;
     });
   await (kind === 'vault' ? askVault(get, learn) : askAgent(kind, get, learn));
@@ -65,13 +66,14 @@ async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<vo
       clusterId: tags.region ?? tags.dc ?? null,
       version: tags.build?.split(':')[0] ?? null,
       isLeader: raft.state === 'Leader',
+      term: raft.term ?? null,
       index: raft.appliedindex ?? null,
     });
   }
   if (leader == null) return;
   const address = parse(z.string(), leader);
   if (address === null && leader.status < 500 && !isLeaderless(leader)) return learn(unexpected(kind, leader));
-  if (address !== null && address !== '') return learn({ state: 'serving' });
+  if (address !== null && address !== '') return learn({ state: 'serving', problem: null });
   const servers = parse(
     z
       .array(z.string())

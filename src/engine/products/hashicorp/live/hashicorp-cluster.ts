@@ -30,6 +30,7 @@ import {
   openApi,
   parseAnswer,
   CONFIGURATION,
+  FAILED_SERVERS,
   type HashicorpKind,
   HEALTH,
   type HashicorpApi,
@@ -38,13 +39,16 @@ import {
   withScope,
 } from './api.ts';
 import { commandText } from '../../../model/command.ts';
-import { waitUntil } from '../../../system/wait.ts';
+import { sleep, waitUntil } from '../../../system/wait.ts';
 import { membership } from '../membership.ts';
 
 /** The timeout for one endpoint, which leaves time for the next. */
 const ENDPOINT_MS = 2000;
 /** Right after an election, Consul has no health report yet. */
 const HEALTH_POLL_MS = 250;
+/** A server that has a leader usually answers sooner. */
+const PROMPT_MS = 300;
+const SILENT_SERVER = 'it does not answer the other servers';
 
 type Configuration = z.output<typeof CONFIGURATION>;
 
@@ -55,6 +59,8 @@ type Configuration = z.output<typeof CONFIGURATION>;
 export class HashicorpCluster implements LiveCluster {
   private readonly product: HashicorpApi;
   private readonly contacts = new Contacts();
+  /** The endpoints that gave the last configuration. They are asked first, so that no call waits for a lost host. */
+  private answering: readonly string[] = [];
   readonly choosesLeader: boolean;
 
   constructor(
@@ -71,9 +77,10 @@ export class HashicorpCluster implements LiveCluster {
     const left = startTimeout(options.timeoutMs);
     const { servers, index, unread } = await this.configuration(options);
     const leader = servers?.find((server) => server.leader)?.id ?? null;
-    const [healths, clusterId] = await Promise.all([
+    const [healths, clusterId, failed] = await Promise.all([
       leader === null ? new Map<string, ServerHealth>() : this.healths(left()),
       this.clusterId(left()),
+      leader === null && this.kind !== 'vault' ? this.failedServers(left()) : ([] as string[]),
     ]);
     const last = leader === null ? undefined : healths.get(leader);
     const members = (servers ?? []).map((server): LiveMember => {
@@ -92,7 +99,8 @@ export class HashicorpCluster implements LiveCluster {
         version: health?.version ?? null,
         healthy: health?.healthy === true && silentMs === null,
         lastContactMs: silentMs ?? health?.lastContactMs ?? null,
-        problem: describeProblem(health, lag, leader !== null, silentMs),
+        problem: failed.includes(server.id) ? SILENT_SERVER : describeProblem(health, lag, leader !== null, silentMs),
+        ...(leader === null && !failed.includes(server.id) && { isUnknown: true }),
       };
     });
     const { quorum, failuresTolerated } = toleranceOf(members);
@@ -192,7 +200,7 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
-    const { client, endpoints } = this;
+    const { client } = this;
     const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
     const list = await this.memberList({ timeoutMs });
     if (list.leader === null)
@@ -203,7 +211,7 @@ export class HashicorpCluster implements LiveCluster {
       memberName: nameOf(list, list.leader),
       index: null,
       term: null,
-      chunks: () => downloadSnapshot({ client, product, endpoints }, timeoutMs),
+      chunks: () => downloadSnapshot({ client, product, endpoints: this.bestFirst }, timeoutMs),
     };
   }
 
@@ -226,19 +234,10 @@ export class HashicorpCluster implements LiveCluster {
    */
   private async configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
     const what = 'member list';
-    const { configuration, anonymous } = this.product;
+    const { anonymous } = this.product;
     const limit = { timeoutMs: Math.min(timeoutMs, ENDPOINT_MS) };
     const readAt = async (endpoint: string): Promise<Configuration> => {
-      const knowsStale = this.kind !== 'vault';
-      // Without a leader, a server holds the request for 7 s. It answers a stale read at once.
-      const agreed = await this.ask(endpoint, what, configuration, limit, 'none').catch((error: unknown) => {
-        if (!knowsStale) throw error;
-        return null;
-      });
-      const answer =
-        agreed === null || (knowsStale && isLeaderless(agreed))
-          ? await this.ask(endpoint, what, `${configuration}?stale`, limit, 'none')
-          : agreed;
+      const answer = await this.askConfiguration(endpoint, what, limit);
       if (answer.status === 404) throw this.wrongProduct(endpoint);
       if (answer.status !== 200) throw toHttpFailure(answer, what, this.product);
       return this.read(CONFIGURATION, answer, endpoint);
@@ -252,6 +251,7 @@ export class HashicorpCluster implements LiveCluster {
     ]);
     const seen = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const [first] = seen;
+    this.answering = endpoints.filter((_, at) => results[at]?.status === 'fulfilled');
     const failure = mostUsefulFailure(results);
     // An endpoint of another product is refused, because it would get requests whenever the others fail.
     const isForeign = failure instanceof RefusedError && failure.rule === 'not-supported';
@@ -271,6 +271,30 @@ export class HashicorpCluster implements LiveCluster {
     refuseMixed(views);
     if (first === undefined) throw failure;
     return { ...(seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first), unread };
+  }
+
+  /** Without a leader, Consul and Nomad hold the request for 7 s. They answer a stale read at once. */
+  private async askConfiguration(endpoint: string, what: string, limit: CallOptions): Promise<HttpAnswer> {
+    const { configuration } = this.product;
+    const asked = this.ask(endpoint, what, configuration, limit, 'none');
+    if (this.kind === 'vault') return asked;
+    const ended = new AbortController();
+    let agreed: HttpAnswer | null = null;
+    const [, stale] = await Promise.allSettled([
+      asked.then((answer) => (agreed = isLeaderless(answer) ? null : answer)).finally(() => ended.abort()),
+      sleep(PROMPT_MS, ended.signal).then(
+        () => agreed ?? this.ask(endpoint, what, `${configuration}?stale`, limit, 'none'),
+      ),
+    ]);
+    if (agreed === null && stale.status === 'rejected') throw stale.reason;
+    return agreed ?? (stale as PromiseFulfilledResult<HttpAnswer>).value;
+  }
+
+  /** The ids of the servers that gossip has given up on. It needs no leader, but lags behind by up to a minute. */
+  private async failedServers({ timeoutMs }: CallOptions): Promise<string[]> {
+    const limit = { timeoutMs: Math.min(timeoutMs, ENDPOINT_MS) };
+    const answer = await this.askAny('gossip', '/v1/agent/members', limit, 'none').catch(() => null);
+    return FAILED_SERVERS.safeParse(parseAnswer(answer?.body ?? '')).data ?? [];
   }
 
   private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {
@@ -321,6 +345,10 @@ export class HashicorpCluster implements LiveCluster {
     );
   }
 
+  private get bestFirst(): string[] {
+    return [...new Set([...this.answering, ...this.endpoints])];
+  }
+
   /** Tries the endpoints in turn until one answers. A call that may have taken effect is never sent twice. */
   private async askAny(
     what: string,
@@ -331,7 +359,7 @@ export class HashicorpCluster implements LiveCluster {
   ): Promise<HttpAnswer> {
     const endsAt = performance.now() + request.timeoutMs;
     let failure: unknown = null;
-    for (const [at, endpoint] of this.endpoints.entries()) {
+    for (const [at, endpoint] of this.bestFirst.entries()) {
       const leftMs = Math.max(1, endsAt - performance.now());
       const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
       try {
@@ -374,7 +402,7 @@ function describeProblem(
   if (silentMs !== null) return `its leader has not heard from it for ${Math.round(silentMs / 1000)} s`;
   if (health?.healthy === true) return null;
   if (health === undefined) return hasLeader ? 'the leader does not know it' : 'not known without a leader';
-  if (!health.isAlive) return 'it does not answer the other servers';
+  if (!health.isAlive) return SILENT_SERVER;
   return lag !== null && lag > 0 ? `it is ${lag} entries behind` : 'its leader calls it unhealthy';
 }
 

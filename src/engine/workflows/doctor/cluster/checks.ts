@@ -1,5 +1,5 @@
 import { InspectorError, RefusedError } from '../../../errors.ts';
-import { type MemberSpace, type StateHash, type ClusterKind } from '../../../live/cluster.ts';
+import { type MemberSpace, type StateHash } from '../../../live/cluster.ts';
 import { clusterChecks, compareStates } from '../../../live/cluster-checks.ts';
 import {
   type LiveMember,
@@ -10,9 +10,9 @@ import {
   toleranceOf,
 } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
-import { productNamed } from '../../../products/index.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
 import { parseHost, isLoopback } from './host-commands.ts';
+import { IF_LOST } from './outage.ts';
 import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';
 import { commandText, helpText } from '../../../model/command.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
@@ -33,7 +33,7 @@ export interface ClusterFacts {
 }
 
 /** Returns all checks in the order of the report. `stored` holds those of the members' states and databases. */
-export function listChecks(facts: ClusterFacts, kind: ClusterKind, stored: readonly DoctorCheck[]): DoctorCheck[] {
+export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[]): DoctorCheck[] {
   const { last, replies } = facts;
   const [leader, members, margin, alarms] = basicChecks(last, replies);
   const setup = [...endpointCheck(last, replies), addressCheck(last), ...settingsCheck(last)];
@@ -41,33 +41,30 @@ export function listChecks(facts: ClusterFacts, kind: ClusterKind, stored: reado
   // Without a leader, this is the order in which to fix them: each check matters only once those before it pass.
   const checks =
     last.leader === null
-      ? [leader, members, leaderlessChecks(facts, kind), setup, conditions, alarms, stored, version, margin]
+      ? [leader, members, leaderlessChecks(facts), setup, conditions, alarms, stored, version, margin]
       : [leader, members, margin, progressChecks(facts), alarms, version, setup, stored, conditions];
   return checks.flatMap((check) => check ?? []);
 }
 
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
-export function leaderlessChecks(facts: ClusterFacts, kind: ClusterKind): DoctorCheck[] {
-  const majority = majorityCheck(facts, kind);
+export function leaderlessChecks(facts: ClusterFacts): DoctorCheck[] {
+  const majority = majorityCheck(facts);
   return [majority, termCheck(facts, majority.ok)];
 }
 
-function majorityCheck({ last, replies }: ClusterFacts, kind: ClusterKind): DoctorCheck {
+function majorityCheck({ last }: ClusterFacts): DoctorCheck {
   const name = 'majority';
   const { voters, quorum } = toleranceOf(last.members);
-  if (productNamed(kind).membership.joinsByItself) {
-    const answering = replies.filter(({ list }) => list !== null).length;
-    const seen = replies.length === 0 ? '' : `; ${answering} of ${replies.length} endpoints answer`;
-    return notKnown(
-      name,
-      `without a leader the servers do not report which of them are up; ${quorum} of ${voters} are needed${seen}`,
-    );
-  }
   const isVoter = ({ role }: LiveMember): boolean => role === 'voter';
   const up = last.members.filter((member) => isVoter(member) && member.healthy);
   const silent = last.members.filter((member) => isVoter(member) && !member.healthy);
   const detail = `${up.length} of ${voters} voters ${up.length === 1 ? 'answers' : 'answer'}, ${quorum} are needed`;
-  return up.length >= quorum ? good(name, detail) : wrong(name, detail, majorityAdvice(last, silent));
+  if (up.length >= quorum) return good(name, detail);
+  const unknown = silent.filter(({ isUnknown }) => isUnknown === true);
+  if (up.length + unknown.length < quorum) return wrong(name, detail, majorityAdvice(last, silent));
+  const names = showList(unknown.map(({ id }) => nameOf(last, id)).toSorted());
+  const fix = `Name all endpoints or hosts, and bring back the members that are down. ${IF_LOST}`;
+  return { ...notKnown(name, `${detail}; ${names} could not be asked`), fix };
 }
 
 /** A member that was added but never ran only needs starting. One that ran before may have lost its disk. */
@@ -80,18 +77,18 @@ function majorityAdvice(list: MemberList, silent: readonly LiveMember[]): string
       `Start the member that was added at ${showList(fresh.flatMap(({ addresses }) => addresses))}: ` +
       'it already counts towards the quorum'
     );
-  return (
-    `Bring back ${names(silent)}; run doctor host there to find the cause. ` +
-    `If too many disks are lost: ${helpText('recover')}`
-  );
+  return `Bring back ${names(silent)}. ${IF_LOST}`;
 }
 
 function termCheck({ first, last, betweenMs }: ClusterFacts, hasMajority: boolean | null): DoctorCheck {
   const name = 'term';
   const during = `in ${showDuration(betweenMs)}`;
   const isRising = last.term > first.term;
+  if (last.term === 0) return notKnown(name, 'the servers do not report it to this token');
   const seen = isRising ? `rose from ${first.term} to ${last.term} ${during}` : `stays at ${last.term}`;
-  if (hasMajority === false) return { name, ok: null, detail: `${seen}; no election can be won without a majority` };
+  if (hasMajority === false)
+    return { name, ok: null, detail: `${last.term}; no election can be won without a majority` };
+  if (hasMajority === null) return { name, ok: null, detail: seen };
   return isRising
     ? wrong(
         name,

@@ -7,13 +7,17 @@ import { productNamed } from '../../../products/index.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../check.ts';
 import { listChecks, spaceCheck, stateCheck } from './checks.ts';
-import { hostCommands } from './host-commands.ts';
+import { checksWithoutList, describeOutage } from './outage.ts';
+import { type EndpointRow, isRunning, isWorthShowing, lookAt, type Surveyed, withRows } from './survey.ts';
+import type { Route } from '../../../system/route.ts';
 import {
   shownCertificates,
   readVitals,
   groupReplies,
   describeClusters,
   askEachEndpoint,
+  type EndpointReply,
+  knownReply,
   type OpenEndpoints,
 } from './probes.ts';
 
@@ -27,11 +31,13 @@ export interface Examination {
   readonly list: MemberList;
   readonly checks: readonly DoctorCheck[];
   readonly cures: readonly Cure[];
+  /** Present if there is no leader, or the endpoints disagree. */
+  readonly endpoints?: readonly EndpointRow[];
 }
 
 /** How the operator reaches the cluster. */
-export interface ClusterAccess {
-  readonly endpoints: readonly string[];
+export interface ClusterAccess extends Surveyed {
+  readonly route: Route | undefined;
   readonly only: OpenEndpoints;
   readonly tls: PemTexts | null;
 }
@@ -51,8 +57,7 @@ const PROBE_MS = 2000;
 /**
  * Samples a running cluster twice, and checks its members, its progress, whether their states agree, and its free
  * space.
- * @throws {UnreachableError} When no endpoint answers.
- * @throws {RefusedError} `mixed-clusters`.
+ * @throws {NoListError} When no endpoint answers, or they belong to several clusters.
  */
 export async function examine(
   cluster: LiveCluster,
@@ -60,12 +65,34 @@ export async function examine(
   options: ExamineOptions,
 ): Promise<Examination> {
   const { timeoutMs } = options;
-  const first = await cluster
-    .memberList({ timeoutMs })
-    .catch((error: unknown) => explainFailure(error, access, timeoutMs));
+  const look = await lookAt(cluster, access, timeoutMs);
+  const { list: first, rows } = look;
+  const endpoints = isWorthShowing(look) ? { endpoints: rows } : {};
+  if (first === null) {
+    const checks = look.error instanceof UnreachableError ? checksWithoutList(rows) : null;
+    if (checks === null) throw await explainFailure(look.error, rows, access, timeoutMs);
+    const clusterId = rows.find((row) => row.clusterId !== null)?.clusterId ?? cluster.kind;
+    return { list: { ...NO_MEMBERS, clusterId }, checks, cures: [], ...endpoints };
+  }
   const answering = await withoutDownMembers(cluster, first, access);
-  return takeSecondSample(answering, first, access, options).finally(() => answering !== cluster && answering.close());
+  const found = await takeSecondSample(answering, first, rows, access, options).finally(
+    () => answering !== cluster && answering.close(),
+  );
+  return { ...found, ...endpoints };
 }
+
+const NO_MEMBERS: MemberList = {
+  clusterId: '',
+  leader: null,
+  term: 0,
+  commitIndex: 0,
+  members: [],
+  pendingChange: null,
+  configurationIndex: 0,
+  removedIds: [],
+  quorum: 0,
+  failuresTolerated: 0,
+};
 
 /** Leaves out the members that are down, since every later request would wait for one that hangs. */
 async function withoutDownMembers(cluster: LiveCluster, { members }: MemberList, access: ClusterAccess) {
@@ -78,46 +105,94 @@ async function withoutDownMembers(cluster: LiveCluster, { members }: MemberList,
 async function takeSecondSample(
   cluster: LiveCluster,
   first: MemberList,
+  rows: readonly EndpointRow[],
   access: ClusterAccess,
-  { timeoutMs, nowMs, pause }: ExamineOptions,
+  options: ExamineOptions,
 ): Promise<Examination> {
+  const { nowMs, pause } = options;
   const { health } = productNamed(cluster.kind);
-  const probeMs = Math.min(timeoutMs, PROBE_MS);
+  const { tls, route } = access;
+  const probeMs = Math.min(options.timeoutMs, PROBE_MS);
+  // Without a majority, no request that needs one is worth a long wait, and no election is worth watching.
+  const mayVote = first.members.filter(({ role, healthy, isUnknown }) => role === 'voter' && (healthy || isUnknown));
+  const hasMajority = mayVote.length >= first.quorum;
+  const isStuck = first.leader === null && !hasMajority;
+  const timeoutMs = hasMajority ? options.timeoutMs : probeMs;
+  const silent = rows.flatMap((row) => knownReply(row) ?? []);
+  const others = access.endpoints.filter((endpoint) => !silent.some((reply) => reply.endpoint === endpoint));
+  const askOthers = (): EndpointReply[] | Promise<EndpointReply[]> => {
+    const hasAnswered = (endpoint: string): boolean =>
+      rows.some((row) => row.endpoint === endpoint && row.state !== 'denied');
+    return isStuck && others.every(hasAnswered)
+      ? others.map((endpoint) => ({ endpoint, list: first }))
+      : askEachEndpoint(others, access.only, probeMs);
+  };
   const startedAt = nowMs();
-  const [hashes, space, replies, majorityAnswers, vitals, certificates] = await Promise.all([
+  const [hashes, space, answered, majorityAnswers, vitals, certificates] = await Promise.all([
     first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
     answerOrError(cluster.maintenance?.().space({ timeoutMs })),
-    access.endpoints.length < 2 ? [] : askEachEndpoint(access.endpoints, access.only, probeMs),
+    access.endpoints.length < 2 ? [] : askOthers(),
     first.leader === null ? null : answersReads(cluster, timeoutMs),
-    health.parseVitals === null ? [] : readVitals(first, health.parseVitals, access.tls, probeMs),
-    shownCertificates(access.endpoints, access.tls, probeMs),
-    pause(first.leader === null ? ELECTION_MS : WRITE_MS),
+    health.parseVitals === null ? [] : readVitals(first, health.parseVitals, tls, probeMs, route),
+    shownCertificates(others, tls, probeMs, route),
+    pause(isStuck ? 0 : first.leader === null ? ELECTION_MS : WRITE_MS),
   ]);
+  const position = ({ endpoint }: EndpointReply): number => access.endpoints.indexOf(endpoint);
+  const replies = answered.length === 0 ? [] : [...answered, ...silent].toSorted((a, b) => position(a) - position(b));
   const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
-  const last = await cluster.memberList({ timeoutMs });
+  const last = isStuck ? first : await listAgain(cluster, first, rows, access, timeoutMs);
   const betweenMs = nowMs() - startedAt;
   const facts = { first, last, betweenMs, replies, majorityAnswers, vitals, certificates, nowMs: Date.now() };
   const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space)];
   const cures = planCures(last, space instanceof InspectorError ? null : space);
-  return { list: last, checks: listChecks(facts, cluster.kind, stored), cures };
+  return { list: last, checks: listChecks(facts, stored), cures };
 }
 
-/** Throws a more useful error, which says for each endpoint why it does not answer or which cluster it belongs to. */
-async function explainFailure(error: unknown, access: ClusterAccess, timeoutMs: number): Promise<never> {
-  if (error instanceof MixedClustersError) throw await describeClusters(error.groups, access.only, timeoutMs);
+/** Only the endpoints show whether the term rises, if the product lists no term without a leader. */
+async function listAgain(
+  cluster: LiveCluster,
+  first: MemberList,
+  rows: readonly EndpointRow[],
+  access: ClusterAccess,
+  timeoutMs: number,
+): Promise<MemberList> {
+  const again = async (row: EndpointRow): Promise<EndpointRow> =>
+    first.leader === null && row.endpoint !== null && isRunning(row)
+      ? { ...row, ...(await access.ask(row.endpoint, Math.min(timeoutMs, PROBE_MS))), name: row.name }
+      : row;
+  const [list, now] = await Promise.all([cluster.memberList({ timeoutMs }), Promise.all(rows.map(again))]);
+  return withRows(list, now);
+}
+
+/** Returns a more useful error, which says which cluster each endpoint belongs to or why it does not answer. */
+async function explainFailure(
+  error: InspectorError,
+  rows: readonly EndpointRow[],
+  access: ClusterAccess,
+  timeoutMs: number,
+): Promise<NoListError> {
+  const withSurvey = (better: InspectorError): NoListError => new NoListError(better, rows);
+  if (error instanceof MixedClustersError)
+    return withSurvey(await describeClusters(error.groups, access.only, timeoutMs));
   const isMixed = error instanceof RefusedError && ['mixed-clusters', 'wrong-lineage'].includes(error.rule);
-  if (!(isMixed || error instanceof UnreachableError) || access.endpoints.length < 2) throw error;
-  const replies = await askEachEndpoint(access.endpoints, access.only, Math.min(timeoutMs, PROBE_MS));
-  const groups = groupReplies(replies);
-  if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs, isMixed ? error.rule : undefined);
-  const silent = replies.flatMap((reply) => (reply.list === null ? [reply] : []));
-  if (silent.length < replies.length) throw error;
-  throw new UnreachableError(
-    `no member answers: ${silent.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; ')}`,
-    silent[0]?.hint ?? error.hint,
-    { cause: error, next: hostCommands(access.endpoints) },
-  );
+  const running = rows.flatMap((row) => (isRunning(row) ? (row.endpoint ?? []) : []));
+  if ((isMixed || error instanceof UnreachableError) && running.length > 1) {
+    const groups = groupReplies(await askEachEndpoint(running, access.only, Math.min(timeoutMs, PROBE_MS)));
+    if (groups.length > 1)
+      return withSurvey(await describeClusters(groups, access.only, timeoutMs, isMixed ? error.rule : undefined));
+  }
+  return withSurvey(describeOutage(error, rows));
+}
+
+/** The member list could not be read. `error` says why, and `rows` what each endpoint says about itself. */
+export class NoListError extends Error {
+  constructor(
+    readonly error: InspectorError,
+    readonly rows: readonly EndpointRow[],
+  ) {
+    super(error.message);
+  }
 }
 
 /** Tries a read that needs a majority. Returns null if it is not permitted or the cluster has no such service. */
@@ -166,17 +241,24 @@ export interface DoctorReport {
   kind: string;
   clusterId: string;
   checks: readonly DoctorCheck[];
+  /** What each endpoint says about itself. Present if there is no leader, or the endpoints disagree. */
+  endpoints?: readonly EndpointRow[];
   /** The steps that would help or, after `--execute`, the steps that were taken. */
   steps: { id: string; title: string; status: 'done' | 'not-started' }[];
 }
 
-export function buildReport(kind: string, { list, checks, cures }: Examination, isDone: boolean): DoctorReport {
+export function buildReport(
+  kind: string,
+  { list, checks, cures, endpoints }: Examination,
+  isDone: boolean,
+): DoctorReport {
   const state = overallState(checks);
   return {
     state: state === 'well' && isDone ? 'done' : state,
     kind,
     clusterId: list.clusterId,
     checks,
+    ...(endpoints && { endpoints }),
     steps: cures.map((cure) => ({
       id: cure.kind === 'defragment' ? `defragment ${cure.name}` : cure.kind,
       title: describeCure(cure),

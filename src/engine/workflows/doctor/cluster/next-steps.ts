@@ -2,23 +2,48 @@ import type { ClusterKind } from '../../../live/cluster.ts';
 import { joinSettings } from '../../membership/join-settings.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
 import { nextName } from '../join/examine-join.ts';
-import { hostCommands, parseHost } from './host-commands.ts';
-import type { Command } from '../../../model/command.ts';
+import { hostCommands, isLoopback, parseHost } from './host-commands.ts';
+import { command, type Command, type ConnectionFlags } from '../../../model/command.ts';
+import { isOutage } from './outage.ts';
+import type { EndpointRow } from './survey.ts';
 
 const GUESSED = '# on its host; the name, the paths and the client port are guesses';
 
+/** How the operator has named the cluster. */
+export interface Naming {
+  readonly connection: ConnectionFlags;
+  /** Whether the flags or the profile name hosts. */
+  readonly hasHosts: boolean;
+}
+
 /**
- * Returns the commands that examine the hosts of the members that are down, or of all members if none is down and there
- * is no leader. A member that was added but never ran has nothing to examine, so its command starts it.
+ * Returns the commands for the members that are down: the one that starts a member that never ran, and otherwise the
+ * preview of `recover run`, which needs nothing from a lost host. If all are up without a leader, their hosts are examined.
  */
-export function nextOnHosts(list: MemberList, kind: ClusterKind): Command[] {
+export function nextOnHosts(list: MemberList, kind: ClusterKind, naming: Naming): Command[] {
   const ill = list.members.filter(({ healthy }) => !healthy);
   const [fresh, before] = [ill.filter(isFresh), ill.filter((member) => !isFresh(member))];
-  const asked = ill.length > 0 || list.leader !== null ? before : list.members;
+  const addresses = (members: readonly LiveMember[]): string[] => members.flatMap((each) => each.addresses.slice(0, 1));
+  if (ill.length === 0) return list.leader === null ? hostCommands(addresses(list.members)) : [];
+  const recover = recoverCommand(addresses(list.members), naming);
+  if (naming.hasHosts) return recover;
   return [
     ...startCommands(fresh, list, kind),
-    ...hostCommands(asked.flatMap(({ addresses }) => addresses.slice(0, 1))),
+    ...(before.length > 0 && recover.length > 0 ? recover : hostCommands(addresses(before))),
   ];
+}
+
+/**
+ * Returns `recover run` for the hosts that were named, or else for those in these addresses. It returns nothing for a
+ * cluster on one machine.
+ */
+export function recoverCommand(addresses: readonly string[], { connection, hasHosts }: Naming): Command[] {
+  const { lab, endpoint: _endpoint, ...flags } = connection;
+  if (lab !== undefined) return [];
+  if (hasHosts) return [command('recover run', [], flags)];
+  const hosts = [...new Set(addresses.map(parseHost))].toSorted();
+  if (hosts.length === 0 || hosts.some((host) => host === '' || isLoopback(host))) return [];
+  return [command('recover run', [], { ...flags, host: hosts.join(',') })];
 }
 
 function isFresh({ hasStarted }: LiveMember): boolean {
@@ -45,4 +70,12 @@ export function labNeeds({ members, leader }: MemberList): { start: string[]; ne
     start: members.filter(({ healthy, version }) => !healthy && version === null).map(({ id }) => id),
     needsHealing: answering.some(({ healthy }) => !healthy) || (leader === null && hasMajority),
   };
+}
+
+/** The commands for an outage in which no member list can be read. One endpoint does not tell the other hosts. */
+export function nextWithoutList(rows: readonly EndpointRow[], naming: Naming): Command[] {
+  if (!isOutage(rows)) return [];
+  const endpoints = rows.flatMap(({ endpoint }) => endpoint ?? []);
+  const recover = naming.hasHosts || endpoints.length > 1 ? recoverCommand(endpoints, naming) : [];
+  return recover.length > 0 || endpoints.length < 2 ? recover : hostCommands(endpoints);
 }

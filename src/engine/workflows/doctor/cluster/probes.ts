@@ -1,16 +1,18 @@
 import net from 'node:net';
 import tls from 'node:tls';
-import { InspectorError, UnreachableError, RefusedError, type RuleId } from '../../../errors.ts';
+import { InspectorError, RefusedError, type RuleId } from '../../../errors.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { isPortOpen, probeHttp } from '../../../live/probes.ts';
+import { probeHttp } from '../../../live/probes.ts';
 import { commandText } from '../../../model/command.ts';
 import { type EndpointGroup, groupByCluster, MIXED_CLUSTERS, showGroup } from '../../../live/mixed-clusters.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import type { Vitals } from '../../../live/health-rules.ts';
 import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
+import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
+import type { EndpointRow } from './survey.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 
 /** The reply of one endpoint when it is asked alone. */
@@ -34,9 +36,7 @@ export async function askEachEndpoint(
         return { endpoint, list: await cluster.memberList({ timeoutMs }) };
       } catch (error) {
         if (!(error instanceof InspectorError)) throw error;
-        const { problem } = unreadEndpoint(endpoint, error);
-        const isOpen = error instanceof UnreachableError && error.isSilent && (await acceptsConnections(endpoint));
-        return isOpen ? { endpoint, list: null, ...HANGS } : { endpoint, list: null, problem, hint: error.hint };
+        return { ...unreadEndpoint(endpoint, error), list: null, hint: error.hint };
       } finally {
         await cluster.close();
       }
@@ -44,15 +44,37 @@ export async function askEachEndpoint(
   );
 }
 
-const CONNECT_MS = 1000;
 /** etcd does not serve clients until its cluster has elected its first leader. */
 const HANGS = {
   problem: 'accepts connections but does not answer',
   hint: `It is waiting for its first leader, or its disk hangs. See its log, and run ${commandText('doctor host')} there`,
 };
 
-function acceptsConnections(endpoint: string): Promise<boolean> {
-  return isPortOpen(endpoint.replace(/^https?:\/\/|\/$/gi, ''), AbortSignal.timeout(CONNECT_MS));
+/** The reply of an endpoint that cannot list the members, without asking it again. Null for one that may. */
+export function knownReply({
+  endpoint,
+  state,
+  version,
+  problem,
+}: EndpointRow): (EndpointReply & { list: null }) | null {
+  const because = (problem: string, hint: string) =>
+    endpoint === null ? null : { endpoint, list: null, problem, hint };
+  switch (state) {
+    case 'closed':
+      return because('refuses connections', 'Check that the member runs, and that the endpoint is its client address');
+    case 'silent':
+      return because(`cannot be reached (${problem})`, 'Check the address, routes and firewalls');
+    case 'sealed':
+      return because('is sealed', 'Unseal it');
+    case 'removed':
+      return because('was removed from its cluster', 'Stop it, and set its data aside before it joins again');
+    case 'empty':
+      return because('has not joined a cluster', 'Add it to the cluster');
+    case 'no-leader':
+      return version === null ? because(HANGS.problem, HANGS.hint) : null;
+    default:
+      return null;
+  }
 }
 
 /** Groups the endpoints by the cluster that each reports. */
@@ -128,23 +150,26 @@ export async function shownCertificates(
   endpoints: readonly string[],
   pem: PemTexts | null,
   timeoutMs: number,
+  route?: Route,
 ): Promise<ShownCertificate[]> {
   const secure = endpoints.filter((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : pem !== null));
   return Promise.all(
     secure.map(async (endpoint) => ({
       endpoint,
-      validToMs: await readExpiry(endpoint, AbortSignal.timeout(timeoutMs)),
+      validToMs: await readExpiry(endpoint, AbortSignal.timeout(timeoutMs), route),
     })),
   );
 }
 
-function readExpiry(endpoint: string, signal: AbortSignal): Promise<number | null> {
-  const [, host = '', port = '443'] = /^(?:https:\/\/)?\[?([^\]/]*?)\]?(?::(\d+))?\/?$/i.exec(endpoint) ?? [];
+async function readExpiry(endpoint: string, signal: AbortSignal, route: Route | undefined): Promise<number | null> {
+  const address = addressOf(endpoint);
+  const dialled = route === undefined ? address : await route.dial(address, signal).catch(() => null);
+  if (dialled === null) return null;
+  const { host } = splitAddress(address);
   return new Promise((resolve) => {
     // The server need not be trusted, because nothing is sent to it.
     const options = {
-      host,
-      port: Number(port),
+      ...splitAddress(dialled),
       rejectUnauthorized: false,
       lookup: stoppableLookup(signal),
       ...(net.isIP(host) === 0 ? { servername: host } : {}),
@@ -174,9 +199,10 @@ export async function readVitals(
   parse: (metrics: string) => Vitals | null,
   pem: PemTexts | null,
   timeoutMs: number,
+  route?: Route,
 ): Promise<MemberVitals[]> {
   const readAt = async (url: string): Promise<MemberVitals | null> => {
-    const page = await fetchPage(url, '/metrics', pem, timeoutMs);
+    const page = await fetchPage(url, '/metrics', pem, timeoutMs, route);
     const vitals = page?.status === 200 ? parse(page.body) : null;
     return page === null || vitals === null ? null : { ...vitals, aheadMs: page.aheadMs };
   };
@@ -195,10 +221,12 @@ export async function fetchPage(
   page: string,
   pem: PemTexts | null,
   timeoutMs: number,
+  route?: Route,
 ): Promise<{ status: number; body: string; aheadMs: number | null } | null> {
   const askedAt = Date.now();
   const answer = await probeHttp(`${url.replace(/\/$/, '')}${page}`, {
     tls: pem,
+    route,
     signal: AbortSignal.timeout(timeoutMs),
   });
   if (answer.kind !== 'answer') return null;

@@ -54,44 +54,57 @@ const silent = (endpoint: string): EndpointReply => ({
 });
 
 describe('what doctor asks a cluster', () => {
-  it('ends with commands: new members are started, hosts of old ones examined', () => {
+  it('ends with commands: new members are started, and a recovery is previewed for old ones', () => {
     const fresh = ['2', '3'].map((at) =>
       down(`f${at}`, { hasStarted: false, role: 'learner', addresses: [`http://10.0.0.1${at}:2380`] }),
     );
-    const [old, up] = [down('cp-9', { addresses: ['http://10.0.0.19:2380'] }), member('cp-1')];
-    const [first = '', second = '', ...rest] = nextOnHosts(listOf([up, old, ...fresh]), 'etcd').map(formatCommand);
+    const [old, up] = [
+      down('cp-9', { addresses: ['http://10.0.0.19:2380'] }),
+      member('cp-1', { addresses: ['http://10.0.0.11:2380'] }),
+    ];
+    const naming = { connection: { endpoint: '10.0.0.11:2379', cacert: 'ca.crt' }, hasHosts: false };
+    const [first = '', second = '', ...rest] = nextOnHosts(listOf([up, old, ...fresh]), 'etcd', naming).map(
+      formatCommand,
+    );
     assert.match(first, /^etcd --name cp-10 .* --listen-peer-urls http:\/\/10\.0\.0\.12:2380 /);
     assert.match(second, /^etcd --name cp-11 .* --listen-peer-urls http:\/\/10\.0\.0\.13:2380 /);
-    assert.deepEqual(rest, ['ssh 10.0.0.19 sudo raft-inspector doctor host']);
-    assert.deepEqual(nextOnHosts(healthy, 'etcd'), []);
-    assert.equal(nextOnHosts({ ...healthy, leader: null }, 'etcd').length, 1, 'all on this host');
+    assert.deepEqual(rest, [
+      'raft-inspector recover run --cacert ca.crt --host 10.0.0.11,10.0.0.12,10.0.0.13,10.0.0.19',
+    ]);
+    assert.deepEqual(
+      nextOnHosts(listOf([up, old]), 'etcd', { connection: { profile: 'prod' }, hasHosts: true }).map(formatCommand),
+      ['raft-inspector recover run --profile prod'],
+    );
+    assert.deepEqual(nextOnHosts(healthy, 'etcd', naming), []);
+    assert.equal(nextOnHosts({ ...healthy, leader: null }, 'etcd', naming).length, 1, 'all on this host');
   });
 
   it('without a leader: is there a majority, and are elections tried', () => {
-    const [majority, term] = leaderlessChecks(facts({ last: leaderless }), 'etcd');
+    const [majority, term] = leaderlessChecks(facts({ last: leaderless }));
     assert.equal(majority?.detail, '2 of 3 voters answer, 2 are needed');
     assert.match(term?.detail ?? '', /^stays at 9: no member starts an election/);
     const first = { ...leaderless, term: 5 };
     assert.match(
-      leaderlessChecks(facts({ first, last: leaderless, betweenMs: 3000 }), 'etcd')[1]?.detail ?? '',
+      leaderlessChecks(facts({ first, last: leaderless, betweenMs: 3000 }))[1]?.detail ?? '',
       /^rose from 5 to 9 in 3\.0 s: elections are held, but no member wins$/,
     );
 
     const lost = listOf([member('n1'), down('n3'), down('n2')], { leader: null });
-    const [missing, calm] = leaderlessChecks(facts({ last: lost }), 'etcd');
+    const [missing, calm] = leaderlessChecks(facts({ last: lost }));
     assert.equal(missing?.ok, false);
-    assert.match(missing?.fix ?? '', /^Bring back n2 and n3; /);
+    assert.match(missing?.fix ?? '', /^Bring back n2 and n3\. .*recover run/);
     assert.deepEqual([calm?.ok, calm?.fix], [null, undefined]);
 
     const added = listOf([member('n1'), down('x', { hasStarted: false, addresses: ['http://10.0.0.12:2380'] })], {
       leader: null,
     });
     assert.match(
-      leaderlessChecks(facts({ last: added }), 'etcd')[0]?.fix ?? '',
+      leaderlessChecks(facts({ last: added }))[0]?.fix ?? '',
       /^Start the member that was added at http:\/\/10\.0\.0\.12:2380/,
     );
-    // Consul's servers say nothing of each other then.
-    assert.match(leaderlessChecks(facts({ last: lost }), 'consul')[0]?.detail ?? '', /^not known: /);
+    // Consul's servers say little of each other then.
+    const unasked = listOf([member('n1'), down('n2', { isUnknown: true }), down('n3')], { leader: null });
+    assert.match(leaderlessChecks(facts({ last: unasked }))[0]?.detail ?? '', /^not known: /);
   });
 
   it('a commit that does not move is judged by whether a majority answers', () => {

@@ -1,0 +1,68 @@
+import { type InspectorError, UnreachableError } from '../../../errors.ts';
+import { commandText, placeholder } from '../../../model/command.ts';
+import { counted } from '../../../model/measure-words.ts';
+import { type DoctorCheck, wrong } from '../check.ts';
+import { knownReply } from './probes.ts';
+import { type EndpointRow, isRunning } from './survey.ts';
+
+/** The way on when members do not come back. */
+export const IF_LOST = `If they are lost, see what a recovery would do: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
+
+function describeRow(row: EndpointRow): string {
+  const reply = knownReply(row);
+  if (reply !== null) return `${reply.endpoint} ${reply.problem}`;
+  return row.endpoint === null ? (row.problem ?? '') : `${row.endpoint}: ${row.problem ?? 'it names a leader'}`;
+}
+
+/** Whether a server has told its state, and none has a leader. */
+function isLeaderless(rows: readonly EndpointRow[]): boolean {
+  return rows.some(({ version }) => version !== null) && !rows.some(({ state }) => state === 'serving');
+}
+
+/** Whether the rows show an outage, as opposed to a mistake in the command or its credentials. */
+export function isOutage(rows: readonly EndpointRow[]): boolean {
+  return (
+    isLeaderless(rows) || (rows.length > 1 && rows.every(({ state }) => state !== 'serving' && state !== 'denied'))
+  );
+}
+
+function adviceFor(rows: readonly EndpointRow[]): string {
+  const has = (wanted: EndpointRow['state']): boolean => rows.some(({ state }) => state === wanted);
+  if (rows.every(({ state }) => state === 'empty'))
+    return 'No server here has data. Initialise one, or restore a snapshot';
+  if (rows.every(({ state }) => state === 'removed')) return 'Name the endpoints of the present members';
+  if (rows.length > 1 && rows.every(isRunning))
+    return 'Check that the servers reach each other at their peer addresses';
+  const steps = has('sealed')
+    ? 'Unseal the sealed servers, and start those that are down'
+    : 'Start the servers that are down';
+  return `${steps}. ${IF_LOST}`;
+}
+
+/** The checks for servers that answer, but list their members only through a leader. Null in any other case. */
+export function checksWithoutList(rows: readonly EndpointRow[]): DoctorCheck[] | null {
+  if (!isLeaderless(rows)) return null;
+  const down = rows.filter((row) => !isRunning(row));
+  const running = rows.length - down.length;
+  const seen = `${running} of ${counted(rows.length, 'server')} named here can vote`;
+  const fix = adviceFor(rows);
+  const isTooFew = rows.length > 1 && running * 2 <= rows.length;
+  return [
+    { name: 'leader', ok: false, detail: 'there is no leader' },
+    ...(down.length === 0 ? [] : [{ name: 'members', ok: false, detail: down.map(describeRow).join('; ') }]),
+    isTooFew
+      ? wrong('majority', `${seen}, which is no majority of them`, fix)
+      : { name: 'majority', ok: null, detail: `${seen}; without a leader they do not list the voters`, fix },
+  ];
+}
+
+/** Replaces the failure of one endpoint by a sentence about all of them, if they show an outage. */
+export function describeOutage(error: InspectorError, rows: readonly EndpointRow[]): InspectorError {
+  if (!(error instanceof UnreachableError)) return error;
+  const isAnswered = isLeaderless(rows);
+  if (!isAnswered && (rows.length < 2 || rows.some(({ state }) => state === 'serving'))) return error;
+  const headline = isAnswered ? 'there is no leader' : 'no member answers';
+  const hint = isOutage(rows) ? adviceFor(rows) : error.hint;
+  const message = `${headline}: ${rows.map(describeRow).join('; ')}`;
+  return new UnreachableError(message, hint, { cause: error, lines: [headline] });
+}

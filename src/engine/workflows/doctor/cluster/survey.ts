@@ -1,0 +1,137 @@
+import { InspectorError } from '../../../errors.ts';
+import { HostError } from '../../../hosts/host.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
+import { type EndpointState, endpointState } from '../../../live/endpoint-state.ts';
+import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
+import { sleep } from '../../../system/wait.ts';
+import type { ClusterAccess } from '../../hosts/access.ts';
+import type { FoundServers } from '../../hosts/usable-servers.ts';
+import { parseHost } from './host-commands.ts';
+
+/** One row of the survey: what an endpoint says about itself, or a host on which no server could be asked. */
+export interface EndpointRow extends Omit<EndpointState, 'endpoint' | 'state'> {
+  /** Null for a host that could not be used. */
+  readonly endpoint: string | null;
+  /** Null unless hosts were named. */
+  readonly host: string | null;
+  /** `unknown` is for a host that could not be used, but may run a server. */
+  readonly state: EndpointState['state'] | 'unknown';
+}
+
+/** What is needed to ask each endpoint about itself. */
+export interface Surveyed {
+  readonly endpoints: readonly string[];
+  readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
+  readonly hosts: (FoundServers & { readonly access: ClusterAccess }) | null;
+}
+
+/** The member list or the reason why there is none. `rows` is empty if nothing gave a reason to ask the endpoints. */
+export type Look = { readonly rows: readonly EndpointRow[] } & (
+  | { readonly list: MemberList }
+  | { readonly list: null; readonly error: InspectorError }
+);
+
+const ASK_MS = 2000;
+/** A healthy cluster usually lists its members sooner, and is then asked nothing else. */
+const PROMPT_MS = 300;
+
+/** Lists the members. If that is slow or shows trouble, each endpoint is asked about itself at the same time. */
+export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
+  const listed = new AbortController();
+  let isWell = false;
+  const [answer, rows] = await Promise.all([
+    cluster
+      .memberList({ timeoutMs })
+      .then(
+        (list) => {
+          isWell = list.leader !== null && !list.unreadEndpoints && list.members.every(({ healthy }) => healthy);
+          return list;
+        },
+        (error: unknown) => {
+          if (error instanceof InspectorError) return error;
+          throw error;
+        },
+      )
+      .finally(() => listed.abort()),
+    sleep(PROMPT_MS, listed.signal).then(() =>
+      isWell && !access.hosts?.unusable.length ? [] : surveyEndpoints(access, Math.min(timeoutMs, ASK_MS)),
+    ),
+  ]);
+  return answer instanceof InspectorError
+    ? { list: null, error: answer, rows }
+    : { list: withRows(answer, rows), rows };
+}
+
+async function surveyEndpoints({ endpoints, ask, hosts }: Surveyed, timeoutMs: number): Promise<EndpointRow[]> {
+  const asked = endpoints.map(async (endpoint): Promise<EndpointRow> => {
+    const server = hosts?.servers.find((each) => hosts.access.endpoint(each) === endpoint);
+    const state = await ask(endpoint, timeoutMs);
+    return { host: server?.host.name ?? null, ...state, name: state.name ?? server?.facts.name ?? null };
+  });
+  const unusable = (hosts?.unusable ?? []).map(({ host, error }): EndpointRow => {
+    const state = error instanceof HostError && error.mayBeLost ? 'silent' : 'unknown';
+    return { host: host.name, ...endpointState('', { problem: error.message }), endpoint: null, state };
+  });
+  const rows = [...(await Promise.all(asked)), ...unusable];
+  return hosts === null
+    ? rows
+    : rows.toSorted((a, b) => (a.host ?? '').localeCompare(b.host ?? '', 'en', { numeric: true }));
+}
+
+/** Whether the server has said that it takes part in elections. */
+export function isRunning({ state, version }: EndpointRow): boolean {
+  return state === 'serving' || (state === 'no-leader' && version !== null);
+}
+
+/** Whether the rows say more than the member list: there is no leader, or the endpoints do not agree with it. */
+export function isWorthShowing({ list, rows }: Look): boolean {
+  if (rows.length === 0) return false;
+  if (list?.leader == null) return true;
+  const clusters = new Set(rows.flatMap(({ clusterId }) => clusterId ?? []));
+  const isPlain = ({ state, endpoint }: EndpointRow): boolean =>
+    endpoint !== null && ['serving', 'closed', 'silent'].includes(state);
+  return clusters.size > 1 || !rows.every(isPlain);
+}
+
+/** A row belongs to the member that it names. Failing that, it belongs to the only member on its machine. */
+function rowOf(member: LiveMember, { members }: MemberList, rows: readonly EndpointRow[]): EndpointRow | undefined {
+  const isAt = ({ addresses, name }: LiveMember, { endpoint, host }: EndpointRow): boolean =>
+    name === host || addresses.some((address) => [parseHost(endpoint ?? ''), host].includes(parseHost(address)));
+  const nameless = rows.filter(({ memberId }) => memberId === null);
+  const near = nameless.filter((row) => members.every((other) => isAt(other, row) === (other === member)));
+  return (
+    rows.find(({ memberId }) => memberId === member.id) ??
+    nameless.find(({ name }) => name === member.name) ??
+    (near.length === 1 ? near[0] : undefined)
+  );
+}
+
+/** Completes a member list with what the endpoints say about themselves. */
+export function withRows(list: MemberList, rows: readonly EndpointRow[]): MemberList {
+  const members = list.members.map((member): LiveMember => {
+    const row = rowOf(member, list, rows);
+    if (row === undefined || row.state === 'unknown' || row.state === 'denied') return member;
+    const { isUnknown, ...known } = member;
+    const version = row.version ?? member.version;
+    // A leader takes some seconds to notice this.
+    if (row.state === 'sealed' || row.state === 'removed' || (row.state === 'empty' && !member.healthy))
+      return { ...known, version, healthy: false, problem: row.problem };
+    if (isUnknown !== true && (list.leader !== null || member.healthy || row.memberId === null)) return member;
+    const healthy = row.state === 'serving' || row.state === 'no-leader';
+    return { ...known, version, healthy, problem: healthy ? null : row.problem };
+  });
+  const unusable = rows.flatMap(({ endpoint, host, problem }) =>
+    endpoint === null ? [{ endpoint: host ?? '', problem: problem ?? '' }] : [],
+  );
+  const unread = [...(list.unreadEndpoints ?? []), ...unusable];
+  const most = (fact: 'term' | 'index'): number => Math.max(0, ...rows.map((row) => row[fact] ?? 0));
+  return {
+    ...list,
+    members,
+    term: list.term || most('term'),
+    // An entry that a member has applied is committed.
+    commitIndex: list.commitIndex || most('index'),
+    failuresTolerated: Math.min(list.failuresTolerated, toleranceOf(members).failuresTolerated),
+    ...(unread.length > 0 && { unreadEndpoints: unread }),
+  };
+}
