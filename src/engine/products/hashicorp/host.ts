@@ -10,6 +10,7 @@ import {
   type Settings,
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { addListenerSettings } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 
 /** Any other program that is built on hashicorp/raft. */
@@ -111,6 +112,7 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
     settings.set(`server.${name}`, value);
   addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, document.content[name], document.file);
+  addListenerSettings(settings, document);
 }
 
 /** @throws {NoRaftStorageError} When Vault uses another storage than Raft, so that this host has no data to read. */
