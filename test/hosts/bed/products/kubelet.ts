@@ -74,6 +74,8 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStartPre=/bin/ln -sf /dev/null /dev/kmsg
+# Without a cpu controller the kubelet can create this cgroup, but not update it.
+ExecStartPre=-/bin/rmdir /sys/fs/cgroup/kubepods/besteffort
 ExecStart=/usr/bin/kubelet --config /var/lib/kubelet/config.yaml --kubeconfig /etc/kubernetes/kubelet.conf
 Restart=always
 RestartSec=1
