@@ -27,6 +27,9 @@ export const product: Product = {
     beforeRemoval: null,
     joinSettings: (_list, { id, address }) => [`--id ${id}`, `--listen ${address}`],
     startCommand: (settings) => [`toy ${settings.join(' ')}`],
+    guesses: 'none',
+    joinChanges: (_list, { id }) => ({ id }),
+    joinSteps: () => [],
   },
   loadJoinRules: async () => ({
     identity: async ({ settings }) => ({

@@ -1,6 +1,7 @@
+import os from 'node:os';
 import path from 'node:path';
 import { type Interfaces } from '@oclif/core';
-import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
+import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { parseHost, isLoopback } from '../../engine/workflows/doctor/cluster/host-commands.ts';
 import {
   waitForMember,
@@ -11,7 +12,7 @@ import {
 import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { Reached } from '../../engine/live/membership-rules.ts';
-import { joinSettings, startCommand } from '../../engine/workflows/membership/join-settings.ts';
+import { fitChanges, joinSettings, startCommand } from '../../engine/workflows/membership/join-settings.ts';
 import { memberNamed, type MemberList } from '../../engine/live/member-list.ts';
 import {
   type MemberDiff,
@@ -27,7 +28,9 @@ import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/ch
 import { withCluster, liveFlags, type OpenedCluster } from './live-command.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
-import { manner } from '../frame/output-options.ts';
+import { manner, showOnStderr } from '../frame/output-options.ts';
+import type { Values } from '../flags/common.ts';
+import { type joinFlags, joinOptions, unsealWaitMs } from '../flags/join.ts';
 import { showDuration } from '../flags/measure.ts';
 import { type ChangeState, membershipChangeLines } from '../render/cluster.ts';
 import {
@@ -40,51 +43,12 @@ import {
   type ToolCommand,
   withFlags,
 } from '../../engine/model/command.ts';
-import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import { planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { manualLines } from '../render/screen.ts';
-import type { Lines, Style } from '../render/style.ts';
-
-/** The only settings of an etcd member that have to change when its host joins again. */
-const INITIAL_CLUSTER = /^--initial-cluster(-state)? /;
-
-/**
- * What to do on the hosts of the members that a change adds and removes.
- * @param settings What the new member is started with; empty if no member has to be started.
- */
-function* hostAdviceLines(
-  { members }: MembershipPlan,
-  kind: ClusterKind,
-  settings: readonly string[],
-  style: Style,
-): Lines {
-  const [joining, leaving] = ['+', '-'].map((sign) => members.find((member) => member.sign === sign));
-  if (leaving !== undefined) {
-    const when = leaving.healthy ? ', once it is removed' : '';
-    const text = `${retireWords(productNamed(kind).recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
-    yield* manualLines(`On the old host of ${leaving.name}${when}:`, [{ text }], style);
-  }
-  if (settings.length === 0) return;
-  const host = joining === undefined ? 'the new member' : joining.name;
-  yield* manualLines(`Start it on the host of ${host}:`, startSteps(kind, settings), style);
-}
-
-function startSteps(kind: ClusterKind, settings: readonly string[]): ManualStep[] {
-  const changes = settings.filter((setting) => INITIAL_CLUSTER.test(setting)).map((flag) => flag.replace(' ', '='));
-  return [
-    { text: `${retireWords(productNamed(kind).recovery.hostAdvice, 'any earlier member there')}.` },
-    changes.length === 0
-      ? { text: `${joinCaution(productNamed(kind).recovery.hostAdvice)}.` }
-      : {
-          text:
-            'If it has a static pod manifest or a unit, keep that and change only these two settings before you ' +
-            'put it back. With the old ones, it may found a new, empty cluster:',
-          command: changes.join('\n'),
-        },
-    { text: 'Otherwise use the command above. Its paths, file names and client ports are guesses.' },
-  ];
-}
+import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';
+import { hang } from '../render/screen.ts';
+import type { HostChange, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
+import { hostChangeLines, retireAdviceLines, type StartAdvice, startAdviceLines } from '../render/new-member.ts';
 
 /**
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,
@@ -112,13 +76,19 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
   journal: string | null;
 }
 
+/** The time for each step on a host. A new member has to receive all the data. */
+const HOST_TIMEOUT_MS = 10 * 60_000;
+
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
-type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> & { case?: string | undefined };
+type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> &
+  Values<typeof joinFlags> & { case?: string | undefined };
 
 /** What a command passes to `MembershipCommand.change`. */
 export interface MembershipUse {
   readonly request: (kind: ClusterKind) => MembershipRequest;
+  /** The member that joins, and the one that it replaces. With hosts, these take the place of `request`. */
+  readonly joining?: NamedMember & { readonly old: string | null };
   /** Lets the command adjust the member list, or throw a refusal because of it. */
   readonly look?: (list: MemberList) => MemberList;
   /** The command as it was given, without the flags for the connection and the confirmation. */
@@ -134,8 +104,10 @@ interface Planned {
   readonly opened: OpenedCluster;
   readonly plan: MembershipPlan;
   readonly settings: readonly string[];
-  /** Embedded engine: the cluster's state machine, where that is not `kv`. */
-  readonly machine: string | undefined;
+  /** Null if the operator starts no member. */
+  readonly start: StartAdvice | null;
+  /** Null if nothing is done on hosts. */
+  readonly onHosts: HostChange | null;
   /** The command that makes it. */
   readonly again: Command;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
@@ -161,21 +133,28 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
           'the cluster has no leader, so its members cannot be changed',
           `See which members are up: ${commandText('member list')}`,
         );
-      const request = use.request(cluster.kind);
-      const plan = planMembership(request, list, cluster.kind);
+      const onHosts = await findHostChange(use, opened, list, flags);
+      const request = onHosts?.request ?? use.request(cluster.kind);
+      const own = planMembership(request, list, cluster.kind);
+      const plan = { ...own, severe: own.severe ?? onHosts?.severe ?? null };
       const { severe } = plan;
       const again = withFlags(use.command, {
         ...opened.connection,
         ...executeFlags(clusterId, severe !== null && !isLab),
       });
-      const settings = isLab ? [] : settingsFor(request, list, cluster.kind, opened);
-      const planned = { opened, plan, settings, machine: list.machine, again, isAsked: flags.execute };
+      const settings = isLab || onHosts !== null ? [] : settingsFor(request, list, cluster.kind, opened);
+      const start =
+        settings.length === 0
+          ? null
+          : await adviseStart(request, list, settings, opened, opened.hosts === null ? flags.from : undefined);
+      const planned = { opened, plan, settings, start, onHosts, again, isAsked: flags.execute };
       if (plan.steps.every((step) => step.isDone)) {
         const [first] = plan.steps;
         const given = new Map(first === undefined || use.awaits === undefined ? [] : [[use.awaits, first.target]]);
-        return buildAnswer(planned, 'already', nextCommands(use, opened, given));
+        return buildAnswer(planned, 'already', nextCommands(onHosts === null ? use : {}, opened, given));
       }
-      const preview = buildAnswer(planned, 'preview', [again]);
+      // The change that follows a prompt prints the settings itself.
+      const preview = buildAnswer(flags.execute ? { ...planned, start: null } : planned, 'preview', [again]);
       if (pendingChange !== null) {
         const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
         const fix = 'Wait for it: only one change can run at a time';
@@ -188,8 +167,39 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         severe,
         preview: (style) => preview.screen(style),
       });
-      return consent === 'preview' ? preview : this.execution(planned, use, flags.case);
+      if (consent === 'preview') return preview;
+      return onHosts === null
+        ? this.execution(planned, use, flags.case)
+        : this.executionOnHosts(planned, onHosts, use, flags);
     });
+  }
+
+  private async executionOnHosts(
+    planned: Planned,
+    onHosts: HostChange,
+    use: MembershipUse,
+    flags: FlagValues,
+  ): Promise<Answer<MembershipChangeReport>> {
+    const { opened, plan, again } = planned;
+    const { runOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
+    const journal = use.keepsJournal ? openJournal(plan, use.command, flags.case) : null;
+    const run = await runOnHosts(opened.cluster, plan, onHosts, {
+      ...joinOptions(flags),
+      timeoutMs: this.globals.timeout ?? HOST_TIMEOUT_MS,
+      unsealTimeoutMs: unsealWaitMs(this.globals.timeout),
+      journal: journal ?? NO_JOURNAL,
+      holder: `${operatorName()}@${os.hostname()}, ${use.command.id}`,
+      onLocked: () => this.changing(again),
+      progress: (text) => this.progress(0, 0, text),
+      instruct: ({ text, command: typed }) => {
+        this.clearProgress();
+        showOnStderr((style) => [...hang(style, '  ', text), `    ${typed}`].map(escapeControl));
+      },
+    }).finally(() => journal?.close());
+    this.clearProgress();
+    if (run.failure === null)
+      return buildAnswer(planned, 'done', nextCommands({}, opened, run.given), run, journal?.file);
+    return withFailure(buildAnswer(planned, 'partial', [again], run, journal?.file), run.failure);
   }
 
   private async execution(
@@ -197,19 +207,19 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     use: MembershipUse,
     caseDir: string | undefined,
   ): Promise<Answer<MembershipChangeReport>> {
-    const { opened, plan, settings, again } = planned;
+    const { opened, plan, start, again } = planned;
     const { cluster } = opened;
     const { timeoutMs } = use;
     const startedAt = REAL_CLOCK.nowMs();
     const journal = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
     this.changing(again);
-    const newcomer = plan.steps.find((step) => step.kind === 'wait' && !step.isDone)?.target ?? '';
-    const start = newcomer === '' ? [] : startCommand(cluster.kind, settings, newcomer, planned.machine);
-    if (start.length > 0) {
-      const what = `Start ${newcomer} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up:`;
-      const advice = hostAdviceLines(plan, cluster.kind, settings, manner().errorStyle);
-      writeError([what, '', ...start.map((line) => `  ${line}`), '', ...advice, '', ''].map(escapeControl).join('\n'));
+    const isStartedNow = start !== null && plan.steps.some((step) => step.kind === 'wait' && !step.isDone);
+    if (isStartedNow) {
+      const what = `Start ${start.name} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up.`;
+      const advice = startAdviceLines(start, productNamed(cluster.kind), manner().errorStyle);
+      writeError([what, ...advice, '', ''].map(escapeControl).join('\n'));
     }
+    const shown = isStartedNow ? { ...planned, start: null } : planned;
     const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_CLOCK };
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
     const saysItAll = run.failure !== null && (changedNothing(run.failure) || plan.steps.length === 1);
@@ -222,16 +232,47 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
     if (failure === null) {
       const third = use.awaits === undefined && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
-      return buildAnswer(planned, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
+      return buildAnswer(shown, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
     }
     const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
-    const answer = buildAnswer(planned, 'partial', [resume], whole, journal?.file);
-    const fix = failure instanceof InspectorError ? failure.hint : '';
-    return {
-      ...answer,
-      findings: [...(answer.findings ?? []), finding(findingRule(failure), 'error', failure.message, { fix })],
-    };
+    return withFailure(buildAnswer(shown, 'partial', [resume], whole, journal?.file), failure);
   }
+}
+
+function withFailure<T>(answer: Answer<T>, failure: Error): Answer<T> {
+  const fix = failure instanceof InspectorError ? failure.hint : '';
+  const found = finding(findingRule(failure), 'error', failure.message, { fix });
+  return {
+    ...answer,
+    findings: [...(answer.findings ?? []), found],
+    *screen(style) {
+      yield* answer.screen(style);
+      if (fix !== '') yield* hang(style, '  ', fix);
+    },
+  };
+}
+
+/**
+ * Returns null if the operator starts the new member. That is also so if it is on none of the hosts of a profile, which
+ * may be older than the new member.
+ * @throws {InspectorError} When it is on none of the hosts that `--host` names.
+ */
+async function findHostChange(
+  { joining }: MembershipUse,
+  { hosts }: OpenedCluster,
+  list: MemberList,
+  flags: FlagValues,
+): Promise<HostChange | null> {
+  if (joining === undefined || hosts === null) return null;
+  const { planOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
+  const change = await planOnHosts(joining, joining.old, list, { ...hosts, ...joinOptions(flags) });
+  if (change !== null || (flags.host === undefined && joining.address !== undefined)) return change;
+  const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);
+  if (unusable !== undefined) throw unusable.error;
+  throw new UsageError(
+    `${joining.id} is not the name of a usable host, nor of the server on one`,
+    'Add the host of the new member to --host. Its server must be installed and configured there',
+  );
 }
 
 function openJournal({ clusterId, steps }: MembershipPlan, change: ToolCommand, caseDir: string | undefined) {
@@ -262,10 +303,10 @@ async function caughtUp(
 
 /** @param run Null where nothing was run. */
 function buildAnswer(
-  { opened, plan, settings, machine, isAsked }: Planned,
+  { opened, plan, settings, start, onHosts, isAsked }: Planned,
   state: ChangeState,
   next: Command[],
-  run: RunReport | null = null,
+  run: (RunReport & { outcome?: HostOutcome }) | null = null,
   journal: string | null = null,
 ): Answer<MembershipChangeReport> {
   const { kind } = opened.cluster;
@@ -282,9 +323,6 @@ function buildAnswer(
   const hasStarted =
     (state === 'already' && productNamed(kind).membership.joinsByItself) ||
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
-  // The new member has the name that the operator gave. Its start command uses that for its file names.
-  const newcomer = planned.find((step) => step.kind === 'add-learner')?.target ?? 'new';
-  const start = hasStarted ? [] : startCommand(kind, settings, newcomer, machine);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
   const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan))];
   return {
@@ -294,8 +332,11 @@ function buildAnswer(
     exits: state === 'partial' ? [EXIT.partial] : [],
     next,
     *screen(style) {
-      yield* membershipChangeLines({ plan, state, kind, run, needsConfirm, start, findings }, style);
-      if (!opened.isLab) yield* hostAdviceLines(plan, kind, start.length === 0 ? [] : settings, style);
+      yield* membershipChangeLines({ plan, state, kind, run, needsConfirm, findings }, style);
+      const product = productNamed(kind);
+      if (onHosts !== null && state !== 'already') yield* hostChangeLines(onHosts, run?.outcome ?? null, style);
+      if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
+      if (start !== null && !hasStarted) yield* startAdviceLines(start, product, style);
     },
   };
 }
@@ -327,11 +368,32 @@ export function settingsFor(
 ): string[] {
   if (request.kind !== 'add' && request.kind !== 'replace') return [];
   const { id, name, address } = request;
+  return joinSettings(kind, listAtStart(request, list), { id, name, address }, reached);
+}
+
+/** A member that is down leaves before the newcomer starts: then it is no longer in the list that etcd compares. */
+function listAtStart(request: MembershipRequest, list: MemberList): MemberList {
   const old = request.kind === 'replace' ? memberNamed(list, request.old) : undefined;
-  // A member that is down leaves before the newcomer starts: then it is no longer in the list that etcd compares.
-  const members =
-    old !== undefined && !old.healthy ? list.members.filter((member) => member.id !== old.id) : list.members;
-  return joinSettings(kind, { ...list, members }, { id, name, address }, reached);
+  return old === undefined || old.healthy ? list : { ...list, members: list.members.filter(({ id }) => id !== old.id) };
+}
+
+/** @param from A file with the settings of a server, in whose form the changes are written. */
+async function adviseStart(
+  request: MembershipRequest,
+  list: MemberList,
+  settings: readonly string[],
+  { cluster: { kind }, tls }: OpenedCluster,
+  from: string | undefined,
+): Promise<StartAdvice | null> {
+  if (request.kind !== 'add' && request.kind !== 'replace') return null;
+  const { membership } = productNamed(kind);
+  const { id, name } = request;
+  const others = listAtStart(request, list);
+  const fitted = from === undefined ? [] : await fitChanges(kind, from, membership.joinChanges(others, request));
+  const changes = fitted.length > 0 ? fitted : membership.joinSteps(others, request);
+  // With TLS, a whole command would have to invent the files, and a server is installed anyway.
+  const isInstalled = fitted.length > 0 || (changes.length > 0 && tls !== null);
+  return { name, changes, command: isInstalled ? [] : startCommand(kind, settings, id, list.machine) };
 }
 
 /**
@@ -339,7 +401,7 @@ export function settingsFor(
  * because the cluster learns its name only when it starts.
  */
 function nextCommands(
-  { awaits }: MembershipUse,
+  { awaits }: Pick<MembershipUse, 'awaits'>,
   { cluster, connection }: OpenedCluster,
   given: RunReport['given'],
 ): Command[] {

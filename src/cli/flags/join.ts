@@ -29,6 +29,11 @@ export function joinOptions(flags: Values<typeof joinFlags>): {
   return { unsealCommand: flags['unseal-command'], authorityKey: file === undefined ? undefined : readKey(file) };
 }
 
+/** Several people may have to be fetched to unseal a server. */
+export function unsealWaitMs(timeoutMs: number | undefined): number {
+  return timeoutMs ?? 30 * 60_000;
+}
+
 function readKey(file: string): string {
   const pem = readTextFile(file, MAX_KEY_BYTES);
   try {

@@ -4,11 +4,13 @@ import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { commandText } from '../../engine/model/command.ts';
+import { type LiveFlagValues, profileOf } from '../cluster/live-flags.ts';
 import { textFlag } from './common.ts';
+import { joinFlags } from './join.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
 export const addressArg = Args.string({
-  description: 'Its address for other members: host:port, or the peer URL for etcd; not needed with --lab',
+  description: 'Its address for other members: host:port, or the peer URL for etcd; not needed with --lab or --host',
 });
 
 export const newMemberFlags = {
@@ -17,6 +19,7 @@ export const newMemberFlags = {
     'Data directory of the new member, if on this machine; refused with not-empty if it contains files',
   ),
   name: textFlag('<name>', 'Name of the new member (default: its id)'),
+  ...joinFlags,
 };
 
 /**
@@ -40,8 +43,8 @@ export function checkMemberId(id: string, kind: ClusterKind): string {
  * The same before the cluster is asked what it is: only etcd names members by URL.
  * @throws {UsageError} When the id is not valid there.
  */
-export function checkNewMember(id: string, address: string): void {
-  checkMemberId(id, address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
+export function checkNewMember(id: string, address: string | undefined): void {
+  checkMemberId(id, address === undefined || address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
 }
 
 /**
@@ -50,8 +53,7 @@ export function checkNewMember(id: string, address: string): void {
  */
 export async function resolveAddress(id: string, given: string | undefined, lab: string | undefined): Promise<string> {
   if (given !== undefined) return checkAddress(given);
-  if (lab === undefined)
-    throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');
+  if (lab === undefined) return missingAddress(id);
   const { readLab } = await import('../../engine/workflows/lab/lab-file.ts');
   const address = readLab(lab).members.find((member) => member.id === id)?.address;
   if (address !== undefined) return address;
@@ -59,6 +61,20 @@ export async function resolveAddress(id: string, given: string | undefined, lab:
     `the practice cluster in ${lab} has no ${id}`,
     `Start it first: ${commandText('lab start', [id], { dir: lab })}`,
   );
+}
+
+/** Like `resolveAddress`, but the address may be left to the settings on a host, which a profile may name too. */
+export async function optionalAddress(
+  id: string,
+  given: string | undefined,
+  flags: LiveFlagValues,
+): Promise<string | undefined> {
+  const hasHosts = given === undefined && (flags.host ?? (await profileOf(flags, process.env))?.host) !== undefined;
+  return hasHosts ? undefined : resolveAddress(id, given, flags.lab);
+}
+
+export function missingAddress(id: string): never {
+  throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');
 }
 
 /** @throws {UsageError} When it is neither host:port nor a URL of one. */

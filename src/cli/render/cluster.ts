@@ -15,7 +15,7 @@ import type { KvRead } from '../../engine/raft/client/kv-client.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-messages.ts';
 import { escapeBytes, escapeControl } from '../frame/escape.ts';
 import { showDuration } from '../flags/measure.ts';
-import { capitals, hang, head, paragraphs, shortList, shortTable, steps, table, unwrapped } from './screen.ts';
+import { capitals, hang, head, paragraphs, shortList, shortTable, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';
 
@@ -165,15 +165,13 @@ export interface MembershipChangeScreen {
   readonly run: Pick<RunReport, 'steps' | 'failure' | 'warnings'> | null;
   /** Whether `--confirm` is needed. */
   readonly needsConfirm: boolean;
-  /** How a joining member is started. */
-  readonly start?: readonly string[];
   /** Findings to show. The default is the warnings of the run. */
   readonly findings?: readonly Finding[];
 }
 
 /** The preview or result of a membership change: the members, the quorum before and after, and the steps. */
 export function* membershipChangeLines(screen: MembershipChangeScreen, style: Style): Lines {
-  const { plan, state, run, start = [], needsConfirm, findings = run?.warnings ?? [] } = screen;
+  const { plan, state, run, needsConfirm, findings = run?.warnings ?? [] } = screen;
   const notes = findings.filter(({ severity }) => severity === 'warn');
   const { before, after, severe } = plan;
   const word = state === 'partial' ? 'PARTLY DONE' : capitals(state);
@@ -198,8 +196,6 @@ export function* membershipChangeLines(screen: MembershipChangeScreen, style: St
   });
   if (shown.length > 1 || state === 'partial') yield* steps(style, shown);
   yield* paragraphs(style, [['stopped', run?.failure?.message ?? null]]);
-  // These lines are not wrapped, so that they can be copied.
-  yield* paragraphs(unwrapped(style), [['start it', start]]);
   const confirm = needsConfirm ? `. To continue: --confirm ${plan.clusterId.slice(0, 8)}` : '';
   yield* paragraphs(style, [
     ...notes.map(({ message, fix }) => ['note', `${message}. ${fix}`] as const),

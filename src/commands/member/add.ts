@@ -1,5 +1,12 @@
 import { Flags } from '@oclif/core';
-import { addressArg, checkNewMember, memberIdArg, newMemberFlags, resolveAddress } from '../../cli/flags/member.ts';
+import {
+  addressArg,
+  checkNewMember,
+  memberIdArg,
+  missingAddress,
+  newMemberFlags,
+  optionalAddress,
+} from '../../cli/flags/member.ts';
 import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
@@ -14,12 +21,16 @@ learner: it receives the log, but does not vote until you run member promote. Th
 The command returns when the member is healthy and has every entry committed so far. For etcd, add the member first,
 start it with the printed settings, and then run member wait.
 
+With --host, name the hosts of the members and of the new server, which must be installed and configured. The command
+then sets earlier data there aside, changes the settings, starts the server, waits and promotes it.
+
 Exits 0 if it is already a member, and 8 if it was added but did not catch up in time. Refusals (exit 4): id-reused,
 name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
     '<%= config.bin %> <%= command.id %> n4 127.0.0.1:7104 --lab ./lab --execute',
     '<%= config.bin %> <%= command.id %> n2 https://10.0.0.12:2380 --endpoint https://10.0.0.11:2379',
+    '<%= config.bin %> <%= command.id %> etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4',
   ];
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = {
@@ -31,7 +42,7 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   protected async execute() {
     const { args, flags } = await this.parse(MemberAdd);
     const { id } = args;
-    const address = await resolveAddress(id, args.address, flags.lab);
+    const address = await optionalAddress(id, args.address, flags);
     checkNewMember(id, address);
     if (flags.data !== undefined) refuseUsedDirectory(flags.data);
     return this.change(flags, {
@@ -39,9 +50,13 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
         kind: 'add',
         id,
         name: flags.name ?? id,
-        address: checkPeerAddress(kind, address),
+        address: checkPeerAddress(kind, address ?? missingAddress(id)),
       }),
-      command: command('member add', [id, address], { name: flags.name }),
+      joining: { id, name: flags.name, address, old: null },
+      command: command('member add', address === undefined ? [id] : [id, address], {
+        name: flags.name,
+        'ca-key': flags['ca-key'],
+      }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: id,
     });

@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core';
-import { addressArg, checkNewMember, newMemberFlags, resolveAddress } from '../../cli/flags/member.ts';
+import { addressArg, checkNewMember, missingAddress, newMemberFlags, optionalAddress } from '../../cli/flags/member.ts';
 import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
 import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
@@ -12,10 +12,14 @@ export default class MemberReplace extends MembershipCommand {
   static override description = `Without --execute, this command only previews the change. If the old member is up, it
 stays until the new one is a voter: the steps are add, wait, promote and remove. If it is down, it is removed first.
 
+With --host, the command also prepares and starts the new server on its host, and stops the old one. To replace a member
+whose data is lost or damaged in its place, give its name twice.
+
 After an interruption (exit 8), run the same command again. It continues where it stopped and repeats nothing.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> n2 n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
     '<%= config.bin %> <%= command.id %> n2 n4 127.0.0.1:7104 --execute --lab ./lab',
+    '<%= config.bin %> <%= command.id %> etcd-2 etcd-2 --host etcd-1,etcd-2,etcd-3',
   ];
   static override args = {
     old: Args.string({ required: true, description: 'Member to replace' }),
@@ -31,7 +35,7 @@ After an interruption (exit 8), run the same command again. It continues where i
   protected async execute() {
     const { args, flags } = await this.parse(MemberReplace);
     const id = args.new;
-    const address = await resolveAddress(id, args.address, flags.lab);
+    const address = await optionalAddress(id, args.address, flags);
     checkNewMember(id, address);
     if (flags.data !== undefined) refuseUsedDirectory(flags.data);
     return this.change(flags, {
@@ -40,9 +44,14 @@ After an interruption (exit 8), run the same command again. It continues where i
         old: args.old,
         id,
         name: flags.name ?? id,
-        address: checkPeerAddress(kind, address),
+        address: checkPeerAddress(kind, address ?? missingAddress(id)),
       }),
-      command: command('member replace', [args.old, id, address], { name: flags.name, case: flags.case }),
+      joining: { id, name: flags.name, address, old: args.old },
+      command: command('member replace', address === undefined ? [args.old, id] : [args.old, id, address], {
+        name: flags.name,
+        'ca-key': flags['ca-key'],
+        case: flags.case,
+      }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       keepsJournal: true,
     });

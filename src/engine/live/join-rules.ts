@@ -42,6 +42,16 @@ export interface JoinedCluster extends Issuing {
   readonly list: MemberList;
   /** Reaches the healthy members. */
   readonly connection: Connection;
+  /** The id and name that the operator chose for the new member. By default they come from its settings. */
+  readonly wanted?: Pick<NewMember, 'id' | 'name'> | undefined;
+}
+
+/** What an empty server becomes, and the settings for that. They also suit every later start. */
+export interface JoinSettings {
+  readonly member: NewMember;
+  readonly changes: NewSettings;
+  /** Changes that the server can do without if they cannot be made, as when a script sets them. */
+  readonly precautions?: NewSettings;
 }
 
 /** How a sealed server gets its keys. */
@@ -66,8 +76,7 @@ export interface JoinRules {
     server: InstalledServer,
     first: Issuing & { readonly memberId?: MemberId | null | undefined },
   ): Promise<NewSettings>;
-  /** The member that an empty server becomes, and the settings to change for that. They also suit every later start. */
-  joinSettings(server: InstalledServer, cluster: JoinedCluster): Promise<{ member: NewMember; changes: NewSettings }>;
+  joinSettings(server: InstalledServer, cluster: JoinedCluster): Promise<JoinSettings>;
   /** Creates the data directory after the settings were changed. Null if the server does that itself. */
   readonly initialise: ((server: InstalledServer) => Promise<void>) | null;
   /**

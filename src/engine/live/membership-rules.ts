@@ -1,3 +1,4 @@
+import type { ManualStep } from '../model/old-members.ts';
 import type { MemberId } from '../raft/core/types.ts';
 import type { MemberList } from './member-list.ts';
 
@@ -38,6 +39,15 @@ export interface MembershipRules {
    * @param machine The state machine, for a product that can run several.
    */
   startCommand(settings: readonly string[], id: MemberId, machine?: string): string[];
+  /** The parts of that command that this tool cannot know. It completes the sentence "These are guesses: …". */
+  readonly guesses: string;
+  /** What has to change in the settings of an installed server, by the names of the settings. Null removes one. */
+  joinChanges(list: MemberList, member: NewMember): Record<string, string | null>;
+  /**
+   * The same changes as steps with lines to paste, for the usual ways in which the product is configured. Empty if the
+   * start command already shows them.
+   */
+  joinSteps(list: MemberList, member: NewMember): ManualStep[];
 }
 
 /** Joins lines into one shell command with backslashes. */

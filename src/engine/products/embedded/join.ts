@@ -1,12 +1,15 @@
 import { X509Certificate } from 'node:crypto';
 import path from 'node:path/posix';
 import { UsageError } from '../../errors.ts';
-import type { InstalledServer, Issuing, JoinRules } from '../../live/join-rules.ts';
+import type { InstalledServer, Issuing, JoinRules, NewSettings } from '../../live/join-rules.ts';
+import type { MemberList } from '../../live/member-list.ts';
+import type { NewMember } from '../../live/membership-rules.ts';
 import { reissueMember } from '../../raft/adapters/certificates.ts';
 import { formatIdentityUri } from '../../raft/adapters/grpc/credentials.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { type NodeConfig, parseNodeConfig } from '../../raft/node/config.ts';
 import { recoveredId } from '../../raft/storage/bootstrap.ts';
+import { joinChanges } from './membership.ts';
 
 export const joinRules: JoinRules = {
   async identity(server) {
@@ -22,29 +25,20 @@ export const joinRules: JoinRules = {
     );
   },
   async firstSettings(server, { memberId, ...issuing }) {
-    const config = await readConfig(server);
     if (memberId == null) return new Map();
     // Without a generation in the settings, that of the data directory applies.
-    const generation = /-g(\d+)(?:-\d+)?$/.exec(memberId)?.[1] ?? null;
-    return new Map([
-      ...(await identitySettings(server, config, memberId, issuing)),
-      ['generation', generation],
-      ['lineageId', null],
-    ]);
-  },
-  async joinSettings(server, { list, ...issuing }) {
+    const generation = Number(/-g(\d+)(?:-\d+)?$/.exec(memberId)?.[1] ?? 1);
     const config = await readConfig(server);
-    const { generation = 1, lineageId = null } = list;
+    return settingsFor(server, config, { generation }, memberFor(config, memberId), issuing);
+  },
+  async joinSettings(server, { list, wanted, ...issuing }) {
+    const config = await readConfig(server);
     const used = new Set([...list.removedIds, ...list.members.map(({ id }) => id)]);
-    const id = used.has(config.member.id) ? recoveredId(config.member.id, generation, used) : config.member.id;
-    return {
-      member: { id, name: nameFor(config, id), address: config.advertise },
-      changes: new Map([
-        ...(await identitySettings(server, config, id, issuing)),
-        ['generation', generation > 1 ? String(generation) : null],
-        ['lineageId', generation > 1 ? lineageId : null],
-      ]),
-    };
+    const id = used.has(config.member.id)
+      ? recoveredId(config.member.id, list.generation ?? 1, used)
+      : config.member.id;
+    const member = { ...memberFor(config, id), ...wanted };
+    return { member, changes: await settingsFor(server, config, list, member, issuing) };
   },
   initialise: (server) => server.runProgram(['node', 'init', '--config', configFile(server)]),
   introduce: null,
@@ -62,26 +56,19 @@ async function readConfig(server: InstalledServer): Promise<NodeConfig> {
   return parseNodeConfig(file, text, hostname);
 }
 
-function nameFor({ member }: NodeConfig, id: MemberId): string {
-  return member.name === member.id ? id : member.name;
+function memberFor({ member, advertise }: NodeConfig, id: MemberId): NewMember {
+  return { id, name: member.name === member.id ? id : member.name, address: advertise };
 }
 
-/** The settings of a member that is not a founder, under the id `id`. */
-async function identitySettings(
+async function settingsFor(
   server: InstalledServer,
   config: NodeConfig,
-  id: MemberId,
+  lineage: Pick<MemberList, 'generation' | 'lineageId'>,
+  member: NewMember,
   issuing: Issuing,
-): Promise<[string, string | null][]> {
-  return [
-    ['member.id', id],
-    ['member.name', nameFor(config, id)],
-    // The address may have come from initialMembers.
-    ['advertise', config.advertise],
-    ['initialMembers', null],
-    ['join', 'true'],
-    ...(await certificateSettings(server, config, id, issuing)),
-  ];
+): Promise<NewSettings> {
+  const certificate = await certificateSettings(server, config, member.id, issuing);
+  return new Map([...Object.entries(joinChanges(lineage, member)), ...certificate]);
 }
 
 /**

@@ -17,7 +17,26 @@ export const membership: MembershipRules = {
   beforeRemoval: null,
   joinSettings,
   startCommand,
+  guesses: 'the data directory, and the names of the certificate and key files',
+  joinChanges,
+  joinSteps: () => [],
 };
+
+/** The address is written down, because it may have come from `initialMembers`. */
+export function joinChanges(
+  { generation = 1, lineageId }: Pick<MemberList, 'generation' | 'lineageId'>,
+  { id, name, address }: NewMember,
+): Record<string, string | null> {
+  return {
+    'member.id': id,
+    'member.name': name,
+    advertise: address,
+    initialMembers: null,
+    join: 'true',
+    generation: generation > 1 ? String(generation) : null,
+    lineageId: generation > 1 ? (lineageId ?? null) : null,
+  };
+}
 
 function joinSettings(list: MemberList, { id, name, address }: NewMember): string[] {
   return [

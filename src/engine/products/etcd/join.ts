@@ -6,7 +6,7 @@ import {
   type JoinRules,
 } from '../../live/join-rules.ts';
 import { firstSetting } from '../../model/host-rules.ts';
-import { joinChanges } from './membership.ts';
+import { membership } from './membership.ts';
 
 export const joinRules: JoinRules = {
   identity: async (server) => identity(server),
@@ -15,15 +15,17 @@ export const joinRules: JoinRules = {
   newIdentityRisk: async () => null,
   // With force-new-cluster, the next restart would drop the members that have joined meanwhile.
   firstSettings: async ({ settings }) => differingSettings(settings, { 'force-new-cluster': null }),
-  async joinSettings(server, { list }) {
-    const { name, address } = identity(server);
+  async joinSettings(server, { list, wanted }) {
+    const { address, ...configured } = identity(server);
+    const name = wanted?.name ?? configured.name;
     if (address === null)
       throw new UsageError(
         `${server.foundIn} on ${server.host} does not say at which URL the other members reach etcd`,
         'Set initial-advertise-peer-urls there, and run the command again',
       );
     const member = { id: name, name, address };
-    return { member, changes: differingSettings(server.settings, joinChanges(list, member)) };
+    const changes = { ...membership.joinChanges(list, member), ...(name !== configured.name && { name }) };
+    return { member, changes: differingSettings(server.settings, changes) };
   },
   initialise: null,
   introduce: null,

@@ -1,3 +1,4 @@
+import net from 'node:net';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import { continueLines, type MembershipRules, type NewMember } from '../../live/membership-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
@@ -13,6 +14,21 @@ export const membership: MembershipRules = {
   beforeRemoval: null,
   joinSettings,
   startCommand: (settings) => continueLines(['etcd', ...settings.map((flag) => `  ${flag}`)]),
+  guesses: 'the data directory, the client port, and the names of any certificate files',
+  joinChanges,
+  joinSteps(list, member) {
+    const cluster = initialCluster(list, member);
+    return [
+      {
+        text: 'With its old settings it may found a new, empty cluster. In an environment file, set:',
+        command: `ETCD_INITIAL_CLUSTER=${shellQuote(cluster)}\nETCD_INITIAL_CLUSTER_STATE=existing`,
+      },
+      {
+        text: 'Or, in a static pod manifest or a unit, set:',
+        command: `--initial-cluster=${cluster}\n--initial-cluster-state=existing`,
+      },
+    ];
+  },
 };
 
 /** etcd compares `--initial-cluster` with its member list, so it must name every member with exactly the stored peer URLs. */
@@ -25,7 +41,7 @@ function initialCluster({ members }: MemberList, { name, address }: NewMember): 
 }
 
 /** The settings that make an installed etcd join. It refuses to start with both a discovery and `--initial-cluster`. */
-export function joinChanges(list: MemberList, member: NewMember): Record<string, string | null> {
+function joinChanges(list: MemberList, member: NewMember): Record<string, string | null> {
   return {
     'initial-cluster': initialCluster(list, member),
     'initial-cluster-state': 'existing',
@@ -52,12 +68,19 @@ function joinSettings(list: MemberList, { name, address }: NewMember): string[] 
     `--initial-cluster ${shellQuote(initialCluster(list, { id: name, name, address }))}`,
     '--initial-cluster-state existing',
     `--initial-advertise-peer-urls ${shellQuote(address)}`,
-    `--listen-peer-urls ${shellQuote(address)}`,
+    `--listen-peer-urls ${shellQuote(listenUrl(address))}`,
     `--advertise-client-urls ${shellQuote(clients)}`,
-    `--listen-client-urls ${shellQuote(clients)}`,
+    `--listen-client-urls ${shellQuote(listenUrl(clients))}`,
     ...(clients.startsWith('https:') ? certificates('') : []),
     ...(address.startsWith('https:') ? certificates('peer-') : []),
   ];
+}
+
+/** etcd listens only on addresses, so a host name becomes all addresses of the machine, or loopback if it names that. */
+function listenUrl(advertised: string): string {
+  const url = new URL(advertised);
+  if (net.isIP(url.hostname.replaceAll(/[[\]]/g, '')) !== 0) return advertised;
+  return `${url.protocol}//${/(?:^|\.)localhost$/.test(url.hostname) ? '127.0.0.1' : '0.0.0.0'}:${effectivePort(url)}`;
 }
 
 /**

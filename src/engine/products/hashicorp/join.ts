@@ -11,10 +11,11 @@ import {
 import { firstSetting } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
+import { joinAddress, splitAddress } from '../../system/route.ts';
 import { type HashicorpKind, openApi, parseAnswer } from './live/api.ts';
+import { NO_BOOTSTRAP } from './membership.ts';
 
 const ASK_MS = 3000;
-const NO_BOOTSTRAP = { bootstrap: null, 'bootstrap-expect': null };
 
 /** Returns the first answer of the endpoints, or null if there is none. */
 async function ask(
@@ -36,11 +37,7 @@ async function read<T>(schema: z.ZodType<T>, answer: Promise<HttpAnswer | null>)
 }
 
 function hostOf(address: string): string {
-  return /^\[(.*)\]|^([^:]*):\d+$/.exec(address)?.slice(1).find(Boolean) ?? address;
-}
-
-function withPort(host: string, port: string | number): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`;
+  return splitAddress(address).host;
 }
 
 /** The first of these settings, unless it is a wildcard or a template that only the server can resolve. */
@@ -76,11 +73,12 @@ function gossipRules(gossip: Gossip): JoinRules {
       .filter(({ healthy, isLeader }) => healthy || isLeader)
       .map(({ name, addresses: [address = ''] }) => {
         const found = known.find((other) => other.name === name);
-        return { name, address: withPort(found?.addr ?? hostOf(address), found?.port ?? gossip.port) };
+        return { name, address: joinAddress(found?.addr ?? hostOf(address), found?.port ?? gossip.port) };
       });
   };
+  // Before they found a cluster, servers ask each other for an existing one. It takes three empty ones to miss it.
   const mayFoundCluster = async ({ settings }: InstalledServer): Promise<boolean> =>
-    settings.get('bootstrap') === 'true' || Number(settings.get('bootstrap-expect') ?? 0) > 0;
+    settings.get('bootstrap') === 'true' || ['1', '2'].includes(settings.get('bootstrap-expect') ?? '');
   return {
     identity: gossip.identity,
     mayFoundCluster,
@@ -89,13 +87,16 @@ function gossipRules(gossip: Gossip): JoinRules {
     firstSettings: async () => new Map(),
     async joinSettings(server, cluster) {
       const [{ name, address }, members] = await Promise.all([gossip.identity(server), findMembers(cluster)]);
-      const changes = new Map((await mayFoundCluster(server)) ? differingSettings(server.settings, NO_BOOTSTRAP) : []);
+      const noBootstrap = differingSettings(server.settings, NO_BOOTSTRAP);
+      const isNeeded = await mayFoundCluster(server);
+      const precautions = new Map(isNeeded ? [] : noBootstrap);
       // A server that leaves when it is stopped forgets the others, so the settings must name one that lives.
       const named = (server.settings.get('retry-join') ?? '').split(',').map((entry) => hostOf(entry.trim()));
       const isNamed = (member: (typeof members)[number]): boolean =>
         named.includes(hostOf(member.address)) || named.includes(member.name);
-      if (!members.some(isNamed)) changes.set('retry-join', members.map((member) => member.address).join(','));
-      return { member: { id: name ?? '', name: name ?? '', address: address ?? '' }, changes };
+      if (!members.some(isNamed)) precautions.set('retry-join', members.map((member) => member.address).join(','));
+      const member = { id: name ?? '', name: name ?? '', address: address ?? '' };
+      return { member, changes: isNeeded ? noBootstrap : new Map(), precautions };
     },
     initialise: null,
     // retry_join tries its addresses in turn, and waits 10 s for each host that is off the network.
@@ -118,7 +119,9 @@ const consul = gossipRules({
       name: firstSetting(settings, 'node', 'node-name') ?? (await server.hostname()),
       id: firstSetting(settings, 'node-id')?.toLowerCase() ?? null,
       address:
-        host === null ? null : withPort(hostOf(host), firstSetting(settings, 'server-port', 'ports.server') ?? 8300),
+        host === null
+          ? null
+          : joinAddress(hostOf(host), Number(firstSetting(settings, 'server-port', 'ports.server') ?? 8300)),
     };
   },
   joinPath: (address) => `/v1/agent/join/${address}`,
@@ -131,11 +134,12 @@ const nomad = gossipRules({
     const { settings } = server;
     const address = literalAddress(server, 'advertise.rpc', 'addresses.rpc', 'bind', 'bind-addr');
     const name = firstSetting(settings, 'node', 'name') ?? (await server.hostname());
-    const hasPort = address !== null && /(?:^[^:]*|\]):\d+$/.test(address);
+    const hasPort = address !== null && splitAddress(address).port !== 0;
     return {
       name: `${name}.${firstSetting(settings, 'region') ?? 'global'}`,
       id: null,
-      address: address === null || hasPort ? address : withPort(hostOf(address), settings.get('ports.rpc') ?? 4647),
+      address:
+        address === null || hasPort ? address : joinAddress(hostOf(address), Number(settings.get('ports.rpc') ?? 4647)),
     };
   },
   joinPath: (address) => `/v1/agent/join?address=${encodeURIComponent(address)}`,
@@ -195,7 +199,7 @@ async function joinVault(
   // server only goes back to that server.
   const { settings } = server;
   const [certificate, key] = await Promise.all(
-    ['tls-cert-file', 'tls-key-file'].map(async (name) => {
+    ['listener.tls_cert_file', 'listener.tls_key_file'].map(async (name) => {
       const file = firstSetting(settings, name);
       return file === null || own.tls === null ? null : await server.readFile(file);
     }),

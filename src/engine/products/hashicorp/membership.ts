@@ -11,11 +11,31 @@ const AUTOPILOT = {
   hasPeerUrls: false,
   rejoinMs: 12_000,
 };
+/** Nomad has no flag for its ports, so the start command writes this file. */
+const PORT_FILE = /^-config rpc-(\d+)\.hcl$/;
+export const NO_BOOTSTRAP = { bootstrap: null, 'bootstrap-expect': null };
 const LOOPBACK_HOST = /^(?:localhost|\[::1\]|127(?:\.\d{1,3}){3})$/;
 
 export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {
-  consul: gossipRules('consul', 'Run consul leave on it; that removes it as well'),
-  nomad: gossipRules('nomad', 'Stop its agent first'),
+  consul: gossipRules('consul', {
+    beforeRemoval: 'Run consul leave on it; that removes it as well',
+    identify: (name, datacenter, port) => [
+      `-node ${shellQuote(name)}`,
+      ...(datacenter === null ? [] : [`-datacenter ${shellQuote(datacenter)}`]),
+      ...(port === 8300 ? [] : [`-server-port ${port}`]),
+    ],
+    enclose: (setting) => setting,
+  }),
+  nomad: gossipRules('nomad', {
+    beforeRemoval: 'Stop its agent first',
+    identify: (name, region, port) => [
+      // Nomad appends the region to the name.
+      `-node ${shellQuote(region !== null && name.endsWith(`.${region}`) ? name.slice(0, -region.length - 1) : name)}`,
+      ...(region === null ? [] : [`-region ${shellQuote(region)}`]),
+      ...(port === 4647 ? [] : [`-config rpc-${port}.hcl`]),
+    ],
+    enclose: (setting) => `server { server_join { ${setting} } }`,
+  }),
   vault: {
     ...AUTOPILOT,
     // Vault takes its id from its configuration, and only a node without data can join.
@@ -26,21 +46,53 @@ export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {
       'vault operator unseal',
     ],
     startCommand: (settings, id) => [`vault server -config ${shellQuote(`${id}.hcl`)}`, ...settings],
+    guesses: 'the names of the files, and that VAULT_ADDR names the new node',
+    joinChanges: () => ({}),
+    joinSteps: () => [],
   },
 };
 
 /** Consul and Nomad servers find each other by gossip, which also brings back a removed server that still runs. */
-function gossipRules(program: string, beforeRemoval: string): MembershipRules {
+function gossipRules(
+  program: 'consul' | 'nomad',
+  own: Pick<MembershipRules, 'beforeRemoval'> & {
+    /** The flags that name the server, its cluster and its Raft port. */
+    identify(name: string, cluster: string | null, port: number): string[];
+    /** Puts a setting into the block that holds `retry_join`. */
+    enclose(setting: string): string;
+  },
+): MembershipRules {
   return {
     ...AUTOPILOT,
-    beforeRemoval,
-    joinSettings: (list, { name, address }) => [
-      `-node ${shellQuote(name)}`,
-      `-data-dir ${shellQuote(`${name}.data`)}`,
-      `-bind ${shellQuote(address.replace(/:\d+$/, ''))}`,
-      ...otherHosts(list, address).map((host) => `-retry-join ${shellQuote(host)}`),
+    beforeRemoval: own.beforeRemoval,
+    guesses: 'the data directory, the usual ports for gossip and clients, and that gossip is not encrypted',
+    joinSettings(list, { name, address }) {
+      const [, host = address, port = '0'] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+      return [
+        // Without the right to read the agent, the cluster is known only by the name of its product.
+        ...own.identify(name, list.clusterId === program ? null : list.clusterId, Number(port)),
+        // Nomad accepts only an absolute path.
+        `-data-dir "$PWD"/${shellQuote(`${name}.data`)}`,
+        `-bind ${shellQuote(host)}`,
+        ...otherHosts(list, address).map((other) => `-retry-join ${shellQuote(other)}`),
+      ];
+    },
+    startCommand(settings) {
+      const port = settings.map((flag) => PORT_FILE.exec(flag)?.[1]).find(Boolean);
+      return [
+        ...(port === undefined ? [] : [`echo 'ports { rpc = ${port} }' > rpc-${port}.hcl`]),
+        ...continueLines([`${program} agent -server`, ...settings.map((flag) => `  ${flag}`)]),
+      ];
+    },
+    joinChanges: (list, { address }) => ({ ...NO_BOOTSTRAP, 'retry-join': otherHosts(list, address).join(',') }),
+    joinSteps: (list, { address }) => [
+      {
+        text:
+          'With bootstrap or bootstrap_expect, servers without data may found a new, empty cluster. Remove these two ' +
+          'from its configuration, and make sure that it names the running servers:',
+        command: own.enclose(`retry_join = ${JSON.stringify(otherHosts(list, address))}`),
+      },
     ],
-    startCommand: (settings) => continueLines([`${program} agent -server`, ...settings.map((flag) => `  ${flag}`)]),
   };
 }
 

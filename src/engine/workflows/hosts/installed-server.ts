@@ -8,7 +8,7 @@ const CREATE_FILE = 'umask 022; cat >"$1.new" && { sync "$1.new" 2>/dev/null || 
 const RUN_AS = 'user=$1; shift; cd /; [ -n "$user" ] || exec "$@"; exec sudo -n -u "$user" -- "$@"';
 
 /** Gives the rules of a product their view of a server on a host. */
-export function installedServer({ host, foundIn, settings, program, data }: HostServer): InstalledServer {
+export function installedServer({ host, foundIn, settings, program, data, locate }: HostServer): InstalledServer {
   const failure = (what: string, { stderr }: { stderr: string }): CheckFailedError =>
     new CheckFailedError(
       `${what} on ${host.name}: ${stderr.trim().split('\n')[0]?.trim() || 'no reason was given'}`,
@@ -20,13 +20,13 @@ export function installedServer({ host, foundIn, settings, program, data }: Host
     settings,
     hostname: async () => (await host.run('uname -n', [], { asLoginUser: true })).stdout.trim(),
     async readFile(file) {
-      const result = await host.run(READ_FILE, [file]);
+      const result = await host.run(READ_FILE, [locate(file)]);
       if (result.code === MISSING) return null;
       if (result.code !== 0) throw failure(`${file} cannot be read`, result);
       return result.stdout;
     },
     async createFile(file, text) {
-      const result = await host.run(CREATE_FILE, [file], { input: [Buffer.from(text)] });
+      const result = await host.run(CREATE_FILE, [locate(file)], { input: [Buffer.from(text)] });
       if (result.code !== 0) throw failure(`${file} cannot be written`, result);
     },
     async runProgram(args) {

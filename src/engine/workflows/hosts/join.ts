@@ -1,4 +1,4 @@
-import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
+import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
 import { measureData, setDataAside } from '../../hosts/data.ts';
 import { HostError } from '../../hosts/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
@@ -55,6 +55,8 @@ export interface JoinOptions extends StartOptions {
   readonly members: readonly HostServer[];
   /** Under this id the host keeps the settings that are changed. */
   readonly changeId: string;
+  /** The id and name of the new member, if they should not come from its settings. */
+  readonly wanted?: JoinedCluster['wanted'];
 }
 
 export interface Joined {
@@ -163,6 +165,7 @@ class Join {
     const isMember = own.state === 'serving' && listed.some(({ id }) => id === own.memberId);
     const isStray =
       own.state === 'removed' ||
+      (own.isLeader && !listed.some(({ isLeader }) => isLeader)) ||
       (await this.rules.mayFoundCluster(installedServer(server))) ||
       (listed.length === 0 && !joinsByItself) ||
       (startsBeforeAdd && !listed.some(({ id }) => id === this.identity.id));
@@ -183,9 +186,17 @@ class Join {
     const { joinsByItself, startsBeforeAdd } = server.product.membership;
     await this.removeOld();
     const installed = installedServer(server);
-    const { member, changes } = await rules.joinSettings(installed, await this.describeCluster());
-    this.changedFiles = await applySettings(server, options.changeId, changes);
+    const { member, changes, precautions = [] } = await rules.joinSettings(installed, await this.describeCluster());
+    const files = await applySettings(server, options.changeId, changes);
+    for (const precaution of precautions)
+      try {
+        files.push(...(await changeSettings(server, options.changeId, new Map([precaution]))));
+      } catch (error) {
+        if (!(error instanceof CheckFailedError)) throw error;
+      }
+    this.changedFiles = [...new Set(files)];
     if (startsBeforeAdd) this.identity = member;
+    else if (!joinsByItself) this.identity = { ...this.identity, name: member.name };
     await rules.initialise?.(installed);
     if (!joinsByItself && !startsBeforeAdd) await this.add(member);
     await this.start();
@@ -319,11 +330,11 @@ class Join {
   }
 
   private async describeCluster(): Promise<JoinedCluster> {
-    const { access, members, authorityKey } = this.options;
+    const { access, members, authorityKey, wanted } = this.options;
     const [list, connection] = await Promise.all([this.list(), access.connection(members)]);
     const own = this.findOwn(list);
     const others = list.members.filter((member) => !own.includes(member));
-    return { list: { ...list, members: others }, connection, authorityKey };
+    return { list: { ...list, members: others }, connection, authorityKey, wanted };
   }
 
   /** The members that have the id, the name or the address of this server. */

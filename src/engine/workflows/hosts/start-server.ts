@@ -5,6 +5,7 @@ import { CheckFailedError, UnreachableError } from '../../errors.ts';
 import type { Connection } from '../../live/connection.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import type { Issuing, SealRules } from '../../live/join-rules.ts';
+import type { ManualStep } from '../../model/old-members.ts';
 import { runShell } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
 import { type ClusterAccess, withoutRoute } from './access.ts';
@@ -19,6 +20,8 @@ export interface StartOptions extends Issuing {
   readonly unsealTimeoutMs?: number | undefined;
   /** Says what is being waited for. */
   readonly progress?: ((text: string) => void) | undefined;
+  /** Is called once for each server that the operator has to unseal. Without it, the command is part of `progress`. */
+  readonly instruct?: ((step: Required<ManualStep>) => void) | undefined;
 }
 
 /** A server that was started is no longer running. */
@@ -97,7 +100,7 @@ export async function waitUntilServing(
     if (request !== null) {
       keysEndAt ??= performance.now() + (options.unsealTimeoutMs ?? options.timeoutMs);
       if (performance.now() >= keysEndAt)
-        throw new UnreachableError(request, 'Then run the command again, or give it --unseal-command');
+        throw new UnreachableError(request, 'Unseal it and run the command again, or add --unseal-command');
       endsAt = performance.now() + options.timeoutMs;
     }
     if (performance.now() >= endsAt)
@@ -114,17 +117,23 @@ let unsealing: Promise<unknown> = Promise.resolve();
 
 /** Returns a step for a sealed server, which runs the operator's command or returns what the operator has to type. */
 function unsealer(server: HostServer, seal: SealRules, options: StartOptions): () => Promise<string | null> {
-  const { access, unsealCommand } = options;
+  const { access, unsealCommand, instruct } = options;
   const where = `${server.product.title} on ${server.host.name}`;
   let attempts = 0;
+  let hasInstructed = false;
   let ranAt = Number.NEGATIVE_INFINITY;
   return async () => {
     const own = await access.connection([server]);
     const keys = await seal.missingKeys(own);
     if (keys === null) return null;
     const count = `${keys.given} of ${keys.needed} ${keys.needed === 1 ? 'key' : 'keys'}`;
-    if (unsealCommand === undefined)
-      return `${where} is sealed (${count}). Type in another terminal, once for each key: ${seal.command(toUrl(access.endpoint(server), own))}`;
+    if (unsealCommand === undefined) {
+      const command = seal.command(toUrl(access.endpoint(server), own));
+      const text = `${where} is sealed. Type this in another terminal, once for each key:`;
+      if (!hasInstructed) instruct?.({ text, command });
+      hasInstructed = true;
+      return `${where} is sealed and has ${count}${instruct === undefined ? `. Type once for each key: ${command}` : ''}`;
+    }
     if (performance.now() - ranAt < UNSEAL_AGAIN_MS && keys.given === 0) return null;
     if (attempts++ === UNSEAL_ATTEMPTS)
       throw new CheckFailedError(

@@ -3,6 +3,8 @@ import { RefusedError, UsageError } from '../../errors.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { NewMember, Reached } from '../../live/membership-rules.ts';
+import { showList } from '../../model/measure-words.ts';
+import type { ManualStep } from '../../model/old-members.ts';
 import { productNamed } from '../../products/index.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { isNotData } from '../../system/not-data.ts';
@@ -15,6 +17,29 @@ export function joinSettings(kind: ClusterKind, list: MemberList, member: NewMem
 /** The command that starts a new member, as lines that can be pasted together. It is empty if there are no settings. */
 export function startCommand(kind: ClusterKind, settings: readonly string[], id: MemberId, machine?: string): string[] {
   return settings.length === 0 ? [] : productNamed(kind).membership.startCommand(settings, id, machine);
+}
+
+/** Writes the changes for a new member in the form of a file with settings, which may be that of another member. */
+export async function fitChanges(
+  kind: ClusterKind,
+  file: string,
+  changes: Readonly<Record<string, string | null>>,
+): Promise<ManualStep[]> {
+  const [{ readSettings }, { renderSettings, settingsForm }] = await Promise.all([
+    import('../../places/from.ts'),
+    import('../hosts/settings/render.ts'),
+  ]);
+  const { settings, origin } = await readSettings(file);
+  const { form, file: holder } = settingsForm(kind, origin);
+  const lines = renderSettings(kind, form, new Map(Object.entries(changes)));
+  if (lines.length === 0) return [];
+  // The settings of a file that is its own format are not all read, so any of them may be there.
+  const removed = Object.keys(changes).filter(
+    (name) => changes[name] === null && (settings.has(name) || form === 'yaml'),
+  );
+  const removal = removed.length === 0 ? '' : ` remove ${showList(removed)} if present, and`;
+  const text = `With its old settings it may found a new, empty cluster. In its ${holder ?? file},${removal} set:`;
+  return [{ text, command: lines.join('\n') }];
 }
 
 /** @throws {UsageError} When the address is a URL and the product expects host:port, or the other way round. */

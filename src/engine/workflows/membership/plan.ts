@@ -33,7 +33,7 @@ export interface MembershipPlan {
 
 /** The change that the operator asked for. */
 export type MembershipRequest =
-  | ({ readonly kind: 'add' } & NewMember)
+  | ({ readonly kind: 'add'; readonly promotes?: boolean } & NewMember)
   | { readonly kind: 'promote'; readonly id: MemberId }
   | { readonly kind: 'remove'; readonly id: MemberId }
   | { readonly kind: 'update'; readonly id: MemberId; readonly address: string }
@@ -105,7 +105,7 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
   });
   const add = (joining: NewMember): PlannedStep => {
     const known = memberOf(list, joining.id);
-    // A replaced member that is down is removed first, which frees its name.
+    // A replaced member that is down is removed first, which frees its name and its address.
     const leaving = request.kind === 'replace' && memberOf(list, request.old)?.healthy === false ? request.old : null;
     const namesake = assignsIds
       ? list.members.find((member) => member.id !== joining.id && member.id !== leaving && member.name === joining.name)
@@ -123,7 +123,10 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
         `Take another id, or check the address: ${commandText('member list')}`,
       );
     }
-    refuseAddressInUse(joining.address, joining.id, list);
+    refuseAddressInUse(joining.address, joining.id, {
+      ...list,
+      members: list.members.filter(({ id }) => id !== leaving),
+    });
     if (request.kind === 'add' && assignsIds) refuseLostDisk(request, known);
     if (known === undefined && list.removedIds.includes(joining.id)) {
       throw new RefusedError(
@@ -148,8 +151,10 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
   };
   switch (request.kind) {
     case 'add': {
-      const { kind: _kind, ...member } = request;
-      return [add(member)];
+      const { kind: _kind, promotes = false, ...member } = request;
+      if (!promotes) return [add(member)];
+      const known = memberOf(list, member.id);
+      return [add(member), waitStep(member.id, list, known?.role === 'voter' && known.healthy), promote(member.id)];
     }
     case 'promote':
       refuseUnstarted(request.id, list, assignsIds);
@@ -229,7 +234,8 @@ function waitInsteadOfJoining(steps: readonly PlannedStep[], list: MemberList): 
     if (step.kind === 'remove') return [step];
     if (steps.findIndex((other) => isJoining(other, target)) !== at) return [];
     const isDone = steps.every((other) => !isJoining(other, target) || other.isDone);
-    return [waitStep(target, list, isDone)];
+    const address = step.change?.kind === 'add-learner' ? step.change.address : undefined;
+    return [{ ...waitStep(target, list, isDone), ...(address !== undefined && { address }) }];
   });
 }
 
@@ -265,7 +271,7 @@ function refuseUnstarted(id: MemberId, list: MemberList, assignsIds: boolean): v
 function describeRequest(request: MembershipRequest): string {
   switch (request.kind) {
     case 'add':
-      return `add ${request.id} as learner`;
+      return `add ${request.id} as ${request.promotes === true ? 'voter' : 'learner'}`;
     case 'promote':
       return `make ${request.id} a voter`;
     case 'remove':
@@ -301,6 +307,8 @@ export interface PlannedStep {
   readonly title: string;
   readonly kind: MembershipChange['kind'] | 'wait';
   readonly target: MemberId;
+  /** The address of a server that joins by itself. It may get another name than the operator gave. */
+  readonly address?: string;
   /** Null for a step that only waits. */
   readonly change: MembershipChange | null;
   readonly changeId: string | null;

@@ -1,7 +1,7 @@
 import type { MemberId, LogIndex } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
-import type { ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
+import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
 import { mayPass, unlessUnreachable } from '../../live/failures.ts';
 import {
   memberOf,
@@ -39,7 +39,7 @@ interface WaitOptions extends Clock {
   readonly progress?: (text: string) => void;
 }
 
-type RunOptions = WaitOptions & { readonly journal: StepJournal };
+type RunOptions = WaitOptions & Pick<ChangeOptions, 'controlsServer'> & { readonly journal: StepJournal };
 
 export interface RunReport {
   readonly steps: readonly StepReport[];
@@ -98,7 +98,7 @@ export async function runMembership(
   return { steps: reports, failure, given, warnings };
 }
 
-function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {
+export function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {
   return { id, ...(title !== id && { title }), status, index, durationMs: Math.round(ms) };
 }
 
@@ -125,7 +125,11 @@ async function takeStep(
   options: RunOptions,
 ): Promise<Omit<ChangeOutcome, 'term'>> {
   if (step.change === null || step.changeId === null) {
-    await waitForMember(cluster, step.target, { ...options, timeoutMs: endsAt - options.nowMs() });
+    await waitForMember(cluster, step.target, {
+      ...options,
+      timeoutMs: endsAt - options.nowMs(),
+      address: step.address,
+    });
     return { index: null };
   }
   const { change, changeId } = step;
@@ -135,7 +139,8 @@ async function takeStep(
     error instanceof RefusedError && error.rule === 'learner-lagging'
       ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
       : mayPass(error);
-  return await retry((timeoutMs) => cluster.changeMembership(change, { changeId, expectedIndex: null, timeoutMs }), {
+  const request = { changeId, expectedIndex: null, ...(options.controlsServer === true && { controlsServer: true }) };
+  return await retry((timeoutMs) => cluster.changeMembership(change, { ...request, timeoutMs }), {
     timeoutMs: endsAt - options.nowMs(),
     intervalMs: 100,
     maxIntervalMs: 1000,
@@ -166,7 +171,7 @@ const ASK_MS = 2000;
 export async function waitForMember(
   cluster: LiveCluster,
   id: MemberId,
-  options: WaitOptions,
+  options: WaitOptions & { readonly address?: string | undefined },
 ): Promise<{ list: MemberList; member: LiveMember; waitedMs: number }> {
   const { joinsByItself } = productNamed(cluster.kind).membership;
   const startedAt = options.nowMs();
@@ -176,7 +181,7 @@ export async function waitForMember(
   const check = async (leftMs: number): Promise<{ list: MemberList; member: LiveMember } | null> => {
     const list = await unlessUnreachable(cluster.memberList({ timeoutMs: Math.min(ASK_MS, leftMs) }));
     if (list === null) return null;
-    const member = memberNamed(list, id);
+    const member = memberNamed(list, id) ?? memberNamed(list, options.address ?? id);
     if (member === undefined) {
       // An etcd member publishes its name when it starts, so it cannot be found by name until then.
       const isNameless = list.members.some(({ hasStarted }) => hasStarted === false);

@@ -1,0 +1,74 @@
+import type { MembershipPlan } from '../../engine/workflows/membership/plan.ts';
+import type { HostChange, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
+import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
+import type { Product } from '../../engine/products/product.ts';
+import { showSize } from '../flags/measure.ts';
+import { manualLines } from './screen.ts';
+import type { Lines, Style } from './style.ts';
+
+/** How the operator starts a new member by hand. */
+export interface StartAdvice {
+  readonly name: string;
+  /** The changes to the settings of an installed server. */
+  readonly changes: readonly ManualStep[];
+  /** A whole command. It is empty if the changes are all that can be said. */
+  readonly command: readonly string[];
+}
+
+export function* startAdviceLines({ name, changes, command }: StartAdvice, product: Product, style: Style): Lines {
+  const { hostAdvice } = product.recovery;
+  const lead = changes.length === 0 ? 'Use this command' : 'If no server is installed there, use this command';
+  const steps: ManualStep[] = [
+    { text: `${retireWords(hostAdvice, 'any earlier member there')}.` },
+    ...(changes.length === 0 ? [{ text: `${joinCaution(hostAdvice)}.` }] : changes),
+    command.length === 0
+      ? { text: 'Leave its other settings as they are, and start it.' }
+      : { text: `${lead}. These are guesses: ${product.membership.guesses}.`, command: command.join('\n') },
+  ];
+  yield* manualLines(`Start it on the host of ${name}:`, steps, style);
+}
+
+/** What the operator does on the host of a member that is removed. */
+export function* retireAdviceLines({ members }: MembershipPlan, product: Product, style: Style): Lines {
+  const leaving = members.find(({ sign }) => sign === '-');
+  if (leaving === undefined) return;
+  const when = leaving.healthy ? ', once it is removed' : '';
+  const text = `${retireWords(product.recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
+  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [{ text }], style);
+}
+
+/** What the command does on each host, or has done there. */
+export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null, style: Style): Lines {
+  const { server, leaving, oldBytes } = change;
+  const { host, product, service, data, foundIn } = server;
+  if (outcome !== null) {
+    const { keptIn, changedFiles } = outcome;
+    const done = [
+      ...(keptIn === null ? [] : [`Its earlier data is kept in ${keptIn}.`]),
+      ...changedFiles.map((file) => `${file} was changed, and the host keeps a copy.`),
+    ];
+    return yield* manualLines(
+      `On ${host.name}:`,
+      done.map((text) => ({ text })),
+      style,
+    );
+  }
+  const steps = [
+    change.isRunning && !change.isUnderWay && `Stop ${product.title} (${service.title}).`,
+    oldBytes !== null && `Set the earlier data in ${data.dataDir} aside (${showSize(oldBytes)}). Nothing is deleted.`,
+    !change.isUnderWay && `Change the settings in ${foundIn} where joining needs it, and keep a copy.`,
+    `Start ${product.title}, and wait until ${change.member.name} is a healthy voter.`,
+    change.risk,
+  ];
+  yield* manualLines(
+    `On ${host.name}, this command will:`,
+    steps.flatMap((text) => (text ? [{ text }] : [])),
+    style,
+  );
+  if (leaving !== null)
+    yield* manualLines(
+      `On ${leaving.host.name}, it will:`,
+      [{ text: `Stop ${product.title}, and leave its data in place.` }],
+      style,
+    );
+}

@@ -1,0 +1,242 @@
+import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { unknownServiceError } from '../../hosts/command-service.ts';
+import { measureData, setDataAside } from '../../hosts/data.ts';
+import { lockHosts } from '../../hosts/lock.ts';
+import type { LiveCluster } from '../../live/cluster.ts';
+import type { ConfiguredIdentity } from '../../live/join-rules.ts';
+import { type LiveMember, type MemberList, memberNamed } from '../../live/member-list.ts';
+import type { NewMember } from '../../live/membership-rules.ts';
+import { REAL_CLOCK } from '../../system/wait.ts';
+import type { ClusterAccess } from '../hosts/access.ts';
+import type { HostServer } from '../hosts/find-server.ts';
+import { checkNewIdentity, configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
+import { ASK_MS } from '../hosts/start-server.ts';
+import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
+import { type RunReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
+import { NO_JOURNAL } from './step-journal.ts';
+
+/** A member that the operator named. Its address may be left to the settings of its host. */
+export interface NamedMember {
+  readonly id: string;
+  readonly name: string | undefined;
+  readonly address: string | undefined;
+}
+
+/** The part of `member add` or `member replace` that happens on hosts. */
+export interface HostChange {
+  readonly request: MembershipRequest;
+  readonly member: NewMember;
+  readonly access: ClusterAccess;
+  readonly server: HostServer;
+  /** The servers of the healthy members. */
+  readonly members: readonly HostServer[];
+  /** Whether an earlier run has already added the member, so that the data on its host is its own. */
+  readonly isUnderWay: boolean;
+  readonly isRunning: boolean;
+  /** The size of the earlier data that is set aside, or null if there is none. */
+  readonly oldBytes: number | null;
+  /** The server of the replaced member, if it runs on another of the hosts. */
+  readonly leaving: HostServer | null;
+  /** Whether the replaced member was on the same host. */
+  readonly isInPlace: boolean;
+  readonly risk: string | null;
+  /** Why the operator has to confirm what happens on the hosts, or null. */
+  readonly severe: string | null;
+}
+
+function isMemberOf({ id, name, address }: ConfiguredIdentity, member: LiveMember): boolean {
+  return member.id === id || member.name === name || member.addresses.includes(address ?? '');
+}
+
+/**
+ * Finds the host of the new member by its address, else by its name or the name of the host. It only reads.
+ * @returns Null if the member belongs to none of these hosts.
+ * @throws {UsageError} When the settings on that host describe another member.
+ * @throws {RefusedError} `mixed-clusters`, when the server there serves another cluster.
+ */
+export async function planOnHosts(
+  named: NamedMember,
+  old: string | null,
+  list: MemberList,
+  {
+    servers,
+    access,
+    authorityKey,
+  }: { servers: readonly HostServer[]; access: ClusterAccess; authorityKey: string | undefined },
+): Promise<HostChange | null> {
+  const all = await Promise.all(servers.map(async (server) => ({ server, ...(await configuredIdentity(server)) })));
+  const found =
+    all.find(({ address }) => address !== null && address === named.address) ??
+    all.find(({ name, id }) => name === named.id || id === named.id) ??
+    all.find(({ server }) => server.host.name === named.id);
+  if (found === undefined) return null;
+  const { server } = found;
+  const { host, product, service } = server;
+  if (service.kind === 'unknown') throw unknownServiceError(host, service.title);
+  const member = describeMember(named, found, list);
+  const [own, isRunning, { files, bytes }, risk] = await Promise.all([
+    access.ask(server, ASK_MS),
+    service.isRunning(),
+    measureData(server.data),
+    found.id === member.id ? null : checkNewIdentity(server, { authorityKey }),
+  ]);
+  const listed = list.members.filter((other) => isMemberOf(found, other));
+  if (own.state === 'serving' && listed.length === 0 && own.isLeader)
+    throw new RefusedError(
+      'mixed-clusters',
+      `${product.title} on ${host.name} serves another cluster`,
+      'If that cluster is no longer needed, stop the server there and run the command again. Its data is then set aside',
+    );
+  // The old member may be named by its host too.
+  const oldWord =
+    all.find((other) => other.server.host.name === old && memberNamed(list, old) === undefined)?.name ?? old ?? '';
+  const replaced = old === null ? undefined : memberNamed(list, oldWord);
+  const isUnderWay = listed.some(
+    (other) =>
+      (other.role === 'learner' || other.hasStarted === false) &&
+      (product.membership.assignsIds || other.id === member.id),
+  );
+  const others = all.filter((other) => other !== found);
+  const leaving = others.find((other) => replaced !== undefined && isMemberOf(other, replaced))?.server ?? null;
+  const members = others.filter((other) => list.members.some((live) => live.healthy && isMemberOf(other, live)));
+  if (members.length === 0)
+    throw new UsageError(
+      'none of the hosts runs a healthy member',
+      'Name the hosts of the running members with --host too',
+    );
+  const oldBytes = isUnderWay || files === 0 ? null : bytes;
+  return {
+    request:
+      old === null
+        ? { kind: 'add', promotes: true, ...member }
+        : { kind: 'replace', old: replaced?.id ?? oldWord, ...member },
+    member,
+    access,
+    server,
+    members: members.map((other) => other.server),
+    isUnderWay,
+    isRunning,
+    oldBytes,
+    isInPlace: replaced === undefined ? old === named.id : listed.includes(replaced),
+    severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
+    leaving: leaving !== null && (await leaving.service.isRunning()) ? leaving : null,
+    risk,
+  };
+}
+
+function describeMember(
+  named: NamedMember,
+  found: ConfiguredIdentity & { server: HostServer },
+  list: MemberList,
+): NewMember {
+  const { host, foundIn, product } = found.server;
+  const where = `${foundIn} on ${host.name}`;
+  const { assignsIds, joinsByItself } = product.membership;
+  const address = found.address ?? named.address ?? memberNamed(list, found.name ?? '')?.addresses[0];
+  if (address === undefined)
+    throw new UsageError(`${where} does not give the address of the server`, 'Add the address after the name');
+  if (named.address !== undefined && named.address !== address)
+    throw new UsageError(
+      `${where} gives the server the address ${address}`,
+      'Leave out the address, or correct it there',
+    );
+  const isByHost = assignsIds && named.id === host.name;
+  const id = (joinsByItself || isByHost ? found.name : null) ?? named.id;
+  if (joinsByItself && !isByHost && ![named.id, `${named.id}.${list.clusterId}`].includes(id))
+    throw new UsageError(`${where} gives the server the name ${id}`, 'Use that name, or correct it there');
+  return { id, name: joinsByItself ? id : (named.name ?? id), address };
+}
+
+export interface HostRunOptions extends Omit<StartOptions, 'access'> {
+  /** Is called before the first change. */
+  readonly onLocked: () => void;
+  readonly journal: StepJournal;
+  /** Who is told to another operator. */
+  readonly holder: string;
+}
+
+/** What a run has left on the host of the new member. */
+export interface HostOutcome {
+  keptIn: string | null;
+  changedFiles: readonly string[];
+}
+
+/**
+ * Runs the steps of a plan with the hosts locked. The first step that concerns the new member does all of them, from
+ * setting the earlier data aside to the promotion.
+ */
+export async function runOnHosts(
+  cluster: LiveCluster,
+  plan: MembershipPlan,
+  change: HostChange,
+  options: HostRunOptions,
+): Promise<RunReport & { outcome: HostOutcome }> {
+  const { server, leaving, member } = change;
+  const hosts = new Set([server, leaving, ...change.members].flatMap((other) => other?.host ?? []));
+  const lock = await lockHosts([...hosts], options.holder);
+  options.onLocked();
+  const changeId = `member-${new Date().toISOString().replaceAll(/\D/g, '').slice(0, 17)}`;
+  const outcome: HostOutcome = { keptIn: null, changedFiles: [] };
+  const given = new Map<string, string>();
+  let isCleared = change.isUnderWay;
+
+  const clear = async (): Promise<void> => {
+    if (isCleared) return;
+    options.progress?.(`stopping ${server.product.title} on ${server.host.name}`);
+    await server.service.stop();
+    ({ keptIn: outcome.keptIn } = await setDataAside(server.data, changeId));
+    isCleared = true;
+  };
+  const remove = async (step: PlannedStep): Promise<void> => {
+    const stop = async (): Promise<void> => void (await leaving?.service.stop());
+    // A server that gossips would join again, and any other one hands over the leadership when it is removed.
+    const stopsFirst = server.product.membership.beforeRemoval !== null;
+    if (stopsFirst) await stop();
+    const isHere = plan.members.some(({ id, addresses }) => id === step.target && addresses.includes(member.address));
+    if (isHere) await clear();
+    const controlsServer = isHere || leaving !== null;
+    const only = { ...options, journal: NO_JOURNAL, progress: () => undefined, controlsServer, ...REAL_CLOCK };
+    const { failure } = await runMembership(cluster, { ...plan, steps: [step] }, only);
+    if (failure !== null) throw failure;
+    if (!stopsFirst) await stop();
+  };
+  const join = async (step: PlannedStep): Promise<void> => {
+    if (given.has(step.target)) return;
+    await clear();
+    const wanted = { id: member.id, name: member.name };
+    const joined = await joinHost(server, {
+      ...options,
+      access: change.access,
+      members: change.members,
+      changeId,
+      wanted,
+    });
+    outcome.changedFiles = joined.changedFiles;
+    given.set(step.target, joined.memberId);
+  };
+
+  const steps: StepReport[] = [];
+  let failure: Error | null = null;
+  try {
+    for (const step of plan.steps) {
+      if (step.isDone || failure !== null) {
+        steps.push(stepReport(step, step.isDone ? 'already' : 'not-started', null, 0));
+        continue;
+      }
+      const startedAt = performance.now();
+      options.journal.started(step);
+      try {
+        await (step.kind === 'remove' ? remove : join)(step);
+      } catch (error) {
+        if (!(error instanceof InspectorError)) throw error;
+        failure = error;
+      }
+      const report = stepReport(step, failure === null ? 'done' : 'failed', null, performance.now() - startedAt);
+      options.journal.ended(step, report);
+      steps.push(report);
+    }
+  } finally {
+    await lock.release();
+  }
+  return { steps, failure, given, warnings: [], outcome };
+}

@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict';
+import type { MembershipChangeReport } from '../../src/cli/cluster/membership-command.ts';
+import type { MemberList } from '../../src/engine/live/member-list.ts';
+import { useBed, waitFor } from './bed/bed.ts';
+
+describe('member add and member replace on hosts', function () {
+  this.timeout(240_000);
+  const bed = useBed({ product: 'etcd', spares: 1, electionMs: 500 });
+  const SETTINGS = '/etc/default/etcd';
+  const hosts = (): string[] => bed().hostFlags([1, 2, 3, 4]);
+  let confirmed: string[];
+
+  async function member<T = MembershipChangeReport>(code: number, ...words: string[]) {
+    const result = await bed().cli(['member', ...words, ...hosts(), '--json']);
+    assert.equal(result.code, code, result.stdout + result.stderr);
+    return JSON.parse(result.stdout) as { data: T; findings: { message: string }[]; error?: { message: string } };
+  }
+
+  before(async () => {
+    await bed().put('key', 'value');
+    const { stdout } = await bed().cli(['member', 'list', ...bed().hostFlags(), '--json']);
+    confirmed = ['--execute', '--confirm', (JSON.parse(stdout) as { data: MemberList }).data.clusterId];
+  });
+
+  it('previews what happens on which host, and changes nothing', async () => {
+    const before = await bed().root(4, `cat ${SETTINGS}`);
+    const { code, stdout } = await bed().cli(['member', 'replace', 'etcd-3', 'etcd-4', ...hosts()]);
+    assert.equal(code, 0);
+    assert.match(stdout, /On etcd-4, this command will:\n.*Change the settings[^]*On etcd-3, it will:\n.*Stop etcd/);
+    assert.equal(await bed().root(4, `cat ${SETTINGS}`), before);
+    assert.match((await member(2, 'add', 'etcd-9')).error?.message ?? '', /^etcd-9 is not the name of a usable host/);
+    const moved = await member(2, 'add', 'etcd-4', 'https://10.77.0.99:2380');
+    assert.match(moved.error?.message ?? '', /on etcd-4 gives the server the address https:\/\/10\.77\.0\.14:2380$/);
+  });
+
+  it('says why a server does not start, and continues with the learner that it has added', async () => {
+    await bed().root(
+      4,
+      'mv /etc/etcd/member.key /etc/etcd/away.key; echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"',
+      SETTINGS,
+    );
+    const failed = await member(8, 'replace', 'etcd-3', 'etcd-4', ...confirmed);
+    assert.match(failed.findings.at(-1)?.message ?? '', /etcd-4.*member\.key/);
+    const learner = (await member<MemberList>(3, 'list')).data.members.find(({ role }) => role === 'learner');
+
+    await bed().root(4, 'mv /etc/etcd/away.key /etc/etcd/member.key');
+    const { data } = await member(0, 'replace', 'etcd-3', 'etcd-4', ...confirmed);
+    assert.equal(data.state, 'done');
+    assert.notEqual((await bed().tryRoot(3, 'systemctl is-active etcd')).code, 0);
+    await bed().restart(4);
+    await bed().waitHealthy([1, 2, 4]);
+    assert.deepEqual(await bed().readAll(4), { key: 'value' });
+    assert.ok((await member<MemberList>(11, 'list')).data.members.some(({ id }) => id === learner?.id));
+  });
+
+  it('sets the data of a former member aside, after a confirmation, and continues after a kill', async () => {
+    assert.match((await member(2, 'add', 'etcd-3', '--execute')).error?.message ?? '', /needs your confirmation/);
+    const running = bed().spawnCli(['member', 'add', 'etcd-3', ...hosts(), ...confirmed]);
+    await waitFor('the start of etcd-3', () => bed().root(3, 'grep -q STATE=existing "$1" && pidof etcd', SETTINGS));
+    running.killGroup();
+    await running.ended;
+    await member(0, 'add', 'etcd-3', ...confirmed);
+    await bed().waitHealthy([1, 2, 3, 4]);
+    assert.equal((await bed().root(3, 'find /var/lib/etcd -name db | wc -l')).trim(), '2');
+    assert.equal((await member(0, 'add', 'etcd-3', ...confirmed)).data.state, 'already');
+  });
+
+  it('replaces a member in its place', async () => {
+    await bed().wipe(2);
+    assert.match((await member(4, 'add', 'etcd-2')).error?.message ?? '', /^ran-before/);
+    await member(0, 'replace', 'etcd-2', 'etcd-2', ...confirmed);
+    await bed().restart(2);
+    await bed().waitHealthy([1, 2, 3, 4]);
+    assert.deepEqual(await bed().readAll(2), { key: 'value' });
+  });
+
+  it('without hosts, prints lines for the environment file, once, that start the member', async () => {
+    await bed().wipe(2);
+    await bed().laptop(`ssh etcd-2 cat ${SETTINGS} >etcd.env`);
+    const words = ['member', 'replace', 'etcd-2', 'etcd-2', `https://${bed().address(2)}:2380`, '--from', 'etcd.env'];
+    const running = bed().spawnCli([...words, '--endpoint', bed().endpoint(1), ...confirmed]);
+    await running.waitForOutput(/Leave its other settings/);
+    const lines = running.stderr.match(/ETCD_\w+=\S+/g) ?? [];
+    assert.equal(lines.length, 2, running.stderr);
+    await waitFor('the learner', async () =>
+      assert.match((await bed().laptop(`etcdctl --endpoints ${bed().endpoint(1)} member list`)).stdout, /unstarted/),
+    );
+    await bed().root(2, 'printf "%s\\n" "$2" "$3" >>"$1"', SETTINGS, ...lines);
+    await bed().startService(2);
+    const { code, stdout, stderr } = await running.ended;
+    assert.equal(code, 0, stdout + stderr);
+    assert.doesNotMatch(stdout, /ETCD_/);
+  });
+});
