@@ -53,6 +53,10 @@ export function lastingFlags(
   return {
     ...flags,
     profile: flags.profile ?? (env['RAFT_INSPECTOR_PROFILE'] || undefined),
+    from:
+      flags.host === undefined && (flags.profile ?? env['RAFT_INSPECTOR_PROFILE']) === undefined
+        ? absolute(flags.from)
+        : flags.from,
     region: flags.region ?? client.scope.region ?? undefined,
     cacert: absolute(flags.cacert ?? client.cacert),
     cert: absolute(flags.cert ?? client.cert),

@@ -20,6 +20,7 @@ import type { EndpointState } from '../../engine/live/endpoint-state.ts';
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { FoundServers } from '../../engine/workflows/hosts/usable-servers.ts';
 import type { OpenedHosts } from '../flags/hosts.ts';
+import { orElse } from '../../engine/system/or-else.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
 
@@ -182,8 +183,17 @@ async function resolveConnection(
   const knownKind = asked ?? client;
   for (const endpoint of endpoints) checkEndpoint(endpoint, knownKind);
   const connect = (kind: ClusterKind): Connection => buildConnection(kind, endpoints, flags, env);
+  const withOwnCertificates = (kind: ClusterKind): Connection | null => {
+    const given = clientEnvironment(kind, env);
+    if (kind === likelyKind || (given.cacert ?? given.cert) === null) return null;
+    // The token is not needed, and may come from a pipe that can be read only once.
+    return orElse(() => buildConnection(kind, endpoints, { ...flags, 'token-file': undefined }, env), null);
+  };
   const detect = async (): Promise<ClusterKind | null> =>
-    (await loadDetection()).detectKind(connect(likely.cacert === null ? DEFAULT_KIND : likelyKind));
+    (await loadDetection()).detectKind(
+      connect(likely.cacert === null ? DEFAULT_KIND : likelyKind),
+      withOwnCertificates,
+    );
   // If no member answers, the first request reports that.
   const kind = knownKind ?? (await detect()) ?? DEFAULT_KIND;
   if (flags.region !== undefined && (knownKind !== undefined || kind !== DEFAULT_KIND)) checkHasRegions(kind);

@@ -1,4 +1,5 @@
 import type { InspectorError } from '../../engine/errors.ts';
+import { SILENT } from '../../engine/live/endpoint-state.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
 import type { EndpointRow } from '../../engine/workflows/doctor/cluster/survey.ts';
@@ -51,7 +52,11 @@ export function* endpointLines(rows: readonly EndpointRow[], style: Style): Line
     },
   ]);
   for (const { endpoint, host, state, version, problem } of rows) {
-    const isUnclear = endpoint === null || state === 'denied' || (state === 'no-leader' && version === null);
+    const isUnclear =
+      endpoint === null ||
+      state === 'denied' ||
+      (state === 'silent' && problem !== SILENT.problem) ||
+      (state === 'no-leader' && version === null);
     if (isUnclear && problem !== null)
       yield* hang(style, endpoint === null ? '  ' : `  ${host ?? endpoint}  `, problem);
   }

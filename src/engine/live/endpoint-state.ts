@@ -42,6 +42,8 @@ export type AskEndpoint = (
   learn: (facts: EndpointFacts) => void,
 ) => Promise<void>;
 
+export const CLOSED = { state: 'closed', problem: 'nothing listens there' } as const;
+export const SILENT = { state: 'silent', problem: 'it does not answer in time' } as const;
 export const NO_LEADER = { state: 'no-leader', problem: 'it knows no leader' } as const;
 
 export function endpointState(endpoint: string, facts: EndpointFacts): EndpointState {

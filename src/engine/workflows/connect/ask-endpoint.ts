@@ -1,5 +1,5 @@
 import type { Connection } from '../../live/connection.ts';
-import { type EndpointFacts, type EndpointState, endpointState } from '../../live/endpoint-state.ts';
+import { CLOSED, type EndpointFacts, type EndpointState, endpointState, SILENT } from '../../live/endpoint-state.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
 import type { Product } from '../../products/product.ts';
 import { addressOf } from '../../system/route.ts';
@@ -10,8 +10,8 @@ const PROMPT_MS = 300;
 
 const WITHOUT_ANSWER: Readonly<Record<PortState, EndpointFacts>> = {
   open: { state: 'no-leader', problem: 'it accepts connections but does not answer' },
-  closed: { state: 'closed', problem: 'nothing listens there' },
-  silent: { state: 'silent', problem: 'it does not answer in time' },
+  closed: CLOSED,
+  silent: SILENT,
 };
 
 /** Asks one endpoint about itself. It needs no leader, and a server that does not answer is a result too. */

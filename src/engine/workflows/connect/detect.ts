@@ -7,13 +7,21 @@ import { addressOf, splitAddress } from '../../system/route.ts';
 
 const LOCAL_CONNECT_MS = 500;
 
-/** Finds out which product runs at the endpoints. The first probe that identifies one wins. Returns null if none does. */
-export async function detectKind(connection: Connection): Promise<ClusterKind | null> {
-  const probes = PRODUCTS.map(async ({ name, client }) => {
-    const kind = await client.detect(connection);
-    if (kind === null) throw new Error(`not ${name}`);
-    return kind;
-  });
+/**
+ * Finds out which product runs at the endpoints. The first probe that identifies one wins. Returns null if none does.
+ * @param own A second connection to try for a product, with the certificates that are meant for it.
+ */
+export async function detectKind(
+  connection: Connection,
+  own: (kind: ClusterKind) => Connection | null = () => null,
+): Promise<ClusterKind | null> {
+  const probes = PRODUCTS.flatMap(({ name, client }) =>
+    [connection, own(name) ?? []].flat().map(async (each) => {
+      const kind = await client.detect(each);
+      if (kind === null) throw new Error(`not ${name}`);
+      return kind;
+    }),
+  );
   const hasUrl = connection.endpoints.some((endpoint) => /^https?:\/\//i.test(endpoint));
   return Promise.any(probes).catch(() => kindOfPorts(connection) ?? (hasUrl ? PREFERRED_KIND : null));
 }

@@ -3,7 +3,8 @@ import { HostError } from '../../hosts/host.ts';
 import { type ClientListener, isGlobalAddress, isLoopback, isWildcard } from '../../live/client-listener.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { Connection, PemTexts } from '../../live/connection.ts';
-import { type EndpointState, endpointState } from '../../live/endpoint-state.ts';
+import { CLOSED, type EndpointState, endpointState, SILENT } from '../../live/endpoint-state.ts';
+import { probePort } from '../../live/probes.ts';
 import type { AskOthers, OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
 import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { askEndpoint } from '../connect/ask-endpoint.ts';
@@ -44,8 +45,8 @@ interface Contact {
   readonly tls: PemTexts | null;
 }
 
-/** The time for the first connection of a command, after which it reports the failure of each endpoint itself. */
-const FIRST_DIAL_MS = 1000;
+/** The time to open a tunnel, which is not taken from the time that a server has to answer. */
+const TUNNEL_MS = 3000;
 
 export function accessThroughHosts(credentials: OperatorCredentials): ClusterAccess {
   return new HostAccess(credentials);
@@ -95,9 +96,18 @@ class HostAccess implements ClusterAccess {
     this.operator(server);
     try {
       const connection = await this.connection([server]);
-      const state = await askEndpoint(server.product, connection, endpoint, timeoutMs);
-      const fault = state.state === 'silent' ? connection.route.fault(addressOf(endpoint)) : null;
-      return fault === null ? state : { ...state, problem: fault.message };
+      // The time for the server starts once the way to it is open.
+      const port = await probePort(
+        addressOf(endpoint),
+        AbortSignal.timeout(Math.ceil(timeoutMs) + TUNNEL_MS),
+        connection.route,
+      );
+      if (port === 'open') return await askEndpoint(server.product, connection, endpoint, timeoutMs);
+      const fault = connection.route.fault(addressOf(endpoint));
+      return endpointState(
+        endpoint,
+        port === 'closed' ? CLOSED : { ...SILENT, problem: fault?.message ?? SILENT.problem },
+      );
     } catch (error) {
       if (!(error instanceof HostError || error instanceof NoListenerError)) throw error;
       return endpointState(endpoint, { state: 'silent', problem: error.message });
@@ -123,7 +133,7 @@ class HostAccess implements ClusterAccess {
   async open(servers: readonly ReachedServer[]): Promise<LiveCluster> {
     const connection = await this.connection(servers);
     const addresses = connection.endpoints.map(addressOf);
-    const signal = AbortSignal.timeout(FIRST_DIAL_MS);
+    const signal = AbortSignal.timeout(TUNNEL_MS);
     await Promise.any(addresses.map((address) => connection.route.dial(address, signal))).catch(() => {
       const faults = addresses.map((address) => connection.route.fault(address));
       if (faults[0] != null && !faults.includes(null)) throw faults[0];

@@ -25,7 +25,7 @@ export interface HostRoute extends Route {
 /** Long enough for a lost packet to be sent again. */
 const REACH_MS = 2500;
 /** The calls that one command makes in a row share one check of the port. */
-const FRESH_MS = 500;
+const FRESH_MS = 1000;
 
 class NoConnection extends Error {
   readonly code: string;

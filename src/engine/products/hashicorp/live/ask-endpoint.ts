@@ -23,7 +23,7 @@ export async function askHashicorpEndpoint(
     client.ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now() }).catch((error: unknown) => {
       if (!(error instanceof NoAnswerError)) throw error;
       if (error.isMismatch) learn({ state: 'denied', problem: error.message });
-      else if (!error.wasConnected) learn({ problem: error.message });
+      else if (!error.wasConnected && !error.isTimeout) learn({ problem: error.message });
       return null;
     });
   await (kind === 'vault' ? askVault(get, learn) : askAgent(kind, get, learn));

@@ -51,19 +51,14 @@ const HANGS = {
 };
 
 /** The reply of an endpoint that cannot list the members, without asking it again. Null for one that may. */
-export function knownReply({
-  endpoint,
-  state,
-  version,
-  problem,
-}: EndpointRow): (EndpointReply & { list: null }) | null {
+export function knownReply({ endpoint, state, version }: EndpointRow): (EndpointReply & { list: null }) | null {
   const because = (problem: string, hint: string) =>
     endpoint === null ? null : { endpoint, list: null, problem, hint };
   switch (state) {
     case 'closed':
       return because('refuses connections', 'Check that the member runs, and that the endpoint is its client address');
     case 'silent':
-      return because(`cannot be reached (${problem})`, 'Check the address, routes and firewalls');
+      return because('cannot be reached', 'Check the address, routes and firewalls');
     case 'sealed':
       return because('is sealed', 'Unseal it');
     case 'removed':

@@ -57,9 +57,13 @@ export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: 
       isWell && !access.hosts?.unusable.length ? [] : surveyEndpoints(access, Math.min(timeoutMs, ASK_MS)),
     ),
   ]);
-  return answer instanceof InspectorError
-    ? { list: null, error: answer, rows }
-    : { list: withRows(answer, rows), rows };
+  if (answer instanceof InspectorError) return { list: null, error: answer, rows };
+  // If every member has just answered, a row without an answer shows only that this machine is slow.
+  const telling =
+    isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || row.version === null))
+      ? []
+      : rows;
+  return { list: withRows(answer, telling), rows: telling };
 }
 
 async function surveyEndpoints({ endpoints, ask, hosts }: Surveyed, timeoutMs: number): Promise<EndpointRow[]> {
@@ -123,7 +127,8 @@ export function withRows(list: MemberList, rows: readonly EndpointRow[]): Member
   const unusable = rows.flatMap(({ endpoint, host, problem }) =>
     endpoint === null ? [{ endpoint: host ?? '', problem: problem ?? '' }] : [],
   );
-  const unread = [...(list.unreadEndpoints ?? []), ...unusable];
+  // While a member is down, such a host is most likely its own.
+  const unread = [...(list.unreadEndpoints ?? []), ...(members.every(({ healthy }) => healthy) ? unusable : [])];
   const most = (fact: 'term' | 'index'): number => Math.max(0, ...rows.map((row) => row[fact] ?? 0));
   return {
     ...list,

@@ -437,12 +437,12 @@ function checkOwnCertificate(
 }
 
 /** Returns how far the cluster's clock is ahead of this host's, from the first endpoint that reports the time. */
-async function readClockOffset({ endpoints, tls }: ClusterAccess, timeoutMs: number): Promise<number | null> {
+async function readClockOffset({ endpoints, tls, route }: ClusterAccess, timeoutMs: number): Promise<number | null> {
   const times = endpoints
     .filter((endpoint) => !endpoint.startsWith('unix:'))
     .map(async (endpoint) => {
       const url = endpoint.includes('://') ? endpoint : `http${tls === null ? '' : 's'}://${endpoint}`;
-      return (await fetchPage(url, '/version', tls, timeoutMs))?.aheadMs ?? null;
+      return (await fetchPage(url, '/version', tls, timeoutMs, route))?.aheadMs ?? null;
     });
   return (await Promise.all(times)).find((ahead) => ahead !== null) ?? null;
 }
