@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { useBed } from './bed/bed.ts';
+import { Incident } from './interruptions.ts';
+
+// A sample of campaigns/interruptions.test.ts.
+describe('recover run on etcd, interrupted', function () {
+  this.timeout(600_000);
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
+
+  it('gets a step further each time it is killed or loses its connection', async () => {
+    const incident = await Incident.begin(theBed(), 'recover');
+    assert.ok(await incident.interrupt('drop', { moment: 'during', step: 'backup', number: 2 }));
+    assert.ok(await incident.interrupt('kill', { moment: 'during', step: 'apply', number: 3 }));
+    assert.ok(await incident.interrupt('drop', { moment: 'during', step: 'set-aside', number: 2 }));
+    assert.ok(await incident.interrupt('kill', { moment: 'before', step: 'join', number: 6 }));
+    await incident.finish();
+  });
+
+  it('is undone after a kill, even if the undo is killed too', async () => {
+    await theBed().reset();
+    const incident = await Incident.begin(theBed(), 'recover');
+    const point = { moment: 'during', step: 'join', number: 6 } as const;
+    assert.ok(await incident.interruptAndUndo('kill', point, { moment: 'during', number: 30 }));
+  });
+});
