@@ -64,6 +64,7 @@ export const product: Product = {
   recovery: {
     hostAdvice: GENERAL_HOST_ADVICE,
     cachingPrograms: [],
+    holdsOnlyDefaults: null,
     dataDirSetting: '--data',
     localApi: null,
     exampleEndpoint: 'http://<host:port>',

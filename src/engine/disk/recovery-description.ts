@@ -103,6 +103,11 @@ export interface ProductRecovery {
   planFindings(plan: RecoveryPlan): Finding[];
   /** @param dataDir Where the result is stored, if that is known. */
   findEndpoint(plan: RecoveryPlan, dataDir: string | null): Promise<RecoveredEndpoint | null>;
+  /**
+   * Whether a data directory holds nothing but what the `cachingPrograms` write by themselves into a new cluster. It is
+   * false in any doubt. Null if the product has no such clients.
+   */
+  readonly holdsOnlyDefaults: ((dataDir: string) => Promise<boolean>) | null;
   /** The client addresses of the members by id, as far as a data directory records them. */
   readClientAddresses(dataDir: string): Promise<ReadonlyMap<string, readonly string[]>>;
 }

@@ -28,6 +28,7 @@ export const storeRecovery: StoreRecovery = {
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   cachingPrograms: [],
+  holdsOnlyDefaults: null,
   dataDirSetting: 'dataDir:',
   localApi: null,
   exampleEndpoint: '<host:port>',

@@ -43,6 +43,7 @@ export const storeRecovery: StoreRecovery = {
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   cachingPrograms: ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'],
+  holdsOnlyDefaults: async (dataDir) => (await dataDirectory()).holdsOnlyDefaults(dataDir),
   dataDirSetting: '--data-dir',
   localApi: null,
   exampleEndpoint: 'https://<host>:2379',

@@ -84,6 +84,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
   return {
     hostAdvice: hostAdviceFor(product),
     cachingPrograms: [],
+    holdsOnlyDefaults: null,
     dataDirSetting: product === 'vault' ? null : '-data-dir',
     localApi: address,
     exampleEndpoint: address ?? '<host:port>',

@@ -21,6 +21,39 @@ export function holdsKubernetesKeys(bolt: BoltFile): boolean {
   return false;
 }
 
+const SYSTEM = 'kube-(?:system|public|node-lease)';
+/**
+ * What API servers, controllers and kubelets create in an empty store. A cluster that was set up holds more: kubeadm
+ * alone adds a config map, a deployment and a daemon set.
+ */
+const DEFAULT_KEYS = new RegExp(
+  `^(?:compact_rev_key$|/registry/(?:${[
+    String.raw`apiregistration\.k8s\.io/apiservices/`,
+    '(?:clusterroles|clusterrolebindings)/(?:system:|(?:admin|cluster-admin|edit|view)$)',
+    `(?:roles|rolebindings)/${SYSTEM}/(?:system:|extension-apiserver-)`,
+    '(?:flowschemas|prioritylevelconfigurations|servicecidrs|ipaddresses|ranges|masterleases|peerserverleases)/',
+    '(?:minions|csinodes|certificatesigningrequests|events)/',
+    'priorityclasses/system-',
+    `namespaces/(?:default|${SYSTEM})$`,
+    `(?:leases|pods|serviceaccounts)/${SYSTEM}/`,
+    'serviceaccounts/default/default$',
+    String.raw`configmaps/[^/]+/(?:kube-root-ca\.crt$|extension-apiserver-authentication$|kube-apiserver-legacy-)`,
+    '(?:services/specs|services/endpoints|endpointslices)/default/kubernetes$',
+  ].join('|')}))`,
+);
+
+/** Whether a database has keys, and every one, also in its history, is one that Kubernetes creates by itself. */
+export function holdsOnlyKubernetesDefaults(bolt: BoltFile): boolean {
+  const span = { from: 0, to: 0 };
+  let [hasKeys, isDamaged] = [false, false];
+  for (const { page, cell } of bolt.bucket('key')?.cells({ onDamage: () => void (isDamaged = true) }) ?? []) {
+    if (!findUserKey(page.bytes, cell.valueStart, cell.end, span)) return false;
+    if (!DEFAULT_KEYS.test(page.bytes.toString('latin1', span.from, span.to))) return false;
+    hasKeys = true;
+  }
+  return hasKeys && !isDamaged;
+}
+
 /** Whether one of these log entries writes a key of Kubernetes. */
 export function writesKubernetesKeys(reading: MemberReading, from: number, to: number): boolean {
   if (from > to) return false;

@@ -2,9 +2,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { BIND_MOUNT_DATA_AND_WAL, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { isDirectory } from '../../../system/file-source.ts';
+import { FileSource, isDirectory } from '../../../system/file-source.ts';
 import { type DataDir, findDataDir } from '../disk/data-dir.ts';
+import { holdsOnlyKubernetesDefaults } from '../disk/kubernetes.ts';
 import { followMembership, membershipSources } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
 
@@ -49,6 +51,19 @@ export function readClientAddresses(dataDir: string): ReadonlyMap<string, readon
   } catch (error) {
     if (!(error instanceof InspectorError) && (error as NodeJS.ErrnoException).code === undefined) throw error;
     return new Map();
+  }
+}
+
+/** Whether the database is that of a Kubernetes cluster in which nobody has created anything. */
+export function holdsOnlyDefaults(dataDir: string): boolean {
+  try {
+    const snapDir = findDataDir(dataDir)?.snapDir;
+    if (snapDir == null) return false;
+    using file = FileSource.open(path.join(snapDir, 'db'), 'db');
+    return holdsOnlyKubernetesDefaults(BoltFile.open(file));
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    return false;
   }
 }
 

@@ -22,6 +22,7 @@ import { type RunCase, undoRunCommand } from './run-case.ts';
 import { findMember, isConfiguredAs, type ServingCluster, type Survey, type SurveyedHost } from './survey.ts';
 
 const ASK_OTHERS_MS = 2000;
+const MAX_DEFAULTS_BYTES = 64 * 2 ** 20;
 
 /** Everything that the choice depends on. */
 export interface Facts {
@@ -36,8 +37,22 @@ export interface Facts {
  * cannot settle the question, and changes nothing on any host.
  */
 export async function chooseCourse(facts: Facts): Promise<{ course: Course; pick: HostsPick | null }> {
-  const chooser = new Chooser(facts);
+  const clusters = await Promise.all(facts.survey.clusters.map((cluster) => checkForDefaults(cluster, facts)));
+  const chooser = new Chooser({ ...facts, survey: { ...facts.survey, clusters } });
   return { course: await chooser.choose(), pick: chooser.pick };
+}
+
+/**
+ * The first host of a cluster may be configured to found it, and does so again when it has lost its data. The new
+ * cluster has the id of the old one, and the programs on that host fill it at once, so only its keys give it away.
+ */
+async function checkForDefaults(cluster: ServingCluster, { runCase, options }: Facts): Promise<ServingCluster> {
+  const [host] = cluster.hosts;
+  const isSmall = cluster.list.members.length === 1 && (cluster.contents?.usedBytes ?? Infinity) <= MAX_DEFAULTS_BYTES;
+  if (host?.server.product.recovery.holdsOnlyDefaults == null || !isSmall) return cluster;
+  if (isUnused(cluster) || options.hosts.length === 1 || runCase.journal.rebuild?.host === host.name) return cluster;
+  const [disk] = await readDisks([host], runCase, options);
+  return { ...cluster, hasOnlyDefaults: disk?.hasOnlyDefaults === true };
 }
 
 class Chooser {
@@ -443,9 +458,10 @@ function judgeDisk(disk: HostDisk, cluster: ServingCluster): 'start' | 'rejoin' 
     (report.clusterId !== null || (report.confState?.members ?? []).some(({ id }) => ids.has(id)));
   if (isBlank(disk) && (!isRelated || !isUnused(cluster))) return 'rejoin';
   if (!isRelated) return { problem: `${host.name} holds data of another cluster than` };
-  if (report.commitFloor > list.commitIndex && !host.isRunning)
-    return { problem: `${host.name} holds committed entries up to ${report.commitFloor}, which is more than` };
   const isMember = report.memberId === null ? findMember(list, host) !== undefined : ids.has(report.memberId);
+  // A member that runs may have received entries since the cluster was asked.
+  if (report.commitFloor > list.commitIndex && !(host.isRunning && isMember))
+    return { problem: `${host.name} holds committed entries up to ${report.commitFloor}, which is more than` };
   const isSameGeneration = (report.generation ?? 0) === (list.generation ?? 0);
   return isMember && isSameGeneration && fault === null && host.state?.state !== 'removed' ? 'start' : 'rejoin';
 }
@@ -455,8 +471,8 @@ function hasLog({ evidence }: HostDisk): boolean {
 }
 
 /** Whether no client has ever written to a cluster. It is false if the product cannot tell. */
-function isUnused({ contents }: ServingCluster): boolean {
-  return contents !== null && contents.revision <= 1;
+function isUnused({ contents, hasOnlyDefaults = false }: ServingCluster): boolean {
+  return hasOnlyDefaults || (contents !== null && contents.revision <= 1);
 }
 
 /** Compares by revision if both have one, because a restore begins a new log and keeps the revision. */

@@ -24,6 +24,8 @@ export interface HostDisk extends SurveyedDisk {
   readonly host: SurveyedHost;
   /** Why a server could not start on it, or null if one could. */
   readonly fault: string | null;
+  /** Whether it is a cluster of one that holds only what the programs beside it create in any empty cluster. */
+  readonly hasOnlyDefaults: boolean;
 }
 
 export interface HostsPick {
@@ -60,13 +62,20 @@ async function readDisk(host: SurveyedHost, runCase: RunCase, options: RunOption
       opened.kind === 'unreadable'
         ? opened.error.message
         : assessMember(disk.evidence.report, disk.evidence.findings).whyNotWhole;
-    if (fault === null || !host.isRunning || attempt === ATTEMPTS_WHILE_RUNNING) return { ...disk, host, fault };
+    if (fault === null || !host.isRunning || attempt === ATTEMPTS_WHILE_RUNNING)
+      return { ...disk, host, fault, hasOnlyDefaults: await hasOnlyDefaults(disk, host) };
   }
 }
 
+async function hasOnlyDefaults({ evidence, place }: SurveyedDisk, { server }: SurveyedHost): Promise<boolean> {
+  if (place == null || evidence.report.confState?.members.length !== 1) return false;
+  return (await server.product.recovery.holdsOnlyDefaults?.(place.directory)) === true;
+}
+
 /** Whether a server created this data when it was started on an empty directory, and no client has written since. */
-export function isBlank({ evidence: { report }, fault }: HostDisk): boolean {
+export function isBlank({ evidence: { report }, fault, hasOnlyDefaults }: HostDisk): boolean {
   if (report.health === 'unreadable') return false;
+  if (hasOnlyDefaults) return true;
   if (report.lastEntry.index === 0) return report.damage.length === 0 && (report.appliedIndex ?? 0) === 0;
   const revision = report.state?.revision ?? null;
   return fault === null && revision !== null && revision <= 1 && report.lastEntry.index <= BLANK_ENTRIES;

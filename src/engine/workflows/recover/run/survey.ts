@@ -30,6 +30,8 @@ export interface ServingCluster {
   readonly contents: Contents | null;
   /** The hosts whose servers follow its leader. */
   readonly hosts: readonly SurveyedHost[];
+  /** Set once its disk has shown that it holds only what the programs beside it create in any empty cluster. */
+  readonly hasOnlyDefaults?: boolean;
 }
 
 export interface Survey {
