@@ -1,0 +1,189 @@
+// `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
+// Usage: npm run bench:recovery -- [--megabytes 20] [--rounds 3] [--steps]
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import type { RunReport } from '../../../src/engine/model/run-report.ts';
+import { ROOT } from '../../helpers/cli.ts';
+import { type Bed, LAPTOP, type Running, startBed, waitFor } from '../../hosts/bed/bed.ts';
+import { outputOf, readOrEmpty } from '../../hosts/bed/processes.ts';
+import { installTool } from '../../hosts/bed/system.ts';
+
+const LOST = [1, 2];
+const SURVIVOR = 3;
+const CLIENT = 4;
+
+const { values: options } = parseArgs({
+  options: {
+    megabytes: { type: 'string', default: '20' },
+    rounds: { type: 'string', default: '3' },
+    steps: { type: 'boolean', default: false },
+  },
+});
+const [megabytes, rounds] = [Number(options.megabytes), Number(options.rounds)];
+if (!(megabytes > 0 && megabytes <= 1800 && Number.isInteger(rounds) && rounds > 0)) {
+  console.error("--megabytes takes a number up to 1800, which is within etcd's quota, and --rounds a whole number.");
+  process.exit(2);
+}
+
+type Figures = Record<string, number>;
+
+const recoverRun = (bed: Bed, confirm: string, ...more: string[]): Running =>
+  bed.spawnCli(['recover', 'run', ...bed.hostFlags(), '--execute', '--confirm', confirm, '--json', ...more]);
+
+const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
+  script: (bed) => {
+    const members = LOST.map((n) => `${bed.name(n)}=https://${bed.address(n)}:2380`);
+    const script = path.join(import.meta.dirname, 'by-hand.sh');
+    return bed.spawnOnLaptop(['sh', script, bed.name(SURVIVOR), bed.endpoint(SURVIVOR), ...members]);
+  },
+  'recover run': (bed, clusterId) => recoverRun(bed, clusterId),
+  'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
+};
+
+function startClient(bed: Bed, ...words: string[]): Running {
+  const endpoints = bed.members.map((n) => bed.endpoint(n));
+  return bed.spawn(CLIENT, 'root', ['node', path.join(import.meta.dirname, 'client.mjs'), ...words, ...endpoints]);
+}
+
+async function answerOf<T>(running: Running): Promise<T> {
+  return JSON.parse(outputOf('the client', await running.ended)) as T;
+}
+
+/** Fills a new cluster, and takes two of its hosts away. */
+async function loseMajority(bed: Bed): Promise<{ keys: number; clusterId: string }> {
+  await bed.reset();
+  const keys = await answerOf<number>(startClient(bed, 'fill', String(megabytes * 1e6)));
+  assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
+  const status = (): Promise<string> =>
+    bed.client(['etcdctl', '--endpoints', bed.endpoint(SURVIVOR), 'endpoint', 'status', '-w', 'fields']);
+  const clusterId = BigInt(/"ClusterID" : (\d+)/.exec(await status())![1]!).toString(16);
+  await Promise.all(LOST.map((n) => bed.powerOff(n)));
+  await waitFor('the survivor to lose its leader', async () => /"Leader" : 0\n/.test(await status()));
+  await bed.root(SURVIVOR, 'sync -f /var/lib/etcd');
+  return { keys, clusterId };
+}
+
+/** Times the commands that look at the cluster, while packets to the lost hosts get no answer. */
+async function measureSurvey(bed: Bed): Promise<Figures> {
+  await Promise.all(LOST.map((n) => bed.cut(n)));
+  const figures: Figures = {};
+  for (const command of ['doctor', 'member list', 'recover run']) {
+    const began = performance.now();
+    const { stdout } = await bed.cli([...command.split(' '), ...bed.hostFlags(), '--json']);
+    figures[command] = (performance.now() - began) / 1000;
+    assert.ok((JSON.parse(stdout) as { data?: unknown }).data, `${command} gave no result: ${stdout}`);
+  }
+  await Promise.all(LOST.map((n) => bed.reconnect(n)));
+  // The preview has copied the data, which the recovery must do for itself.
+  await bed.client(['sh', '-c', 'rm -rf case-*']);
+  return figures;
+}
+
+/** The resident memory of the laptop's processes in MB, apart for the etcd that a rehearsal starts. */
+function laptopMemory(bed: Bed): { tool: number; server: number } {
+  const proc = bed.path(LAPTOP, '/proc');
+  const sums = { tool: 0, server: 0 };
+  for (const pid of fs.readdirSync(proc).filter((name) => /^\d+$/.test(name))) {
+    const status = readOrEmpty(`${proc}/${pid}/status`);
+    if (/^Uid:\t0\t/m.test(status)) continue;
+    sums[status.startsWith('Name:\tetcd\n') ? 'server' : 'tool'] +=
+      Number(/VmRSS:\s*(\d+)/.exec(status)?.[1] ?? 0) * 1.024e-3;
+  }
+  return sums;
+}
+
+async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { keys: number; clusterId: string }) {
+  await Promise.all(LOST.map((n) => bed.wipe(n)));
+  const dataBytes = parseInt(await bed.root(SURVIVOR, 'du -sb /var/lib/etcd/member'), 10);
+  const watcher = startClient(bed, 'watch', bed.endpoint(SURVIVOR));
+  await watcher.waitForOutput(/watching/);
+
+  const peak = { tool: 0, server: 0 };
+  const sampler = setInterval(() => {
+    const { tool, server } = laptopMemory(bed);
+    Object.assign(peak, { tool: Math.max(peak.tool, tool), server: Math.max(peak.server, server) });
+  }, 50);
+  const before = bed.traffic(LAPTOP);
+  const began = Date.now();
+  const result = await WAYS[way]!(bed, clusterId).ended.finally(() => clearInterval(sampler));
+  const ended = Date.now();
+  const after = bed.traffic(LAPTOP);
+  const output = outputOf(way, result);
+
+  await bed.waitHealthy();
+  const seen = await answerOf<{ firstWriteAt: number; fullStrengthAt: number }>(watcher);
+  assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
+  if (options.steps && way !== 'script') showSteps(way, (JSON.parse(output) as { data: RunReport }).data, began);
+  return {
+    'first write, s': (seen.firstWriteAt - began) / 1000,
+    'full strength, s': (seen.fullStrengthAt - began) / 1000,
+    'end of the command, s': (ended - began) / 1000,
+    'peak memory of the laptop, MB': peak.tool,
+    "peak memory of the rehearsal's etcd, MB": peak.server,
+    "the survivor's files, MB": dataBytes / 1e6,
+    'received by the laptop, MB': (after.received - before.received) / 1e6,
+    'sent by the laptop, MB': (after.sent - before.sent) / 1e6,
+  };
+}
+
+function showSteps(way: string, { events }: RunReport, began: number): void {
+  const seconds = (time: string | null): string => ((Date.parse(time ?? '') - began) / 1000).toFixed(1).padStart(6);
+  console.error(way);
+  for (const { startedAt, endedAt, step, host, status } of events)
+    console.error(`${seconds(startedAt)} to${seconds(endedAt)} s  ${step} ${host ?? ''} ${status}`);
+}
+
+function median(all: readonly Figures[], name: string): number {
+  const sorted = all.map((figures) => figures[name]!).toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
+}
+
+function showTables(surveys: readonly Figures[], recoveries: ReadonlyMap<string, readonly Figures[]>): void {
+  const row = (...cells: string[]): void => console.log(`| ${cells.join(' | ')} |`);
+  const machine = `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}`;
+  console.log(`\nA database of ${megabytes} MB, medians of ${rounds} rounds, ${machine}\n`);
+  row('with two hosts off the network', 's');
+  row('---', '---:');
+  for (const name of Object.keys(surveys[0]!)) row(`\`${name}\``, median(surveys, name).toFixed(1));
+
+  const script = recoveries.get('script')!;
+  console.log();
+  row('', ...recoveries.keys());
+  row('---', ...[...recoveries.keys()].map(() => '---:'));
+  for (const name of Object.keys(script[0]!)) {
+    const cell = (all: readonly Figures[]): string => {
+      const ratio = median(all, name) / median(script, name);
+      return `${median(all, name).toFixed(1)}${all !== script && name.endsWith(', s') ? ` (${ratio.toFixed(2)} times)` : ''}`;
+    };
+    row(name, ...[...recoveries.values()].map(cell));
+  }
+}
+
+const bed = await startBed({
+  product: 'etcd',
+  spares: 1,
+  volumes: 'disk',
+  lifeSeconds: 6 * 3600,
+  customize(disk, n) {
+    if (n === CLIENT) installTool(disk, ROOT);
+    // As kubeadm sets it. With etcd's default, the log of a cluster this young would still hold every write.
+    else if (n !== LAPTOP) fs.appendFileSync(disk.pathOf('/etc/default/etcd'), 'ETCD_SNAPSHOT_COUNT=10000\n');
+  },
+});
+try {
+  const surveys: Figures[] = [];
+  const recoveries = new Map(Object.keys(WAYS).map((way) => [way, [] as Figures[]]));
+  for (let round = 1; round <= rounds; round++)
+    for (const [way, all] of recoveries) {
+      console.error(`Round ${round}: ${way}`);
+      const cluster = await loseMajority(bed);
+      if (way === 'script') surveys.push(await measureSurvey(bed));
+      all.push(await measureRecovery(bed, way, cluster));
+    }
+  showTables(surveys, recoveries);
+} finally {
+  await bed.stop();
+}
