@@ -1,4 +1,3 @@
-import path from 'node:path';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import { assessMember } from '../../inspect/verdict.ts';
@@ -47,12 +46,8 @@ export async function settleAll<T>(work: readonly Promise<T>[]): Promise<T[]> {
 
 async function readDisk(host: SurveyedHost, runCase: RunCase, options: RunOptions): Promise<HostDisk> {
   const { keys, progress, tool } = options;
-  const { rebuild } = runCase.journal;
-  // The first copy of each host is the backup of the old cluster, so copies of the new one go elsewhere.
-  const isNew = rebuild !== null && !runCase.journal.holdsOldData(host.name);
-  const home = isNew ? path.join(runCase.open(), `after-${rebuild.changeId}`) : runCase.open();
   for (let attempt = 1; ; attempt += 1) {
-    const opened = await openHostData(host.server.data, home, {
+    const opened = await openHostData(host.server.data, runCase.open(), {
       label: host.name,
       ...(keys && { keys }),
       ...(progress && { progress }),
