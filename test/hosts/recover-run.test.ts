@@ -10,7 +10,8 @@ import {
   writeKeys,
 } from './run-helpers.ts';
 
-const DIGESTS = 'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum; cat /etc/default/etcd';
+const DIGESTS =
+  'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum; cat /etc/default/etcd';
 
 describe('recover run on three hosts with etcd', function () {
   this.timeout(300_000);

@@ -12,7 +12,11 @@ export interface RunResult {
 }
 
 /** Runs `recover run` on the laptop. `hosts` are the members of the first cluster by default. */
-export async function recoverRun(bed: Bed, args: readonly string[] = [], hosts?: readonly number[]): Promise<RunResult> {
+export async function recoverRun(
+  bed: Bed,
+  args: readonly string[] = [],
+  hosts?: readonly number[],
+): Promise<RunResult> {
   const { code, stdout, stderr } = await bed.cli(['recover', 'run', ...bed.hostFlags(hosts), ...args, '--json']);
   const envelope = JSON.parse(stdout) as Pick<RunResult, 'data' | 'error' | 'next'>;
   return { ...envelope, code, said: `${stderr}\n${stdout}` };

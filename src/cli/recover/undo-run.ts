@@ -3,6 +3,7 @@ import path from 'node:path';
 import { UsageError } from '../../engine/errors.ts';
 import { sshHost } from '../../engine/hosts/ssh.ts';
 import { type Command, command, withFlags } from '../../engine/model/command.ts';
+import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from '../../engine/workflows/recover/run/journal.ts';
 import { findRunCases } from '../../engine/workflows/recover/run/run-case.ts';
 import {
@@ -25,7 +26,11 @@ export function findRunToUndo(caseDir: string | undefined): RunJournal | null {
     const journal = fs.existsSync(path.join(caseDir, RUN_JOURNAL)) ? new RunJournal(caseDir) : null;
     return journal?.lines.length === 0 ? null : journal;
   }
-  const all = findRunCases();
+  const runs = findRunCases();
+  const rebuilds = runs.filter((journal) => journal.all('confirmed').some(({ preview }) => preview.source !== null));
+  // A run that only started or replaced members has nothing to undo, and must not hide a plan that has.
+  const hasPlans = caseDirectories().some((directory) => planFiles(directory).length > 0);
+  const all = rebuilds.length > 0 || hasPlans ? rebuilds : runs.slice(0, 1);
   const [newest, ...older] = all.filter((journal) => journal.all('undone').length === 0);
   if (newest === undefined || older.length === 0) return newest ?? all[0] ?? null;
   throw new UsageError(

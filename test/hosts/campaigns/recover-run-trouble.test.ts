@@ -93,7 +93,17 @@ describe('recover run on etcd hosts that give trouble', function () {
     const bed = theBed();
     const execute = await loseTwo();
     const withService = (stop: string, start: string) =>
-      bed.cli(['recover', 'run', '--host', 'etcd-1,etcd-2,etcd-3', '--service-stop', stop, '--service-start', start, ...execute]);
+      bed.cli([
+        'recover',
+        'run',
+        '--host',
+        'etcd-1,etcd-2,etcd-3',
+        '--service-stop',
+        stop,
+        '--service-start',
+        start,
+        ...execute,
+      ]);
     const running = await withService('echo busy >&2; exit 1', 'etcd-service start');
     assert.equal(running.code, 8, running.stderr);
     assert.match(running.stdout + running.stderr, /etcd-3.*busy/s);
@@ -107,7 +117,10 @@ describe('recover run on etcd hosts that give trouble', function () {
     const bed = theBed();
     const execute = await loseTwo();
     await bed.stopService(3);
-    await bed.root(3, 'mount -o remount,size=200m /var/lib/etcd; cat /dev/zero > /var/lib/etcd/lost+found/filler; true');
+    await bed.root(
+      3,
+      'mount -o remount,size=200m /var/lib/etcd; cat /dev/zero > /var/lib/etcd/lost+found/filler; true',
+    );
     const full = await recoverRun(bed, execute);
     assert.notEqual(full.code, 0, full.said);
     assert.match(full.error!.message, /etcd-3/);

@@ -1,22 +1,13 @@
-import path from 'node:path';
 import { type InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import { toleranceOf } from '../../../live/member-list.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
-import { readPlanText } from '../case/case-files.ts';
-import { parsePlan } from '../plan/plan-file.ts';
 import { NoSourceError } from '../plan/refusals.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE } from './course.ts';
-import {
-  describeLoss,
-  type HostDisk,
-  type HostsPick,
-  isBlank,
-  mayHoldLaterWrites,
-  pickAmong,
-  readDisks,
-} from './disks.ts';
+import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
+import type { RunJournal } from './journal.ts';
+import { isLeftBehind, mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
 import { findMember, isConfiguredAs, type ServingCluster, type Survey, type SurveyedHost } from './survey.ts';
@@ -93,9 +84,8 @@ class Chooser {
     const { journal } = this.facts.runCase;
     const { rebuild } = journal;
     if (rebuild !== null) {
-      const refused = await this.checkOldCluster(rebuild.host);
+      const refused = await this.discardOldMembers(rebuild);
       if (refused !== null) return refused;
-      for (const host of this.hosts) if (journal.holdsOldData(host.name)) this.discarded.add(host);
       if (rebuild.stage !== 'verified') return this.continueRebuild(rebuild.host);
     }
     // Data that was half set aside is no member's data.
@@ -152,30 +142,41 @@ class Chooser {
     return describeHost(host, this.disks.get(host));
   }
 
-  /** Hosts that were missing during a rebuild may come back with the old cluster, and even with its majority. */
-  private async checkOldCluster(source: string): Promise<Course | null> {
-    const { survey, runCase, options } = this.facts;
-    const { journal } = runCase;
-    const { rebuild } = journal;
-    const isOld = ({ name }: SurveyedHost): boolean => journal.holdsOldData(name);
-    if (this.kept !== null && isOld(this.kept))
+  /** Old members may come back after a rebuild, and even with their majority. Returns the conflict, if that is one. */
+  private async discardOldMembers(rebuild: NonNullable<RunJournal['rebuild']>): Promise<Course | null> {
+    const { survey, runCase } = this.facts;
+    const source = rebuild.host;
+    const isVerified = rebuild.stage === 'verified';
+    const joined = isVerified ? survey.clusters.find(({ hosts }) => names(hosts).includes(source))?.hosts : [];
+    const doubtful = this.hosts.filter((host) => runCase.journal.mayHoldOldData(host.name) && !joined?.includes(host));
+    // Nobody can have joined a cluster that has not been verified yet.
+    const disks = await this.read(isVerified ? doubtful : doubtful.filter(({ view }) => view !== null));
+    const old = isVerified ? disks.filter((disk) => isLeftBehind(disk, rebuild)).map(({ host }) => host) : doubtful;
+    if (this.kept !== null && old.includes(this.kept))
       throw new UsageError(
         `--keep ${this.kept.name} names a host of the old cluster, and ${source} has been chosen in its place`,
         'To go back to the old cluster, undo this run first',
         { next: [undoRunCommand(runCase.directory)] },
       );
-    const old = survey.clusters.find((cluster) => cluster.hosts.some(isOld) && !isUnused(cluster));
-    if (rebuild === null || old === undefined) return null;
-    const where = showList(names(old.hosts));
-    this.risks.push(`The old cluster serves again on ${where}. It will be stopped, and its data set aside.`);
-    if (this.kept !== null || old.hosts.every((host) => this.discarded.has(host))) return null;
-    if (rebuild.stage === 'verified' && 'plan' in rebuild.from) {
-      const file = path.join(runCase.directory, rebuild.from.plan);
-      const plan = await parsePlan(readPlanText(file), file);
-      const disks = await readDisks(old.hosts, runCase, options);
-      const answers = await Promise.all(disks.map((disk) => mayHoldLaterWrites(disk, plan)));
-      if (!answers.includes(true)) return null;
-    }
+    for (const host of old) this.discarded.add(host);
+
+    const plan = await readRebuildPlan(runCase.directory, rebuild);
+    const ahead: SurveyedHost[] = [];
+    for (const disk of disks.filter((disk) => old.includes(disk.host) && !isBlank(disk)))
+      if (plan === null || (await mayHoldLaterWrites(disk, plan))) ahead.push(disk.host);
+    if (ahead.length > 0)
+      this.risks.push(
+        `The data on ${showList(names(ahead))} may hold writes that ${source} lacks. It is only set aside.`,
+      );
+    const serving = survey.clusters.find(
+      (cluster) => cluster.hosts.some((host) => old.includes(host)) && !isUnused(cluster),
+    );
+    if (serving === undefined) return null;
+    const where = showList(names(serving.hosts));
+    this.risks.push(`The old cluster serves again on ${where}, and will be stopped.`);
+    // Before the source was changed, a majority that has returned makes the rebuild needless.
+    const isHarmless = rebuild.stage !== 'decided' && !serving.hosts.some((host) => ahead.includes(host));
+    if (this.kept !== null || isHarmless) return null;
     return this.conflict(
       new RefusedError(
         'hosts-disagree',
@@ -300,7 +301,7 @@ class Chooser {
     if (this.kept !== null) pick = this.narrowTo(this.kept, pick);
     this.pick = pick;
     const { report, isMixed, clusters, histories, refused } = pick.outcome;
-    if (isMixed)
+    if (isMixed && clusters.length > 1)
       return this.disagreement(
         `the hosts hold data of different clusters: ` +
           showList(clusters.map(({ clusterId, labels }) => `${clusterId ?? 'one'} on ${showList(labels)}`)),

@@ -8,7 +8,6 @@ import { compareDisks, type SurveyedDisk, surveyDisks } from '../pick/open-surve
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { makePlan } from '../plan/make-plan.ts';
-import { targetNamed } from '../targets.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import { isConfiguredAs, type SurveyedHost } from './survey.ts';
@@ -118,15 +117,4 @@ export function describeLoss({ disks, outcome }: HostsPick): RunReport['loss'] {
     verdict: verdict === 'unknown' ? 'possible' : verdict,
     lines: time === null ? [statement] : [statement, time],
   };
-}
-
-/** Whether a disk of the old cluster may hold writes of clients that a plan did not keep. */
-export async function mayHoldLaterWrites({ evidence, reading }: HostDisk, plan: RecoveryPlan): Promise<boolean> {
-  if (reading === null || evidence.report.log.firstIndex > plan.keepTo + 1) return true;
-  const target = await targetNamed(plan.target).load();
-  for (const record of reading.records({ from: plan.keepTo + 1 })) {
-    if (record.type === 'damage') return true;
-    if (!['noop', 'confChange'].includes(record.kind) && target.isHousekeeping?.(record.data) !== true) return true;
-  }
-  return false;
 }

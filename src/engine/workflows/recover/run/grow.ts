@@ -25,7 +25,8 @@ export async function growCluster(steps: Steps, course: Course): Promise<MemberL
   const members = hostsWith(course, 'keep', 'recover', 'restore', 'start');
   // Old members must not disturb the cluster, or serve clients beside it, while they wait for their turn.
   const isRebuilt = hostsWith(course, 'recover', 'restore').length > 0;
-  const strays = isRebuilt || steps.journal.rebuild === null ? [] : joiners.filter((host) => !isUnderWay(steps, host));
+  const isDisturbed = steps.journal.rebuild !== null || hostsWith(course, 'keep').length === 0;
+  const strays = isDisturbed && !isRebuilt ? joiners.filter((host) => !isUnderWay(steps, host)) : [];
   await settleAll(strays.map((host) => steps.stop(host)));
 
   // None of them may get a leader before the others have started.

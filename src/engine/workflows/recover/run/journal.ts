@@ -16,6 +16,8 @@ export interface Rebuild {
   readonly from: { readonly plan: string } | { readonly restored: string; readonly revision: number | null };
   /** The id that the member has in the new data, if it is known. */
   readonly memberId: string | null;
+  /** The members of the old cluster, and the last of its entries that is kept. */
+  readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
   readonly isKubernetes: boolean;
 }
 
@@ -127,8 +129,8 @@ export class RunJournal {
     };
   }
 
-  /** Whether any data on this host is still that of the cluster which the rebuild replaced. */
-  holdsOldData(host: string): boolean {
+  /** Whether this host has not been added since the rebuild, so that it may hold the data of the old cluster. */
+  mayHoldOldData(host: string): boolean {
     const { rebuild } = this;
     if (rebuild === null || rebuild.host === host) return false;
     return !this.sinceRebuild('set-aside').some((line) => line.host === host);

@@ -17,14 +17,15 @@ import { verifyRecovery } from '../../rehearsal/verify.ts';
 import { applyOnHost } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
-import { newPlanFile, readPlanText } from '../case/case-files.ts';
+import { newPlanFile } from '../case/case-files.ts';
 import { keepResult, passedRehearsal, REHEARSAL_FILE, VERIFICATION_FILE } from '../case/case-results.ts';
 import { keepEvidence } from '../pick/keep-evidence.ts';
-import { parsePlan, planText } from '../plan/plan-file.ts';
+import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, pickAmong, planRecovery, readDisks, settleAll } from './disks.ts';
 import type { Rebuild } from './journal.ts';
+import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { undoRunCommand } from './run-case.ts';
 import type { Steps } from './steps.ts';
@@ -50,7 +51,7 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
   rebuild ??= await prepareRecovery(steps, course, source, pick?.disks ?? []);
   const { from, changeId, memberId } = rebuild;
-  const plan = 'plan' in from ? await readPlan(path.join(steps.runCase.directory, from.plan)) : null;
+  const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
   if (!isInPlace) {
     await steps.take(plan === null ? 'restore' : 'apply', source, async () => {
@@ -85,10 +86,6 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
     }
   });
   journal.note({ event: 'verified' });
-}
-
-function readPlan(file: string): Promise<RecoveryPlan> {
-  return parsePlan(readPlanText(file), file);
 }
 
 /** Backs up the stopped hosts, plans from what they really hold, rehearses, and records the decision. */
@@ -138,6 +135,7 @@ async function prepareRecovery(
     changeId: journal.nextChangeId(),
     from: { plan: path.basename(file) },
     memberId: plan.outcome.memberId,
+    former: { ids: plan.cluster.members.map(({ id }) => id), lastIndex: plan.keepTo },
     isKubernetes: plan.kubernetes !== undefined,
   };
   journal.note({ event: 'rebuild', rebuild, loss });
@@ -209,12 +207,14 @@ async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuil
     report = await restoreFor(source, steps.options, into, true);
     return `the snapshot is verified, and the data of ${source.name} is built from it`;
   });
-  const revision = report.bumpedRevision ?? report.snapshot.state?.revision ?? null;
+  const { confState, index, state } = report.snapshot;
+  const revision = report.bumpedRevision ?? state?.revision ?? null;
   return {
     host: source.name,
     changeId,
     from: { restored, revision },
     memberId: report.member.id,
+    former: { ids: [...(confState?.voters ?? []), ...(confState?.learners ?? [])], lastIndex: index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
   };
 }

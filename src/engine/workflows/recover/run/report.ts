@@ -73,7 +73,7 @@ function describeMissing(missing: readonly string[], course: Course, journal: Ru
   const [they, them] = missing.length === 1 ? ['it', 'it'] : ['they', 'them'];
   const start = `${showList(missing)} cannot be reached, and may still be running.`;
   const end = `When ${they} can be reached, run this command again to add ${them} back.`;
-  const isRebuilt = course.source !== null || missing.some((host) => journal.holdsOldData(host));
+  const isRebuilt = course.source !== null || missing.some((host) => journal.mayHoldOldData(host));
   if (!isRebuilt) return [`${start} ${end}`];
   const risk =
     missing.length >= quorumOf(voters)
