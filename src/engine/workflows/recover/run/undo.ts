@@ -5,6 +5,7 @@ import { lockHosts } from '../../../hosts/lock.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { undoSettingsChange } from '../../hosts/change-settings.ts';
+import { findDependents } from '../../hosts/dependents.ts';
 import { findServer, type ServerHints } from '../../hosts/find-server.ts';
 import { operatorName } from '../plan/operator.ts';
 import { settleAll } from './disks.ts';
@@ -144,6 +145,9 @@ async function putBack(journal: RunJournal, preview: RunUndoReport, hosts: reado
     }),
   );
   await settleAll(rows.filter(({ row }) => row.isStarted).map(({ server }) => server.service.start()));
+  // The revision has gone back by the bump, and programs that have seen the raised one would wait for it.
+  if (journal.all('starting').length > 0 && journal.all('rebuild').some(({ rebuild }) => rebuild.isKubernetes))
+    await settleAll(servers.map(async (server) => (await findDependents(server)).restart()));
   journal.note({ event: 'undone' });
   await keepReport(incidentReport(journal, 'undone', 0));
   return undone;
