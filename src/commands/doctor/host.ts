@@ -1,6 +1,11 @@
 import { Args, Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { checkedAnswer, hostLines } from '../../cli/render/doctor.ts';
+import { hostsAnswer } from '../../cli/render/doctor-hosts.ts';
+import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { hostFlags, openHosts } from '../../cli/flags/hosts.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
+import type { HostsReport } from '../../engine/workflows/doctor/host/examine-remote.ts';
 import { flagsIn, textFlag } from '../../cli/flags/common.ts';
 import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -8,47 +13,65 @@ import { command } from '../../engine/model/command.ts';
 
 const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 
-export default class DoctorHost extends BaseCommand<HostReport> {
+export default class DoctorHost extends BaseCommand<HostReport | HostsReport> {
   static override summary = 'Check the host of a member: disk, clock, limits, files, ports';
-  static override description = `Run this command on the member's host, as root if possible. The server may be running
-or stopped. Anything that cannot be checked is reported as "not known", never as "ok". Exits 3 if a check fails, and 11
-if you are not allowed to read the data or a certificate.
+  static override description = `With --host, or a profile that names hosts, it checks those machines over ssh, all at
+once. Otherwise run it on the member's host, as root if possible. The server may be running or stopped. Anything that
+cannot be checked is reported as "not known", never as "ok". Exits 3 if a check fails, 6 if a host cannot be used, and
+11 if you are not allowed to read the data or a certificate.
 
-Without an argument, it checks the member that is running on this host, or the data directory that the product's package
-uses. It sends no requests over the network.
+Without an argument, it checks the member that is running on the host, or the data directory that the product's package
+uses. It sends no requests to the server.
 
 To measure disk latency, it makes up to 100 small writes, for at most one second, to a temporary file in the data
 directory. It always removes the file and changes nothing else. Use --no-write to skip this check.`;
   static override examples = [
+    '<%= config.bin %> <%= command.id %> --host etcd-1,etcd-2,etcd-3',
     'sudo <%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> /var/lib/etcd --no-write',
     '<%= config.bin %> <%= command.id %> --from /etc/kubernetes/manifests/etcd.yaml',
   ];
   static override args = {
-    directory: Args.string({ description: 'Data directory (default: the one that the server on this host uses)' }),
+    directory: Args.string({ description: 'Data directory, or [user@]host:path (default: the one that the server uses)' }),
   };
   static override flags = {
     from: textFlag(
       '<file>',
       'Static pod manifest, systemd unit or configuration file to read ports and certificates from',
     ),
+    host: hostFlags.host,
+    profile: liveFlags.profile,
+    'cluster-kind': liveFlags['cluster-kind'],
     'no-write': Flags.boolean({ summary: 'Skip the disk latency check, so that nothing is written' }),
     cacert: { ...cacert, summary: 'CA certificate that must have signed --cert (PEM)' },
     cert: { ...cert, summary: 'The member certificate to check, if the configuration does not name one (PEM)' },
     key: { ...key, summary: 'Private key for --cert (PEM)' },
   };
 
-  protected async execute(): Promise<Answer<HostReport>> {
+  protected async execute(): Promise<Answer<HostReport | HostsReport>> {
     const { args, flags } = await this.parse(DoctorHost);
     const { cert, key, cacert, from } = flags;
     if (cert === undefined && (key ?? cacert) !== undefined)
       throw new UsageError('--key and --cacert require --cert', 'Add --cert <file>');
-    const report = await examineHost({
-      dataDir: args.directory,
-      from,
+    const options = {
       measures: !flags['no-write'],
       ...(cert === undefined ? {} : { certificate: { certificate: cert, key: key ?? null, ca: cacert ?? null } }),
-    });
+    };
+    const place = args.directory === undefined ? null : parseHostPath(args.directory);
+    if (place !== null && flags.host !== undefined)
+      throw new UsageError(`${args.directory} already names a host`, 'Leave out --host, or give only the path');
+    // A profile in the environment does not turn a local directory into one on its hosts.
+    const isLocal = args.directory !== undefined && (place ?? flags.host ?? flags.profile) === undefined;
+    const opened = isLocal ? null : await openHosts({ ...flags, host: place === null ? flags.host : [place.host] });
+    if (opened !== null) {
+      const { examineHosts } = await import('../../engine/workflows/doctor/host/examine-remote.ts');
+      const dataDir = place === null ? args.directory : place.path || undefined;
+      const all = await examineHosts(opened.hosts, opened.hints, { ...options, dataDir }).finally(() => opened.close());
+      return hostsAnswer(all, this.globals.verbose);
+    }
+    if (flags.profile !== undefined)
+      throw new UsageError(`the profile ${flags.profile} names no hosts`, 'Add the key host to it, or give --host');
+    const report = await examineHost({ ...options, dataDir: args.directory, from });
     const fixes = report.checks.flatMap(({ ok, fixCommand }) => (ok === false ? (fixCommand ?? []) : []));
     const look = report.dataDir === null || report.kind === null ? [] : [command('inspect member', [report.dataDir])];
     return {

@@ -20,19 +20,30 @@ export interface CertificateUse {
   /** The user that the server runs as, if that is known. */
   readonly uid: number | null;
   readonly nowMs: number;
+  /** The machine that has the files; this one by default. */
+  readonly machine?: PemSource;
 }
+
+export interface PemSource {
+  /** @throws {NodeJS.ErrnoException} */
+  read(file: string): { text: string; uid: number; mode: number };
+  ownerName(uid: number): string;
+}
+
+const HERE: PemSource = { read: readPem, ownerName };
 
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;
 const PEM_PART = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
-const MAX_BYTES = 1024 * 1024;
+export const MAX_PEM_BYTES = 1024 * 1024;
 
 /** Checks the validity period, names, issuer and key of a certificate, and returns the worst result. */
 export function checkCertificate(files: CertificateFiles, use: CertificateUse): DoctorCheck {
   const { name, certificate, key, ca } = files;
+  const { machine = HERE } = use;
   let chain: X509Certificate[];
   try {
-    chain = readCertificates(certificate);
+    chain = readCertificates(certificate, machine);
   } catch (error) {
     return unreadable(name, certificate, error);
   }
@@ -42,8 +53,8 @@ export function checkCertificate(files: CertificateFiles, use: CertificateUse): 
   const judged = [
     judgeValidity(name, leaf, certificate, use.nowMs),
     judgeNames(name, leaf, certificate, use.hosts),
-    ca === null ? null : judgeIssuer(name, leaf, chain, ca),
-    key === null ? null : judgeKey(name, leaf, key, use.uid),
+    ca === null ? null : judgeIssuer(name, leaf, chain, ca, machine),
+    key === null ? null : judgeKey(name, leaf, key, use.uid, machine),
   ].filter((check) => check !== null);
   const worst = judged.find(({ ok }) => ok === false) ?? judged.find(({ fix }) => fix !== undefined);
   if (worst !== undefined) return worst;
@@ -76,10 +87,10 @@ function isValidFor(certificate: X509Certificate, host: string): boolean {
   return (net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
-function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate[], ca: string): DoctorCheck | null {
+function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate[], ca: string, machine: PemSource): DoctorCheck | null {
   let authorities: X509Certificate[];
   try {
-    authorities = readCertificates(ca);
+    authorities = readCertificates(ca, machine);
   } catch (error) {
     return unreadable(name, ca, error);
   }
@@ -96,27 +107,25 @@ function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate
   return wrong(name, `not issued by an authority in ${ca}`, 'Use the certificate and the authority of one cluster');
 }
 
-function judgeKey(name: string, leaf: X509Certificate, key: string, uid: number | null): DoctorCheck | null {
-  let text: string;
-  let stat: fs.Stats;
+function judgeKey(name: string, leaf: X509Certificate, key: string, uid: number | null, machine: PemSource): DoctorCheck | null {
+  let file: ReturnType<PemSource['read']>;
   try {
-    stat = fs.statSync(key);
-    text = readPem(key);
+    file = machine.read(key);
   } catch (error) {
     return unreadable(name, key, error);
   }
   try {
-    if (!leaf.checkPrivateKey(createPrivateKey(text)))
+    if (!leaf.checkPrivateKey(createPrivateKey(file.text)))
       return wrong(name, `${key} is the key of another certificate`, 'Use the two files that were issued together');
   } catch {
     return wrong(name, `${key} holds no private key that can be used`, 'It must be a PEM file without a passphrase');
   }
-  const { mode } = stat;
-  if (uid !== null && uid !== 0 && stat.uid !== uid && (mode & 0o044) === 0)
+  const { mode } = file;
+  if (uid !== null && uid !== 0 && file.uid !== uid && (mode & 0o044) === 0)
     return wrong(
       name,
-      `${key} belongs to ${ownerName(stat.uid)}, and the server runs as ${ownerName(uid)}`,
-      shellFix(`chown ${ownerName(uid)} ${shellQuote(key)}`),
+      `${key} belongs to ${machine.ownerName(file.uid)}, and the server runs as ${machine.ownerName(uid)}`,
+      shellFix(`chown ${machine.ownerName(uid)} ${shellQuote(key)}`),
     );
   return (mode & 0o004) === 0
     ? null
@@ -131,15 +140,15 @@ function unreadable(name: string, file: string, error: unknown): DoctorCheck {
     : wrong(name, `${file} cannot be read`, 'It must be a PEM file');
 }
 
-function readCertificates(file: string): X509Certificate[] {
-  return (readPem(file).match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
+function readCertificates(file: string, machine: PemSource): X509Certificate[] {
+  return (machine.read(file).text.match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
 }
 
-function readPem(file: string): string {
+function readPem(file: string): ReturnType<PemSource['read']> {
   const stats = fs.statSync(file);
   // A device or a pipe has no size, and may never end.
-  if (!stats.isFile() || stats.size > MAX_BYTES) throw new Error('not a certificate file');
-  return fs.readFileSync(file, 'utf8');
+  if (!stats.isFile() || stats.size > MAX_PEM_BYTES) throw new Error('not a certificate file');
+  return { text: fs.readFileSync(file, 'utf8'), uid: stats.uid, mode: stats.mode };
 }
 
 function expiryDate({ validTo }: X509Certificate): string {

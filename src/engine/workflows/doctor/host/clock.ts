@@ -9,7 +9,7 @@ export interface ClockFacts {
 }
 
 /** systemd-timesyncd creates this file when it has set the clock. */
-const SYNCHRONISED = '/run/systemd/timesync/synchronized';
+export const SYNCHRONISED = '/run/systemd/timesync/synchronized';
 const ASK_MS = 1000;
 
 /** Runs a read-only program and returns its output, or null if it is missing, fails or times out. */

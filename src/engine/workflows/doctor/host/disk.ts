@@ -73,10 +73,14 @@ export async function checkDisk(directory: string, timing: RaftTiming, measures:
   return [judgeSyncs(times, timing), ...space];
 }
 
+export function fileSystemKind(type: number): string | null {
+  return KINDS[type >>> 0] ?? null;
+}
+
 export function readFileSystem(directory: string): FileSystemFacts {
   const { type, bsize, blocks, bavail, files, ffree } = fs.statfsSync(directory);
   return {
-    kind: KINDS[type >>> 0] ?? null,
+    kind: fileSystemKind(type),
     totalBytes: blocks * bsize,
     freeBytes: bavail * bsize,
     files,
@@ -138,11 +142,11 @@ export interface SyncTimes {
 }
 
 /** A typical size of a log record, which etcd's guide to measuring disks also uses. */
-const RECORD_BYTES = 2300;
-const MAX_WRITES = 100;
+export const RECORD_BYTES = 2300;
+export const MAX_WRITES = 100;
 const MAX_MS = 1000;
 /** These file systems do less work for an unlinked file, so the measured time would be too short. */
-const NEEDS_NAME: ReadonlySet<string> = new Set(['btrfs', 'f2fs']);
+export const NEEDS_NAME: ReadonlySet<string> = new Set(['btrfs', 'f2fs']);
 const SIGNALS = ['SIGTERM', 'SIGHUP', 'SIGINT'] as const;
 
 /**
@@ -180,6 +184,10 @@ function timeWrites(fd: number): SyncTimes {
     fs.fdatasyncSync(fd);
     times.push(performance.now() - startedAt);
   } while (times.length < MAX_WRITES && performance.now() < endsAt);
+  return summarizeSyncs(times);
+}
+
+export function summarizeSyncs(times: readonly number[]): SyncTimes {
   const sorted = times.toSorted((a, b) => a - b);
   const at = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? 0;
   return { writes: sorted.length, medianMs: at(0.5), p99Ms: at(0.99) };

@@ -124,7 +124,7 @@ function configuredDataDir(config: ServerSettings | null): string | null {
 }
 
 /** Translates a configured path into one on this host. Returns null if it exists only inside a container. */
-function tryLocate(config: ServerSettings, name: string | null): string | null {
+export function tryLocate(config: ServerSettings, name: string | null): string | null {
   try {
     return name === null ? null : config.locate(name);
   } catch (error) {
@@ -134,7 +134,7 @@ function tryLocate(config: ServerSettings, name: string | null): string | null {
 }
 
 /** Describes the new cluster that a server would create on an empty data directory, or returns null if it would not. */
-function bootstrapWarning({ settings, program }: ServerSettings): { what: string; fix: string } | null {
+export function bootstrapWarning({ settings, program }: ServerSettings): { what: string; fix: string } | null {
   const [bootstrap] = HOST_RULES.flatMap((rules) => rules.bootstrap(settings, program) ?? []);
   if (bootstrap === undefined) return null;
   return {
@@ -258,7 +258,7 @@ function checkPorts({ profile, pid, config, hidden }: HostServer, proc: string):
   return judgePorts(ports, listeners, pid);
 }
 
-function certificatesToCheck({ config, profile }: HostServer, given: HostOptions['certificate']): CertificateFiles[] {
+export function certificatesToCheck({ config, profile }: Pick<HostServer, 'config' | 'profile'>, given: HostOptions['certificate']): CertificateFiles[] {
   if (given !== undefined) return [{ name: 'certificate', ...given }];
   const file = (role: SettingRole): string | null => tryLocate(config, findSetting(config.settings, role));
   const [own, peer] = [file('cert'), file('peerCert')];
@@ -272,7 +272,7 @@ function certificatesToCheck({ config, profile }: HostServer, given: HostOptions
 }
 
 /** Returns the hosts of the https URLs that the member advertises, which its certificate must name. */
-function secureHosts(settings: ReadonlyMap<string, string>, name: string): string[] {
+export function secureHosts(settings: ReadonlyMap<string, string>, name: string): string[] {
   const urls = findSetting(settings, name === 'peer-certificate' ? 'advertisedPeerUrls' : 'advertisedClientUrls');
   const hosts = (urls ?? '').split(',').flatMap((url) => /^https:\/\/(\[[^\]]+\]|[^/:]+)/.exec(url.trim())?.[1] ?? []);
   return [...new Set(hosts.map((host) => host.replace(/^\[(.*)\]$/, '$1')))];

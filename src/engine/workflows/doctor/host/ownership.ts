@@ -31,18 +31,16 @@ export interface ExpectedOwner {
 export const NEEDS_ROOT = 'this user cannot read the whole directory; run this command as root';
 
 /** A real data directory holds far fewer entries. */
-const MAX_ENTRIES = 20_000;
+export const MAX_ENTRIES = 20_000;
 
 /** Checks every entry below `directory` without opening a file. Returns null if the directory is not accessible. */
 export function readOwnership(directory: string, expected: ExpectedOwner | null): OwnershipFacts | null {
   const top = orElse(() => fs.lstatSync(directory), null);
   if (top === null) return null;
-  const uid = expected?.uid ?? top.uid;
-  const foreign: { file: string; owner: number }[] = top.uid === uid ? [] : [{ file: directory, owner: top.uid }];
-  const locked: string[] = [];
+  const entries: OwnedEntry[] = [];
   let hidden = 0;
   const open = [directory];
-  for (let seen = 0; open.length > 0 && seen < MAX_ENTRIES;) {
+  while (open.length > 0 && entries.length < MAX_ENTRIES) {
     const at = open.pop() ?? '';
     const names = tryListing(at);
     if (names === null) hidden += 1;
@@ -50,19 +48,38 @@ export function readOwnership(directory: string, expected: ExpectedOwner | null)
       const file = path.join(at, name);
       const stat = isNotData(name) ? null : orElse(() => fs.lstatSync(file), null);
       if (stat === null || stat.isSymbolicLink()) continue;
-      seen += 1;
-      if (stat.uid !== uid) foreign.push({ file, owner: stat.uid });
-      const needed = stat.isDirectory() ? 0o700 : 0o600;
-      if ((stat.mode & needed) !== needed) locked.push(file);
+      entries.push({ file, uid: stat.uid, mode: stat.mode });
       if (stat.isDirectory()) open.push(file);
     }
   }
+  return summarizeOwnership({ file: directory, uid: top.uid, mode: top.mode }, entries, expected, hidden);
+}
+
+/** A file or a directory. `mode` includes its type. */
+export interface OwnedEntry {
+  readonly file: string;
+  readonly uid: number;
+  readonly mode: number;
+}
+
+export function summarizeOwnership(
+  top: OwnedEntry,
+  entries: readonly OwnedEntry[],
+  expected: ExpectedOwner | null,
+  hidden = 0,
+): OwnershipFacts {
+  const { S_IFMT, S_IFDIR } = fs.constants;
+  const foreign = [top, ...entries].filter(({ uid }) => uid !== (expected?.uid ?? top.uid));
+  const locked = entries.flatMap(({ file, mode }) => {
+    const needed = (mode & S_IFMT) === S_IFDIR ? 0o700 : 0o600;
+    return (mode & needed) === needed ? [] : [file];
+  });
   const [first] = foreign;
   return {
-    directory,
+    directory: top.file,
     mode: top.mode & 0o7777,
     owner: top.uid,
-    foreign: first === undefined ? null : { count: foreign.length, example: first.file, owner: first.owner },
+    foreign: first === undefined ? null : { count: foreign.length, example: first.file, owner: first.uid },
     locked: locked[0] === undefined ? null : { count: locked.length, example: locked[0] },
     hidden,
   };
@@ -71,6 +88,7 @@ export function readOwnership(directory: string, expected: ExpectedOwner | null)
 /**
  * @param profile The kind of server, if it is known.
  * @param account The user that such a server usually runs as, if that user exists on this host.
+ * @param nameOf Names a user of the machine that has the files.
  * @see CHANGELOG-3.4.md of etcd: 3.4.10 ends on another mode,
  */
 export function judgeOwnership(
@@ -78,15 +96,16 @@ export function judgeOwnership(
   expected: ExpectedOwner | null,
   profile: ServerProfile | null,
   account: string | null,
+  nameOf = ownerName,
 ): DoctorCheck[] {
   if (facts === null) return [unread('owner', 'the directory is not accessible'), notKnown('mode', 'see owner')];
-  return [judgeOwner(facts, expected, account), judgeMode(facts, profile?.wrongModeEffect ?? null)];
+  return [judgeOwner(facts, expected, account, nameOf), judgeMode(facts, profile?.wrongModeEffect ?? null)];
 }
 
-function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, account: string | null): DoctorCheck {
+function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, account: string | null, nameOf: (uid: number) => string): DoctorCheck {
   const name = 'owner';
   const { directory, foreign, hidden, owner } = facts;
-  const user = ownerName(expected?.uid ?? owner);
+  const user = nameOf(expected?.uid ?? owner);
   const chown = (to: string): FixCommand => shellFix(`chown -R ${to}: ${shellQuote(directory)}`);
   if (foreign !== null) {
     const shown = foreign.example === directory ? 'the directory' : path.relative(directory, foreign.example);
@@ -96,7 +115,7 @@ function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, accou
       unit: `the unit runs the server as ${user}`,
       directory: `the directory to ${user}`,
     }[expected?.why ?? 'directory'];
-    return wrong(name, `${shown}${more} to ${ownerName(foreign.owner)}, ${whose}`, chown(user));
+    return wrong(name, `${shown}${more} to ${nameOf(foreign.owner)}, ${whose}`, chown(user));
   }
   if (hidden > 0) return unread(name, NEEDS_ROOT);
   if (expected === null && owner === 0 && account !== null)

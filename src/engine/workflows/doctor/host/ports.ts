@@ -93,7 +93,18 @@ const LISTEN_STATE = '0A';
 export function listenersOn(ports: ReadonlySet<number>, of: number | null = null, proc = '/proc'): Listener[] | null {
   const [four, six] = ['tcp', 'tcp6'].map((name) => readProcFile(proc, String(of ?? 'self'), 'net', name));
   if (four == null && six == null) return null;
-  const sockets = [four, six].flatMap((text) =>
+  const sockets = parseListeners([four, six], ports);
+  const holders = sockets.length === 0 ? new Map<string, number>() : findSocketOwners(sockets, proc);
+  return sockets.map(({ address, port, inode }) => {
+    const pid = holders.get(inode) ?? null;
+    const command = pid === null ? null : (readProcFile(proc, String(pid), 'comm')?.trim() ?? null);
+    return { address, port, pid, command };
+  });
+}
+
+/** The sockets in /proc/net/tcp and tcp6 that listen on one of these ports. */
+export function parseListeners(tables: readonly (string | null | undefined)[], ports: ReadonlySet<number>): { address: string; port: number; inode: string }[] {
+  return tables.flatMap((text) =>
     (text ?? '').split('\n').flatMap((line) => {
       const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);
       const [address = '', port = ''] = local.split(':');
@@ -103,12 +114,6 @@ export function listenersOn(ports: ReadonlySet<number>, of: number | null = null
         : [];
     }),
   );
-  const holders = sockets.length === 0 ? new Map<string, number>() : findSocketOwners(sockets, proc);
-  return sockets.map(({ address, port, inode }) => {
-    const pid = holders.get(inode) ?? null;
-    const command = pid === null ? null : (readProcFile(proc, String(pid), 'comm')?.trim() ?? null);
-    return { address, port, pid, command };
-  });
 }
 
 /** Maps the inode of each socket to the process that has it open, as far as this user may see. */
