@@ -61,14 +61,14 @@ describe('a [user@]host:path where a local path is needed', () => {
   });
 
   it('is refused by the arguments that are not read over ssh', () => {
-    for (const command of ['recover fence', 'recover show', 'recover diff x', 'doctor host'])
+    for (const command of ['recover fence', 'recover show', 'recover diff x'])
       assertRefused([...command.split(' '), REMOTE]);
     for (const command of ['drill report', 'drill run', 'runbook run', 'upgrade status'])
       assertRefused([...command.split(' '), REMOTE]);
   });
 
   it('names the way that works, and does not repeat what may be a secret', () => {
-    const into = assertRefused(['snapshot', 'restore', 'b.snap', '--into', REMOTE, '--execute']);
+    const into = assertRefused(['recover', 'show', '--case', REMOTE]);
     assert.match(into, /Log in to ops@etcd-1.invalid and run the command there, with \/var\/lib\/etcd as the path/);
     assert.match(assertRefused(['drill', 'init', 'failover', '-o', REMOTE]), /copy the result afterwards: scp/);
     assert.doesNotMatch(assertRefused(['member', 'list', '--token-file', 'root:hunter2']), /hunter2/);

@@ -10,7 +10,7 @@ export { parseHostPath };
  */
 const PATH_VALUE = /^<(?:new |index\|)?(?:file|dir|path|plan)\b[^=]*>$/;
 /** Arguments that name a local file or directory. Places, snapshots and evidence are read over ssh. */
-const PATH_ARGUMENTS = ['plan', 'a', 'b', 'record', 'runbook', 'scenario', 'dir', 'directory'];
+const PATH_ARGUMENTS = ['plan', 'a', 'b', 'record', 'runbook', 'scenario', 'dir'];
 
 const SNAPSHOT_ARGUMENTS = ['snapshot', 'older', 'newer'];
 
@@ -29,7 +29,6 @@ const ON_HOST = [
   '--scratch',
   '--ready-file',
   '<dir>',
-  '<directory>',
 ];
 /** A secret that was given by mistake in place of its file is not repeated. */
 const SECRET = /token|key/;

@@ -70,7 +70,7 @@ const MARKS = {
 };
 
 /** A row for each check, with its fix below it. */
-function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
+export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines {
   const width = Math.max(0, ...checks.map(({ name }) => name.length));
   for (const check of checks) {
     const { name, detail, fix, fixCommand } = check;

@@ -45,7 +45,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
       : 'Its name and the addresses are guesses from the snapshot';
   const afterwards = [
     ...(report.kubernetes === undefined ? [] : kubernetesSteps(report.kubernetes)),
-    `Add the other members one at a time, with "member add" on this host. ${guesses}; with TLS, add --cacert, --cert and --key`,
+    `Add the other members one at a time, with "member add"${report.host === undefined ? ' on this host' : ''}. ${guesses}; with TLS, add --cacert, --cert and --key`,
   ];
   yield* manualLines(
     'After you have started it:',
@@ -54,5 +54,8 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   );
   // The command gets its own line and is never wrapped, so that it can be copied.
   if (!isPreview)
-    yield* ['  On this host, point its usual unit or manifest at this directory, or start it:', report.start];
+    yield* [
+      `  On ${report.host ?? 'this host'}, point its usual unit or manifest at this directory, or start it:`,
+      report.start,
+    ];
 }

@@ -32,7 +32,9 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     '<%= config.bin %> <%= command.id %> --from /etc/kubernetes/manifests/etcd.yaml',
   ];
   static override args = {
-    directory: Args.string({ description: 'Data directory, or [user@]host:path (default: the one that the server uses)' }),
+    directory: Args.string({
+      description: 'Data directory, or [user@]host:path (default: the one that the server uses)',
+    }),
   };
   static override flags = {
     from: textFlag(

@@ -6,6 +6,8 @@ import { refuseCredentials } from '../../cli/cluster/client-environment.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
+import { withLocalCopies } from '../../engine/places/ssh.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import {
   type RestoreReport,
@@ -33,13 +35,16 @@ hosts.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.db --into /var/lib/etcd-new --name n1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> backup.snap --into ./n1-g2 --execute',
+    '<%= config.bin %> <%= command.id %> backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> consul.snap --into /opt/consul --id 6f2b4f1e-... --address 10.0.0.11:8300',
   ];
-  static override args = { snapshot: Args.string({ required: true, description: 'Snapshot file' }) };
+  static override args = {
+    snapshot: Args.string({ required: true, description: 'Snapshot file: path or [user@]host:path' }),
+  };
   static override flags = {
     into: Flags.string({
       required: true,
-      helpValue: '<new dir>',
+      helpValue: '<[host:]new dir>',
       summary: 'Directory to create, or an empty one to fill, such as a mount point',
     }),
     name: textFlag('<name>', 'etcd: name of the member (default: "default")'),
@@ -62,9 +67,7 @@ hosts.`;
     );
     const again = withFlags(preview, { override: [...overrides], execute: true });
     if (flags.execute) this.changing(again);
-    const report = await restoreSnapshot({
-      file: args.snapshot,
-      into: path.resolve(flags.into),
+    const request = {
       name: flags.name,
       id: flags.id,
       addresses,
@@ -74,6 +77,12 @@ hosts.`;
       act: flags.execute === true,
       progress: this.progress,
       ...keysFrom(flags),
+    };
+    const place = parseHostPath(flags.into);
+    const report = await withLocalCopies([args.snapshot], async ([file]) => {
+      if (place === null) return restoreSnapshot({ ...request, file, into: path.resolve(flags.into) });
+      const { restoreOnHost } = await import('../../engine/workflows/recover/restore/on-host.ts');
+      return restoreOnHost({ ...request, file }, place);
     }).catch((error: unknown) => {
       // The operator can accept a snapshot without a checksum. Suggest a preview with that override.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)

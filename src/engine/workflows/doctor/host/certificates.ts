@@ -87,7 +87,13 @@ function isValidFor(certificate: X509Certificate, host: string): boolean {
   return (net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
-function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate[], ca: string, machine: PemSource): DoctorCheck | null {
+function judgeIssuer(
+  name: string,
+  leaf: X509Certificate,
+  chain: X509Certificate[],
+  ca: string,
+  machine: PemSource,
+): DoctorCheck | null {
   let authorities: X509Certificate[];
   try {
     authorities = readCertificates(ca, machine);
@@ -107,7 +113,13 @@ function judgeIssuer(name: string, leaf: X509Certificate, chain: X509Certificate
   return wrong(name, `not issued by an authority in ${ca}`, 'Use the certificate and the authority of one cluster');
 }
 
-function judgeKey(name: string, leaf: X509Certificate, key: string, uid: number | null, machine: PemSource): DoctorCheck | null {
+function judgeKey(
+  name: string,
+  leaf: X509Certificate,
+  key: string,
+  uid: number | null,
+  machine: PemSource,
+): DoctorCheck | null {
   let file: ReturnType<PemSource['read']>;
   try {
     file = machine.read(key);

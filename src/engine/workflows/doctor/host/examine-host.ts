@@ -258,7 +258,10 @@ function checkPorts({ profile, pid, config, hidden }: HostServer, proc: string):
   return judgePorts(ports, listeners, pid);
 }
 
-export function certificatesToCheck({ config, profile }: Pick<HostServer, 'config' | 'profile'>, given: HostOptions['certificate']): CertificateFiles[] {
+export function certificatesToCheck(
+  { config, profile }: Pick<HostServer, 'config' | 'profile'>,
+  given: HostOptions['certificate'],
+): CertificateFiles[] {
   if (given !== undefined) return [{ name: 'certificate', ...given }];
   const file = (role: SettingRole): string | null => tryLocate(config, findSetting(config.settings, role));
   const [own, peer] = [file('cert'), file('peerCert')];

@@ -10,7 +10,13 @@ import { type DoctorCheck, good, notKnown, overallState, unread, warning, wrong 
 import { checkCertificate } from './certificates.ts';
 import { judgeClock } from './clock.ts';
 import { judgeFileSystem, judgeSyncs, raftTiming } from './disk.ts';
-import { bootstrapWarning, certificatesToCheck, type HostOptions, type HostReport, secureHosts } from './examine-host.ts';
+import {
+  bootstrapWarning,
+  certificatesToCheck,
+  type HostOptions,
+  type HostReport,
+  secureHosts,
+} from './examine-host.ts';
 import { type ExpectedOwner, judgeOwnership, summarizeOwnership } from './ownership.ts';
 import { judgePorts, memberPorts } from './ports.ts';
 import {
@@ -61,14 +67,30 @@ export async function examineHosts(
     hosts.map(async (host): Promise<RemoteHostReport> => {
       try {
         const report = await examineOne(host, hints, options);
-        const hasData = report.kind !== null && report.checks.some(({ name, isUnknown }) => name === 'data' && isUnknown);
+        const hasData =
+          report.kind !== null && report.checks.some(({ name, isUnknown }) => name === 'data' && isUnknown);
         const place = hasData ? `${host.target}:${report.dataDir}` : null;
-        return { ...report, host: host.name, place, fault: null, checks: report.checks.map((check) => fixOn(host, check)) };
+        return {
+          ...report,
+          host: host.name,
+          place,
+          fault: null,
+          checks: report.checks.map((check) => fixOn(host, check)),
+        };
       } catch (error) {
         if (!(error instanceof InspectorError)) throw error;
         const fault = error instanceof HostError ? error.fault : null;
         const checks = [{ ...unread('host', error.message), detail: error.message, fix: error.hint }];
-        return { state: 'unverified', dataDir: null, kind: null, pid: null, host: host.name, place: null, fault, checks };
+        return {
+          state: 'unverified',
+          dataDir: null,
+          kind: null,
+          pid: null,
+          host: host.name,
+          place: null,
+          fault,
+          checks,
+        };
       }
     }),
   );
@@ -88,7 +110,8 @@ async function examineOne(host: Host, hints: ServerHints, options: RemoteOptions
     if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
     return error;
   });
-  const named = options.dataDir === undefined ? undefined : path.posix.normalize(options.dataDir).replace(/(.)\/$/, '$1');
+  const named =
+    options.dataDir === undefined ? undefined : path.posix.normalize(options.dataDir).replace(/(.)\/$/, '$1');
   // The settings and the process of a server say nothing about another directory.
   const server = found instanceof InspectorError || (named ?? found.data.dataDir) !== found.data.dataDir ? null : found;
   const dataDir = named ?? server?.data.dataDir ?? null;
@@ -98,7 +121,7 @@ async function examineOne(host: Host, hints: ServerHints, options: RemoteOptions
   const config: ServerSettings = {
     settings: server?.settings ?? new Map(),
     locate: server?.locate ?? ((name) => name),
-    ...(kind === null ? {} : { program: kind.program }),
+    ...(kind === null ? {} : { program: kind.program.name }),
   };
   const kernel = await readKernelFacts(host, pid);
   const subject = { host, server, kind, config, kernel, pid };
@@ -126,7 +149,10 @@ async function checkData(subject: Subject, dataDir: string, measures: boolean): 
   const { host, server, kind, config, kernel } = subject;
   const profile = kind?.profile ?? null;
   const [top, ...entries] = await readEntries(host, dataDir, server?.data.only ?? null);
-  const logs = [server?.data.walDir ?? [], [profile?.logDirectory ?? []].flat().map((name) => path.join(dataDir, name))];
+  const logs = [
+    server?.data.walDir ?? [],
+    [profile?.logDirectory ?? []].flat().map((name) => path.join(dataDir, name)),
+  ];
   const content = judgeContent(subject, dataDir, top === undefined ? null : entries.length);
   if (top === undefined) return [content];
 
@@ -140,13 +166,19 @@ async function checkData(subject: Subject, dataDir: string, measures: boolean): 
   const owner = server?.data.owner ?? null;
   const uid = kernel.uid ?? (owner === null ? undefined : kernel.users.get(owner));
   const expected: ExpectedOwner | null =
-    kernel.uid !== null ? { uid: kernel.uid, why: 'runs' } : uid === undefined || uid === top.uid ? null : { uid, why: 'unit' };
+    kernel.uid !== null
+      ? { uid: kernel.uid, why: 'runs' }
+      : uid === undefined || uid === top.uid
+        ? null
+        : { uid, why: 'unit' };
   return [
     content,
     ...(disk === null
       ? [unread('disk-space', 'the file system does not answer')]
       : [judgeSyncs(times, raftTiming(profile, config.settings)), ...judgeFileSystem(disk.facts, disk.directory)]),
-    ...judgeOwnership(summarizeOwnership(top, entries, expected), expected, profile, null, (id) => nameOfUser(kernel, id)),
+    ...judgeOwnership(summarizeOwnership(top, entries, expected), expected, profile, null, (id) =>
+      nameOfUser(kernel, id),
+    ),
   ];
 }
 
@@ -157,8 +189,11 @@ function judgeContent({ server, config }: Subject, dataDir: string, count: numbe
   if (count === null && server === null) return wrong(name, `${dataDir} is not a directory`, 'Check the path');
   const bootstrap = bootstrapWarning(config);
   const found = count === null ? `${dataDir} does not exist` : 'no Raft data';
-  if (bootstrap !== null) return warning(name, `${found}, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
-  return count === null ? warning(name, found, 'If it has a disk of its own, check that it is mounted') : good(name, 'empty, as for a new member');
+  if (bootstrap !== null)
+    return warning(name, `${found}, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
+  return count === null
+    ? warning(name, found, 'If it has a disk of its own, check that it is mounted')
+    : good(name, 'empty, as for a new member');
 }
 
 async function checkPorts({ host, kind, config, kernel, pid }: Subject): Promise<DoctorCheck> {
@@ -174,6 +209,11 @@ async function checkCertificates(
   const names = new Set(all.flatMap(({ certificate, key, ca }) => [certificate, key ?? [], ca ?? []].flat()));
   const machine = { read: await readPemFiles(host, [...names]), ownerName: (uid: number) => nameOfUser(kernel, uid) };
   return all.map((files) =>
-    checkCertificate(files, { hosts: secureHosts(config.settings, files.name), uid: kernel.uid, nowMs: Date.now(), machine }),
+    checkCertificate(files, {
+      hosts: secureHosts(config.settings, files.name),
+      uid: kernel.uid,
+      nowMs: Date.now(),
+      machine,
+    }),
   );
 }

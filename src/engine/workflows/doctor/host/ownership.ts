@@ -102,7 +102,12 @@ export function judgeOwnership(
   return [judgeOwner(facts, expected, account, nameOf), judgeMode(facts, profile?.wrongModeEffect ?? null)];
 }
 
-function judgeOwner(facts: OwnershipFacts, expected: ExpectedOwner | null, account: string | null, nameOf: (uid: number) => string): DoctorCheck {
+function judgeOwner(
+  facts: OwnershipFacts,
+  expected: ExpectedOwner | null,
+  account: string | null,
+  nameOf: (uid: number) => string,
+): DoctorCheck {
   const name = 'owner';
   const { directory, foreign, hidden, owner } = facts;
   const user = nameOf(expected?.uid ?? owner);

@@ -103,7 +103,10 @@ export function listenersOn(ports: ReadonlySet<number>, of: number | null = null
 }
 
 /** The sockets in /proc/net/tcp and tcp6 that listen on one of these ports. */
-export function parseListeners(tables: readonly (string | null | undefined)[], ports: ReadonlySet<number>): { address: string; port: number; inode: string }[] {
+export function parseListeners(
+  tables: readonly (string | null | undefined)[],
+  ports: ReadonlySet<number>,
+): { address: string; port: number; inode: string }[] {
   return tables.flatMap((text) =>
     (text ?? '').split('\n').flatMap((line) => {
       const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);

@@ -141,7 +141,11 @@ if [ $# -gt 0 ]; then walk "$@"; else walk ./* ./.[!.]*; fi`;
  * The directory itself, and then what is in it. Empty if it does not exist.
  * @param only See `HostData`.
  */
-export async function readEntries(host: Host, directory: string, only: readonly string[] | null): Promise<OwnedEntry[]> {
+export async function readEntries(
+  host: Host,
+  directory: string,
+  only: readonly string[] | null,
+): Promise<OwnedEntry[]> {
   const names = (only ?? []).map((name) => `./${name}`);
   const output = await runTask(host, `read ${directory}`, ENTRIES, [directory, ...names], LIMITS);
   return output.split('\0\0').flatMap((batch) => {

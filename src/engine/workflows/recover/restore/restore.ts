@@ -142,7 +142,10 @@ function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
 }
 
 function taken(target: string, ops: FileOps): RefusedError {
-  const names = ops.facts(target)?.kind === 'directory' ? listContent(ops, target, SUFFIX) : [];
+  return notEmpty(target, ops.facts(target)?.kind === 'directory' ? listContent(ops, target, SUFFIX) : []);
+}
+
+export function notEmpty(target: string, names: readonly string[]): RefusedError {
   return new RefusedError(
     'not-empty',
     `${target} exists already${names.length === 0 ? '' : ` and holds ${names.slice(0, 3).join(', ')}`}`,
@@ -156,6 +159,8 @@ export interface RestoreReport extends RestoreFacts {
   state: 'preview' | 'restored';
   snapshot: SnapshotFileReport;
   into: string;
+  /** Set if `into` is on a host. */
+  host?: string;
   member: RestoredMember;
   checks: CheckLine[];
   /** How to start the member, in one line. A command is quoted for a shell. */
@@ -178,12 +183,17 @@ export const UNVERIFIED = 'unverified-snapshot';
 /**
  * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost, so
  * `recover plan` keeps more if a member's data directory still exists.
+ * @param target Where to build it, if it is moved to `request.into` afterwards.
  * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `no-restore`, `not-empty`.
  * @throws {UsageError} If a required id or address is missing.
  */
-export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = REAL_FILES): Promise<RestoreReport> {
-  if (!request.act) refuseTaken(request.into, ops);
-  else cleanUpInterruptedRestore(request.into, ops);
+export async function restoreSnapshot(
+  request: RestoreRequest,
+  ops: FileOps = REAL_FILES,
+  target = request.into,
+): Promise<RestoreReport> {
+  if (!request.act) refuseTaken(target, ops);
+  else cleanUpInterruptedRestore(target, ops);
   const snapshot = await verifyForRestore(request);
   using plain = await openSnapshot(request.file, snapshot);
   const recipe = await findRecipe(snapshot, request, plain.path);
@@ -200,7 +210,7 @@ export async function restoreSnapshot(request: RestoreRequest, ops: FileOps = RE
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
   await buildAtomically(
-    request.into,
+    target,
     (directory) => recipe.build(directory),
     async (directory, built) => {
       checks = recipe.check(directory, built);

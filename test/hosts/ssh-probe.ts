@@ -1,0 +1,54 @@
+// Runs on the laptop of the test bed: `ssh-probe.ts <action> <target>…`. It prints the outcome for each target as JSON.
+import { randomBytes } from 'node:crypto';
+import net from 'node:net';
+import { PassThrough } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
+import { type Host, HostError } from '../../src/engine/hosts/host.ts';
+import { lockHosts } from '../../src/engine/hosts/lock.ts';
+import { sshHost } from '../../src/engine/hosts/ssh.ts';
+
+const { HOLDER = 'alice', SCRIPT = 'true', LEASE = '15' } = process.env;
+
+const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
+  run: (host) => host.run(SCRIPT),
+  async copy(host) {
+    const [data, output] = [randomBytes(2_000_000), new PassThrough()];
+    const [copy] = await Promise.all([buffer(output), host.run('cat', [], { input: [data], output })]);
+    return copy.equals(data);
+  },
+  async many(host) {
+    const script = 'sleep 0.1; echo "$SSH_CONNECTION"';
+    const ends = await Promise.all(Array.from({ length: 20 }, () => host.run(script, [], { asLoginUser: true })));
+    return { connections: new Set(ends.map(({ stdout }) => stdout)).size };
+  },
+  async forward(host) {
+    const [, port] = (await host.forward('10.77.0.12:22')).split(':');
+    const greeting = await text(net.connect(Number(port), '127.0.0.1').end('bye\n'));
+    const reached = await Promise.all(['10.77.0.12:22', '10.77.0.12:9'].map((at) => host.reach(at, 20_000)));
+    return [greeting.slice(0, 7), ...reached];
+  },
+  /** Runs the script under the lock, and then tries to run another. */
+  async lock(host) {
+    const options = { leaseSeconds: Number(LEASE), graceSeconds: 1, progress: console.error };
+    const lock = await lockHosts([host], HOLDER, options);
+    try {
+      console.error('locked');
+      const { stdout } = await host.run(SCRIPT);
+      lock.check();
+      return stdout;
+    } finally {
+      await lock.release();
+    }
+  },
+};
+
+const [action = '', ...targets] = process.argv.slice(2);
+const outcomes = targets.map(async (target) => {
+  const outcome = await ACTIONS[action]!(sshHost(target)).catch((error: HostError) => ({
+    fault: error instanceof HostError ? error.fault : null,
+    message: error.message,
+    hint: error.hint,
+  }));
+  return [target, outcome];
+});
+console.log(JSON.stringify(Object.fromEntries(await Promise.all(outcomes))));
