@@ -6,7 +6,7 @@ export interface CommandTable<Arg> {
   'bench read': { args: readonly []; switches: never; options: 'consistency' | 'members' | 'size' | 'clients' | 'rate' | 'duration' | 'runs' | 'against' | 'max-p99' | 'min-rate' | 'output' | 'o' | 'baseline' | 'tolerance' | 'scratch' };
   'bench snapshot': { args: readonly []; switches: never; options: 'members' | 'size' | 'runs' | 'max-time' | 'max-stall' | 'output' | 'o' | 'baseline' | 'tolerance' | 'scratch' };
   'bench write': { args: readonly []; switches: never; options: 'members' | 'size' | 'clients' | 'rate' | 'duration' | 'runs' | 'against' | 'max-p99' | 'min-rate' | 'output' | 'o' | 'baseline' | 'tolerance' | 'scratch' };
-  'doctor host': { args: readonly [Arg?]; switches: 'no-write'; options: 'from' | 'cacert' | 'cert' | 'key' };
+  'doctor host': { args: readonly [Arg?]; switches: 'no-write'; options: 'from' | 'host' | 'profile' | 'cluster-kind' | 'cacert' | 'cert' | 'key' };
   'doctor join': { args: readonly [Arg?]; switches: never; options: 'name' | 'data' | 'binary' | 'peer-cert' | 'peer-key' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'doctor': { args: readonly []; switches: 'execute'; options: 'step-timeout' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'drill compare': { args: readonly [Arg?, Arg?]; switches: never; options: 'history' };
