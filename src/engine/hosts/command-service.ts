@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { UsageError } from '../errors.ts';
 import { sleep, waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import type { FindProcesses } from './processes.ts';
+import { type FindProcesses, killProcesses } from './processes.ts';
 import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
@@ -40,6 +40,9 @@ export function unknownService(host: Host, program: string, findProcesses: FindP
     isRunning,
     async stop() {
       if (await isRunning()) throw unknownServiceError(host, program);
+    },
+    kill() {
+      return this.stop();
     },
     async start() {
       if (!(await isRunning())) throw unknownServiceError(host, program);
@@ -103,8 +106,13 @@ export function commandService(
       : `--service-${verb} exited ${code}`;
   };
 
-  const stopByCommand = async (command: string): Promise<void> => {
+  const stopByCommand = async (command: string, isCrash: boolean): Promise<void> => {
     if (!(await detected.isRunning())) return;
+    if (isCrash)
+      await killProcesses(
+        host,
+        (await findProcesses()).map(({ pid }) => pid),
+      );
     let goneAt: number | null = null;
     const failure = await runUntil('stop', command, async (hasEnded) => {
       goneAt = (await detected.isRunning()) ? null : (goneAt ?? performance.now());
@@ -143,7 +151,8 @@ export function commandService(
     kind: detected.kind === 'unknown' && (stop === undefined || start === undefined) ? 'unknown' : 'commands',
     title: program,
     isRunning: () => detected.isRunning(),
-    stop: () => (stop === undefined ? detected.stop() : stopByCommand(stop)),
+    stop: () => (stop === undefined ? detected.stop() : stopByCommand(stop, false)),
+    kill: () => (stop === undefined ? detected.kill() : stopByCommand(stop, true)),
     start: () => (start === undefined ? detected.start() : startByCommand(start)),
     readLog: async (lines) => (await detected.readLog(lines)) ?? readOutput('start', lines),
   };

@@ -87,3 +87,14 @@ function decodeStrings(base64: string): string[] {
   const text = Buffer.from(base64, 'base64').toString('utf8');
   return text === '' ? [] : text.replace(/\0$/, '').split('\0');
 }
+
+/** Sends SIGKILL, and runs `then` right after it, before a supervisor can react. `then` reads its argument as `$1`. */
+export async function killProcesses(
+  host: Host,
+  pids: readonly (number | string)[],
+  then = ':',
+  argument = '',
+): Promise<void> {
+  const script = `for pid in $2; do kill -s KILL "$pid" 2>/dev/null; done; ${then}`;
+  await runTask(host, 'kill the server', script, [argument, pids.join(' ')]);
+}

@@ -10,6 +10,8 @@ export interface Service {
    * @throws {InspectorError} If it does not stop, or if the kind is `unknown`.
    */
   stop(): Promise<void>;
+  /** The same, but the process gets SIGKILL, as in a crash. */
+  kill(): Promise<void>;
   /**
    * Resolves once the process exists. It does not wait until the server is ready, which may take other members.
    * @throws {InspectorError} If it does not start, with the last line of its log.

@@ -10,6 +10,7 @@ import {
   readPodIdentity,
   runPodScript,
 } from './pod-manifest.ts';
+import { killProcesses } from './processes.ts';
 import type { Service } from './service.ts';
 
 export { activeManifestPath, MANIFESTS, parkedManifestPath, parkingDirectory } from './pod-manifest.ts';
@@ -150,6 +151,11 @@ class StaticPod implements Service {
       await this.watch(pod, graceMs, (state) => !state.pids.some((pid) => pids.includes(pid)));
     }
     await this.move('park', MARK_STOPPED);
+  }
+
+  async kill(): Promise<void> {
+    await killProcesses(this.host, (await this.look(await this.identify())).pids);
+    await this.stop();
   }
 
   async start(): Promise<void> {

@@ -1,6 +1,6 @@
 import { waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import type { FindProcesses, HostProcess } from './processes.ts';
+import { type FindProcesses, type HostProcess, killProcesses } from './processes.ts';
 import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
@@ -15,6 +15,8 @@ const START = `
 systemctl reset-failed -- "$1" 2>/dev/null
 date +%s
 systemctl "$2" --no-block -- "$1"`;
+
+const STOP = 'systemctl stop --no-block -- "$1"';
 
 const LOG = 'journalctl --no-pager --quiet --all -o cat -n "$2" ${3:+"--since=@$3"} -u "$1"';
 
@@ -64,7 +66,7 @@ export function systemdService(
       return isActive || processes.length > 0;
     },
     async stop() {
-      await runTask(host, `stop ${unit}`, 'systemctl stop --no-block -- "$1"', [unit]);
+      await runTask(host, `stop ${unit}`, STOP, [unit]);
       const stopped = await waitUntil(async () => !(await readState()).isActive, {
         ...POLLING,
         timeoutMs: limits.stopMs,
@@ -81,6 +83,11 @@ export function systemdService(
           'stop',
           `the unit is stopped, but the server still runs as process ${left.pid}`,
         );
+    },
+    async kill() {
+      const pids = (await findProcesses()).map(({ pid }) => pid);
+      await killProcesses(host, pids, STOP, unit);
+      await this.stop();
     },
     async start() {
       const before = await readState();

@@ -84,6 +84,12 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
     stop === undefined && start === undefined
       ? detected
       : commandService(host, { program: kind.program.name, stop, start, detected }, findProcesses);
+  // Without its process, a server may not be found again, or another one may be taken for it.
+  const note = async (): Promise<void> => {
+    const unit = detected.kind === 'systemd' ? detected.title : null;
+    if (service.kind !== 'unknown' && ('command' in source || unit !== null))
+      await writeNote(host, kind, { notedAt: Date.now(), source, unit, user: owner ?? 'root' });
+  };
   return {
     host,
     product: productNamed(kind.profile.kind),
@@ -105,13 +111,8 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
       isRunning: () => service.isRunning(),
       start: () => service.start(),
       readLog: (lines) => service.readLog(lines),
-      async stop() {
-        // Without its process, a server may not be found again, or another one may be taken for it.
-        const unit = detected.kind === 'systemd' ? detected.title : null;
-        if (service.kind !== 'unknown' && ('command' in source || unit !== null))
-          await writeNote(host, kind, { notedAt: Date.now(), source, unit, user: owner ?? 'root' });
-        await service.stop();
-      },
+      stop: () => note().then(() => service.stop()),
+      kill: () => note().then(() => service.kill()),
     },
     source,
   };
@@ -209,8 +210,8 @@ function withConfiguration({ kind, read: { settings, origin } }: Candidate): Rea
 
 function describeSource({ source, read: { origin } }: Candidate): string {
   if ('file' in source) return source.file;
-  const { environmentFile, executable, words } = source.command;
-  return origin.configurations[0] ?? environmentFile ?? executable ?? words[0] ?? '';
+  const { environmentFile, words } = source.command;
+  return origin.configurations[0] ?? environmentFile ?? words[0] ?? '';
 }
 
 /** @param candidates The descriptions of one server, the best first. */
