@@ -4,10 +4,12 @@ import type { MemberList } from '../../engine/live/member-list.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
-import { UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import type { LiveFlagValues } from './live-command.ts';
+import { isPlannedOnHosts, UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { liveFlags, type LiveFlagValues, profileOf } from './live-flags.ts';
+import { givenFlags } from '../flags/common.ts';
+import { hostFlags } from '../flags/hosts.ts';
 import { toYaml } from '../frame/serialize.ts';
-import { type Command, commandText, placeholder } from '../../engine/model/command.ts';
+import { type Command, commandText, type ConnectionFlags, placeholder } from '../../engine/model/command.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { finding, type Finding } from '../../engine/model/finding.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
@@ -46,10 +48,21 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   );
 }
 
-/** How to connect: flags typed now override those in the plan. */
-export function planConnection(plan: UpgradePlan, given: LiveFlagValues): LiveFlagValues {
+/** How to connect: flags typed now override those in the plan. So do hosts for its endpoints, and the reverse. */
+export async function planConnection(plan: UpgradePlan, given: LiveFlagValues): Promise<LiveFlagValues> {
   const typed = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  return { ...plan.connection, ...typed } as LiveFlagValues;
+  const profile = given.profile === undefined ? null : await profileOf(given, process.env);
+  const namesHosts = given.host !== undefined || (profile?.host !== undefined && given.endpoint === undefined);
+  const leavesHosts = given.endpoint !== undefined && isPlannedOnHosts(plan);
+  const replaced = namesHosts ? ['endpoint'] : leavesHosts ? Object.keys(hostFlags) : [];
+  const kept = Object.entries(plan.connection).filter(([name]) => !replaced.includes(name));
+  return { ...Object.fromEntries(kept), ...typed } as LiveFlagValues;
+}
+
+/** The connection flags that were typed with the plan, which suggested commands have to repeat. */
+export function typedConnection(given: LiveFlagValues): ConnectionFlags {
+  const lists = { endpoint: given.endpoint && [given.endpoint.join(',')], host: given.host && [given.host.join(',')] };
+  return givenFlags(liveFlags, { ...given, ...lists });
 }
 
 /** @throws {RefusedError} `wrong-cluster`. */
@@ -68,15 +81,16 @@ export function upgradeAnswer(
   plan: UpgradePlan,
   list: MemberList | null,
   next: Command[],
+  { hasHosts, warnings = [] }: { hasHosts: boolean; warnings?: readonly Finding[] },
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
-  const findings = [...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
+  const findings = [...warnings, ...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
   return {
     data: shown,
     findings,
     next,
     exits: shown.state === 'unverified' ? [EXIT.unverifiable] : [],
-    screen: (style) => upgradeReportLines(shown, plan, style, { findings }),
+    screen: (style) => upgradeReportLines(shown, plan, style, { findings, hasHosts }),
   };
 }
 

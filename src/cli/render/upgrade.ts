@@ -1,6 +1,6 @@
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
-import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { isPlannedOnHosts, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { showDuration, showSize } from '../flags/measure.ts';
 import { capitals, checks, findingLines, head, paragraphs, table } from './screen.ts';
@@ -32,7 +32,7 @@ export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflig
     },
   ]);
   yield* paragraphs(style, [
-    ['restart', describeRestart(plan)],
+    ['restart', describeRestart(plan, isPlannedOnHosts(plan))],
     ['rollback', plan.wayBack],
     ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
@@ -43,7 +43,11 @@ export function* upgradeReportLines(
   report: UpgradeReport,
   plan: UpgradePlan,
   style: Style,
-  { findings = [], isAborting = false }: { findings?: readonly Finding[]; isAborting?: boolean } = {},
+  {
+    findings = [],
+    isAborting = false,
+    hasHosts = false,
+  }: { findings?: readonly Finding[]; isAborting?: boolean; hasHosts?: boolean } = {},
 ): Lines {
   const { state, members, longestGapMs } = report;
   const done = members.filter(({ isDone }) => isDone).length;
@@ -76,7 +80,7 @@ export function* upgradeReportLines(
   ]);
   yield* findingLines(findings, style);
   yield* paragraphs(style, [
-    ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan)] as const]),
+    ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan, hasHosts)] as const]),
     // Where nothing is under way there is nothing to stop.
     [isOver ? 'left as is' : 'pausing', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
     ['rollback', report.wayBack],
@@ -90,8 +94,9 @@ function describeSnapshot({ snapshot }: UpgradePlan): string {
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 
-function describeRestart({ hookRestart }: UpgradePlan): string {
-  return hookRestart ?? 'by hand: upgrade run says which member is next';
+function describeRestart({ hookRestart, from, to }: UpgradePlan, hasHosts: boolean): string {
+  if (hookRestart !== null || !hasHosts) return hookRestart ?? 'by hand: upgrade run says which member is next';
+  return `through the service on each host${from === to ? '' : `, where ${to} has to be installed first`}`;
 }
 
 function describeVersionChange({ from, to }: UpgradePlan): string {

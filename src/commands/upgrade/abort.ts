@@ -3,7 +3,12 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
-import { planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
+import {
+  planConnection,
+  readUpgradePlan,
+  refuseOtherCluster,
+  typedConnection,
+} from '../../cli/cluster/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
@@ -25,7 +30,7 @@ version if that is still possible.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeAbort);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(planConnection(plan, flags), async ({ cluster, connection }) => {
+    return withCluster(await planConnection(plan, flags), async ({ cluster, connection }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
       if (flags.execute) {
@@ -43,7 +48,7 @@ version if that is still possible.`;
         data: report,
         next: flags.execute
           ? backFrom(plan, report, connection)
-          : [command('upgrade abort', [args.plan], { execute: true })],
+          : [command('upgrade abort', [args.plan], { execute: true, ...typedConnection(flags) })],
         screen: (style) => upgradeReportLines(report, plan, style, { isAborting: !flags.execute }),
       };
     });

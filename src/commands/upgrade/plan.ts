@@ -38,7 +38,8 @@ cluster is changed.
 
 --hook-restart is your command for upgrading and restarting one member. It runs through sh -c once for each member, with
 RAFT_INSPECTOR_MEMBER, RAFT_INSPECTOR_MEMBER_ID, RAFT_INSPECTOR_FROM_VERSION and RAFT_INSPECTOR_TO_VERSION set. Without
-it, upgrade run tells you which member to restart and waits for it.
+it, upgrade run restarts each member through its service if you name the hosts, and otherwise tells you which member to
+restart and waits for it.
 
 --snapshot is a snapshot that you have just taken with snapshot save. It is fully verified and must belong to this
 cluster. The plan records its size and hash. You need the snapshot to roll back after a downgrade has become impossible.
@@ -48,6 +49,7 @@ docs/refusals.md explains each rule. --override accepts patch-too-old, bad-relea
 could not be read, the plan is written without it and the command exits 11.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
+    '<%= config.bin %> <%= command.id %> --to 3.5.16 --host etcd-1,etcd-2,etcd-3',
     `<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint 10.0.0.11:2379 --hook-restart './restart.sh'`,
   ];
   static override flags = {
@@ -68,7 +70,7 @@ could not be read, the plan is written without it and the command exits 11.`;
     if (!FULL_VERSION.test(asked))
       throw new UsageError(`--to "${flags.to}" is not a version`, 'Write all three numbers: 3.5.16');
     const file = flags.output ?? `upgrade-${asked}.yaml`;
-    return readCluster(flags, async ({ cluster, endpoints, connection, through }) => {
+    return readCluster(flags, async ({ cluster, endpoints, connection, through, hosts }) => {
       const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
       const list = await cluster.memberList({ timeoutMs });
       const to = wantedVersion(list, asked);
@@ -88,8 +90,11 @@ could not be read, the plan is written without it and the command exits 11.`;
       if (saved !== null) looked.checks.push(saved.check);
       const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
       const given = givenFlags(liveFlags, lasting) as Plan['connection'];
-      const answering = await withOtherEndpoints(endpoints, list, through);
+      const answering = hosts === null ? await withOtherEndpoints(endpoints, list, through) : [];
       const stays = lastingEndpoints(list, cluster.kind, answering);
+      const { endpoint: _ignored, ...withoutEndpoints } = given;
+      const reach =
+        hosts === null ? { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays } : withoutEndpoints;
       const plan = planUpgrade(list, {
         planId: crypto.randomUUID(),
         createdAt: new Date().toISOString(),
@@ -100,10 +105,7 @@ could not be read, the plan is written without it and the command exits 11.`;
         snapshot,
         overrides,
         // Settings from the environment are stored too, because the upgrade may continue in another shell.
-        connection:
-          flags.lab === undefined
-            ? { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays, 'cluster-kind': cluster.kind }
-            : given,
+        connection: flags.lab === undefined ? { ...reach, 'cluster-kind': cluster.kind } : given,
       });
       await writeUpgradePlan(file, plan);
       return {

@@ -3,23 +3,32 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
+import { unsealFlags } from '../../cli/flags/join.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
-import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
+import { type ClusterHosts, withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
 import { showDuration } from '../../cli/flags/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
-import { upgradeAnswer, planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
+import {
+  upgradeAnswer,
+  planConnection,
+  readUpgradePlan,
+  refuseOtherCluster,
+  typedConnection,
+} from '../../cli/cluster/upgrade-file.ts';
 import { counted } from '../../cli/render/words.ts';
-import { EXIT, InspectorError, RefusedError } from '../../engine/errors.ts';
-import { finding } from '../../engine/model/finding.ts';
+import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
+import { finding, type Finding } from '../../engine/model/finding.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
-import { runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
+import { checkServices, runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
 import { readMembersAtStart, readMembersAtEnd } from '../../engine/workflows/upgrade/waits.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import type { ServiceRestarts } from '../../engine/workflows/upgrade/upgrade-run.ts';
+import type { HostLock } from '../../engine/hosts/lock.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
-import { command, commandText, withFlags } from '../../engine/model/command.ts';
+import { command, commandText, placeholder, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { type Style } from '../../cli/render/style.ts';
 
@@ -35,15 +44,19 @@ export default class UpgradeRun extends ChangeCommand<UpgradeReport> {
 after all others have been healthy for a few seconds. The next member follows when this one is running the new version,
 has caught up, and has received a new write. The leadership moves once, and the old leader is restarted last.
 
-When the version stays the same, a restart is detected from the member's uptime or from a refused connection. If neither
-can be observed from this host, the run continues and ends as UNVERIFIED (exit 11).
+With hosts and without a restart command in the plan, each member is restarted through its service. Install the new
+version on the hosts first. Refusals (exit 4), before any member is stopped: no-host, no-service, wrong-program.
+
+Otherwise, when the version stays the same, a restart is detected from the member's uptime or from a refused connection.
+If neither can be observed from this host, the run continues and ends as UNVERIFIED (exit 11).
 
 After an interruption or an error (exit 8), run the same command again. It finds out from the cluster where to continue
-and repeats nothing. With fewer than three voters, every restart is an outage, so you must confirm with the cluster
-id.`;
+and repeats only a restart that failed. With fewer than three voters, every restart is an outage, so you must confirm
+with the cluster id.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml',
     '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute --step',
+    '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute --host etcd-1,etcd-2,etcd-3',
   ];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = {
@@ -52,6 +65,7 @@ id.`;
     'restart-timeout': durationFlag({
       summary: 'How long to wait for a member to come back (default 10m, or 4h if you restart it by hand)',
     }),
+    ...unsealFlags,
     ...changeFlags,
     ...liveFlags,
   };
@@ -59,9 +73,17 @@ id.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeRun);
     const plan = await readUpgradePlan(args.plan);
-    const onward = command('upgrade run', [args.plan], { execute: true, step: flags.step });
+    const onward = command('upgrade run', [args.plan], {
+      execute: true,
+      step: flags.step,
+      ...typedConnection(flags),
+      // The command that unseals may hold keys, so it is never repeated.
+      'unseal-command': flags['unseal-command'] === undefined ? undefined : placeholder('command'),
+    });
     const again = withFlags(onward, { members: flags.members });
-    return withCluster(planConnection(plan, flags), async ({ cluster, endpoints, isLab, through, connection }) => {
+    return withCluster(await planConnection(plan, flags), async (opened) => {
+      const { cluster, endpoints, isLab, through, connection, hosts } = opened;
+      const hasHosts = hosts !== null;
       const events = UpgradeJournal.read(args.plan, plan.planId);
       const list = await readMembersAtStart(cluster, events, REAL_CLOCK);
       refuseOtherCluster(plan, list, cluster);
@@ -72,24 +94,32 @@ id.`;
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const severe =
         voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
-      const preview = (style: Style) => upgradeReportLines(shown, plan, style);
+      const isByHand = plan.hookRestart === null && !hasHosts;
+      const restartMs = flags['restart-timeout'] ?? (isByHand ? PEOPLE_MS : HOOK_MS);
+      const services = await this.openServices(plan, hosts, flags['unseal-command'], restartMs);
+      const extent = { services, oneStep: flags.step === true, mostMembers: flags.members };
+      const preview = (style: Style) => upgradeReportLines(shown, plan, style, { hasHosts });
       const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
-      if (consent === 'preview') return upgradeAnswer(shown, plan, list, isOver(shown) ? [] : [again]);
+      if (consent === 'preview') {
+        const warnings = await checkServices(plan, list, events, extent).then(() => [], asWarning);
+        return upgradeAnswer(shown, plan, list, isOver(shown) ? [] : [again], { hasHosts, warnings });
+      }
 
       const journal = UpgradeJournal.open(args.plan, plan.planId);
+      let lock: HostLock | null = null;
       const unobserved: string[] = [];
       let failure: InspectorError | null = null;
       const answers: { open?: Interface | null } = {};
       this.changing(again);
       try {
+        if (services !== undefined && hosts !== null) lock = await this.lock(hosts);
         journal.add({ event: 'run' });
         await runUpgrade(cluster, plan, {
           ...REAL_CLOCK,
           journal,
-          restartMs: flags['restart-timeout'] ?? (plan.hookRestart === null ? PEOPLE_MS : HOOK_MS),
+          ...extent,
+          restartMs,
           settleMs: this.globals.timeout ?? SETTLE_MS,
-          oneStep: flags.step === true,
-          mostMembers: flags.members,
           progress: (text) => this.progress(0, 0, text),
           askPeople: (member, name, onDone) => {
             this.clearProgress();
@@ -116,6 +146,7 @@ id.`;
         failure = error;
       } finally {
         answers.open?.close();
+        await lock?.release();
         // A restart command that is still running may stop a member at any time, so no other plan may start.
         if (journal.restartUnderWay(plan.members) === null)
           await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
@@ -127,7 +158,7 @@ id.`;
       const report = upgradeReport(plan, after ?? list, journal.events);
       if (failure === null) {
         const next = isOver(report) ? command('member list', [], connection) : onward;
-        const answer = upgradeAnswer(report, plan, after, [next]);
+        const answer = upgradeAnswer(report, plan, after, [next], { hasHosts });
         return unobserved.length === 0 ? answer : { ...answer, exits: [EXIT.unverifiable] };
       }
       // Nothing was stopped yet: it is a refusal like any other.
@@ -141,11 +172,41 @@ id.`;
         data: stopped,
         next: [again],
         findings,
-        screen: (style) => upgradeReportLines(stopped, plan, style, { findings }),
+        screen: (style) => upgradeReportLines(stopped, plan, style, { findings, hasHosts }),
         findingsDecide: false,
         exits: [EXIT.partial],
       };
     });
+  }
+
+  /** A restart command in the plan may install the new version, so it is preferred to the services. */
+  private async openServices(
+    plan: UpgradePlan,
+    hosts: ClusterHosts | null,
+    unsealCommand: string | undefined,
+    timeoutMs: number,
+  ): Promise<ServiceRestarts | undefined> {
+    if (hosts === null || plan.hookRestart !== null) {
+      if (unsealCommand === undefined) return undefined;
+      throw new UsageError(
+        '--unseal-command is for members that are restarted through their services',
+        'Name the hosts with --host, or unseal in the restart command',
+      );
+    }
+    const { serviceRestarts } = await import('../../engine/workflows/upgrade/service-restarts.ts');
+    const progress = (text: string): void => this.progress(0, 0, text);
+    return serviceRestarts(plan, hosts, { access: hosts.access, unsealCommand, timeoutMs, progress });
+  }
+
+  private async lock({ servers }: ClusterHosts): Promise<HostLock> {
+    const [{ lockHosts }, { operatorName }] = await Promise.all([
+      import('../../engine/hosts/lock.ts'),
+      import('../../engine/workflows/recover/plan/operator.ts'),
+    ]);
+    return lockHosts(
+      servers.map(({ host }) => host),
+      `${operatorName()}, upgrade run`,
+    );
   }
 
   /** Asked on a terminal only: a script that says --execute has read the plan. */
@@ -156,6 +217,12 @@ id.`;
     const message = `Upgrade ${escapeControl(name)}, the last member? After that, you need a snapshot to go back to ${from}`;
     return promptFor<boolean>({ type: 'confirm', message, default: false });
   }
+}
+
+/** A preview may come before the new version is installed, so it only warns. */
+function asWarning(error: unknown): Finding[] {
+  if (!(error instanceof RefusedError)) throw error;
+  return [finding(error.rule, 'warn', error.reason, { fix: error.hint })];
 }
 
 function isOver({ state }: UpgradeReport): boolean {

@@ -1,7 +1,13 @@
 import { Args } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
-import { upgradeAnswer, planConnection, readUpgradePlan, refuseOtherCluster } from '../../cli/cluster/upgrade-file.ts';
+import {
+  upgradeAnswer,
+  planConnection,
+  readUpgradePlan,
+  refuseOtherCluster,
+  typedConnection,
+} from '../../cli/cluster/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { command } from '../../engine/model/command.ts';
@@ -20,12 +26,13 @@ be verified.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeStatus);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(planConnection(plan, flags), async ({ cluster }) => {
+    return withCluster(await planConnection(plan, flags), async ({ cluster, hosts }) => {
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
       const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
       const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
-      return upgradeAnswer(report, plan, list, isOver ? [] : [command('upgrade run', [args.plan], { execute: true })]);
+      const run = command('upgrade run', [args.plan], { execute: true, ...typedConnection(flags) });
+      return upgradeAnswer(report, plan, list, isOver ? [] : [run], { hasHosts: hosts !== null });
     });
   }
 }

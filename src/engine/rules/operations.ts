@@ -51,6 +51,18 @@ export const UPGRADES = {
       cause: 'A member is down or the leader keeps changing, so no member is stopped.',
       remedy: 'Fix the cluster, then run the command again.',
     },
+    'no-host': {
+      cause: 'Members are to be restarted through their services, and none of the usable hosts runs one of them.',
+      remedy: 'Name the host of every member with `--host`.',
+    },
+    'no-service': {
+      cause: 'No systemd unit or static pod runs a member on its host.',
+      remedy: 'Give `--service-stop` and `--service-start`.',
+    },
+    'wrong-program': {
+      cause: "A restart would not start the planned version, because the program on the member's host is another one.",
+      remedy: 'Install the planned version on the host, without restarting the server.',
+    },
     'upgrade-running': {
       cause: 'Another upgrade of the cluster, or a restart command that it started, is still running.',
       remedy: 'Wait for it, or end it with `upgrade abort`.',

@@ -72,7 +72,7 @@ export interface CommandTable<Arg> {
   'upgrade abort': { args: readonly [Arg?]; switches: 'execute'; options: 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'upgrade enable': { args: readonly []; switches: 'execute'; options: 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'upgrade plan': { args: readonly []; switches: never; options: 'to' | 'hook-restart' | 'snapshot' | 'output' | 'o' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
-  'upgrade run': { args: readonly [Arg?]; switches: 'step' | 'execute'; options: 'members' | 'restart-timeout' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
+  'upgrade run': { args: readonly [Arg?]; switches: 'step' | 'execute'; options: 'members' | 'restart-timeout' | 'unseal-command' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'upgrade status': { args: readonly [Arg?]; switches: never; options: 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'version': { args: readonly []; switches: never; options: never };
 }

@@ -1,5 +1,5 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
-import type { UpgradePlan } from '../upgrade/upgrade-plan.ts';
+import { isPlannedOnHosts, type UpgradePlan } from '../upgrade/upgrade-plan.ts';
 import { judgeWayBack } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
 import { saveStep, type LiveWords } from './words.ts';
@@ -16,6 +16,7 @@ const HOOK_TIMEOUT = '30m';
  */
 export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: string }): Runbook {
   const { members, from, to, kind } = plan;
+  const isByHand = plan.hookRestart === null && !isPlannedOnHosts(plan);
   const isRestart = from === to;
   const what = isRestart ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
   const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? words.confirm : undefined;
@@ -27,12 +28,12 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
       title: `${isRestart ? 'Restart' : 'Upgrade'} member ${count}`,
       text: [
         `As planned this is ${mdText(member.name)}. The member that leads at that time is restarted last.`,
-        ...(plan.hookRestart === null ? ['The command says which member to restart, and waits for it.'] : []),
+        ...(isByHand ? ['The command says which member to restart, and waits for it.'] : []),
       ],
       commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm })],
       expect: `${count} done, exit 0`,
       otherwise: 'the others still serve. Fix the problem that it reports, and repeat the command',
-      timeout: plan.hookRestart === null ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
+      timeout: isByHand ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
       isResumable: true,
     };
   });
@@ -50,7 +51,14 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
         [
           ['Plan', `${plan.planId.slice(0, 6)}, made ${plan.createdAt} with raft-inspector ${mdText(plan.tool)}`],
           ['Cluster', `${mdCode(plan.clusterId)}, ${members.map(({ name }) => mdText(name)).join(', ')}`],
-          ['Restart', plan.hookRestart === null ? 'by hand' : mdCode(plan.hookRestart)],
+          [
+            'Restart',
+            isByHand
+              ? 'by hand'
+              : plan.hookRestart === null
+                ? 'through the service on each host'
+                : mdCode(plan.hookRestart),
+          ],
           ['Rollback', mdText(plan.wayBack)],
         ],
       ),

@@ -26,6 +26,7 @@ export type CommandState =
   | { readonly state: 'ended'; readonly code: number };
 
 const TAIL_CHARS = 200;
+const CAUSE_CHARS = 500;
 
 /**
  * The wrapper first creates the state file with its pid and start time, and appends the exit code at the end. The file
@@ -101,8 +102,14 @@ export function readOutputTail(file: string): string {
   return outputTail(readText(`${file}.log`).toString());
 }
 
-/** Joins the last lines into one, without the suggested commands that this tool prints at the end. */
+/**
+ * Says in one line why a command failed. That is its last error, with the lines that continue it, because a table or
+ * advice may follow. Otherwise it is the last lines, without the suggested commands that this tool prints at the end.
+ */
 export function outputTail(output: string): string {
+  const errors = [...output.slice(-65_536).matchAll(/^( *)(?:ERROR|REFUSED) {2}.*(?:\n\1 {2,}\S.*)*/gm)];
+  const cause = errors.at(-1)?.[0].trim().replaceAll(/\s+/g, ' ');
+  if (cause !== undefined) return cause.length > CAUSE_CHARS ? `${cause.slice(0, CAUSE_CHARS)}…` : cause;
   const lines = output
     .replace(/^Next: [^]*$/m, '')
     .split('\n')

@@ -39,8 +39,10 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     if (!mayPass(error)) throw error;
   });
   for (;;) {
-    let list = await waitUntilStable(upgrade);
-    const begun = list.members.find((member) => isUpgraded(plan, member, events) && isUnfinished(member, events));
+    let list = await waitUntilStable(upgrade, 'restart', (now) => repeatFailedRestart(upgrade, now));
+    const isNew = (member: LiveMember): boolean =>
+      isUpgraded(plan, member, events) || (plan.from === plan.to && wasStopped(member, events));
+    const begun = list.members.find((member) => isNew(member) && isUnfinished(member, events));
     if (begun !== undefined) {
       await finishRestart(upgrade, begun, nameOf(list, begun.id));
       continue;
@@ -48,7 +50,10 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     const rest = restartOrder(list).filter((member) => !isUpgraded(plan, member, events));
     const [next] = rest;
     if (next === undefined || list.members.length - rest.length >= mostMembers) return;
-    if (!isJudged) await repeatPreflight(cluster, plan, list);
+    if (!isJudged) {
+      await repeatPreflight(cluster, plan, list);
+      await checkServices(plan, list, events, run);
+    }
     isJudged = true;
     const atEnd = judgeWayBack(plan.kind, plan.from, plan.to, list.members.length, list.members.length);
     if (rest.length === 1 && atEnd.isClosed) {
@@ -71,8 +76,63 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
   }
 }
 
+/** @throws {RefusedError} If a member that is not done cannot be restarted in the new version through its service. */
+export async function checkServices(
+  plan: UpgradePlan,
+  list: MemberList,
+  events: readonly UpgradeEvent[],
+  { services, oneStep, mostMembers = Infinity }: Pick<UpgradeRun, 'services' | 'oneStep' | 'mostMembers'>,
+): Promise<void> {
+  const left = restartOrder(list)
+    .filter((member) => !isUpgraded(plan, member, events))
+    .map(({ id }) => id);
+  const count = Math.min(oneStep ? 1 : Infinity, mostMembers - (list.members.length - left.length));
+  await services?.check(left, left.slice(0, Math.max(0, count)));
+}
+
+/**
+ * An earlier run may have left its member down, because the restart failed or was interrupted. The cluster does not
+ * become stable by waiting then. Restarting a member that is down takes nothing from the quorum.
+ */
+async function repeatFailedRestart(upgrade: Upgrade, list: MemberList | null): Promise<boolean> {
+  const { plan, run } = upgrade;
+  const { journal, services } = run;
+  const last = journal.events.findLast(({ event }) => event === 'restart');
+  const member = plan.members.find(({ id }) => id === last?.member);
+  if (member === undefined || !isUnfinished(member, journal.events)) return false;
+  const { id, name } = member;
+  if (list !== null && memberOf(list, id)?.healthy === true) return false;
+  if (plan.hookRestart !== null) {
+    // Without an answer from the cluster, it is not known that this member is the one that is down.
+    const hook = readCommandState(journal.restartFile(id));
+    if (list === null || hook.state === 'running' || (hook.state === 'ended' && hook.code === 0)) return false;
+    forgetCommand(journal.restartFile(id));
+  } else if (services === undefined) return false;
+  run.progress(`starting ${name} again`);
+  journal.add({ event: 'restart', member: id });
+  await noteFailure(run, id, async () => {
+    if (plan.hookRestart !== null) return restartByHook(upgrade, plan.hookRestart, { id, name, version: plan.from });
+    if ((await services?.isRunning(id)) === false) journal.add({ event: 'stopped', member: id });
+    return services?.start(id);
+  });
+  return true;
+}
+
+async function noteFailure<T>({ journal }: UpgradeRun, id: string, attempt: () => Promise<T>): Promise<T> {
+  try {
+    return await attempt();
+  } catch (error) {
+    if (error instanceof InspectorError) journal.add({ event: 'failed', member: id, detail: error.message });
+    throw error;
+  }
+}
+
+function wasStopped({ id }: LiveMember, events: readonly UpgradeEvent[]): boolean {
+  return events.some(({ event, member }) => event === 'stopped' && member === id);
+}
+
 /** Whether an earlier run began to restart this member and did not finish. */
-function isUnfinished({ id }: LiveMember, events: readonly UpgradeEvent[]): boolean {
+function isUnfinished({ id }: Pick<LiveMember, 'id'>, events: readonly UpgradeEvent[]): boolean {
   const last = events.findLast(({ event, member }) => member === id && event !== 'hand-over');
   return last !== undefined && last.event !== 'upgraded';
 }
@@ -132,22 +192,29 @@ async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   const { stableMs } = upgradeRules(plan.kind);
   const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: stableMs } : null;
   const others = await connectThroughOthers(member.id, list, run);
-  const presence = plan.from === plan.to ? await run.watchPresence(member, list, earlier) : null;
+  const presence =
+    plan.from === plan.to && run.services === undefined ? await run.watchPresence(member, list, earlier) : null;
   const gap = measureGap(others ?? cluster, run);
   let gapMs: number;
   let isObserved: boolean;
   let isConfirmed = false;
   try {
-    if (plan.hookRestart === null) run.askPeople(member, name, () => (isConfirmed = presence !== null));
-    else {
-      run.progress(`restarting ${name}`);
-      await restartByHook(upgrade, plan.hookRestart, { ...member, name });
-    }
-    const restarting = { name, mark: list.commitIndex, presence, isConfirmed: () => isConfirmed };
-    isObserved = await waitUntilRestarted(upgrade, member, restarting);
-  } catch (error) {
-    if (error instanceof InspectorError) journal.add({ event: 'failed', member: member.id, detail: error.message });
-    throw error;
+    isObserved = await noteFailure(run, member.id, async () => {
+      if (plan.hookRestart !== null || run.services !== undefined) run.progress(`restarting ${name}`);
+      if (plan.hookRestart !== null) await restartByHook(upgrade, plan.hookRestart, { ...member, name });
+      else if (run.services === undefined) run.askPeople(member, name, () => (isConfirmed = presence !== null));
+      else {
+        await run.services.stop(member.id);
+        journal.add({ event: 'stopped', member: member.id });
+        await run.services.start(member.id);
+      }
+      return waitUntilRestarted(upgrade, member, {
+        name,
+        mark: list.commitIndex,
+        presence,
+        isConfirmed: () => isConfirmed,
+      });
+    });
   } finally {
     presence?.close();
     gapMs = await gap();

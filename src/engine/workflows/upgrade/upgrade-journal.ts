@@ -7,7 +7,8 @@ import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.t
 import type { UpgradePlan } from './upgrade-plan.ts';
 
 export interface UpgradeEvent extends RunEvent {
-  readonly event: 'run' | 'restart' | 'upgraded' | 'hand-over' | 'failed' | 'aborted';
+  /** `stopped`: the member's process was seen to be gone, so any that runs later is a new one. */
+  readonly event: 'run' | 'restart' | 'stopped' | 'upgraded' | 'hand-over' | 'failed' | 'aborted';
   readonly member?: string;
   readonly gapMs?: number;
   /** For `upgraded`: whether a new process was observed. Earlier versions did not write it. */

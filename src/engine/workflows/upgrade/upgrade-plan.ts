@@ -33,7 +33,7 @@ export const UPGRADE_PLAN = z.object({
   to: z.string().regex(FULL_VERSION, 'not a version'),
   /** In the order of their restarts. The member that leads during the run is moved to the end. */
   members: z.array(member).min(1),
-  /** Runs once for each member through `sh -c`. If null, the operator restarts the members. */
+  /** Runs once for each member through `sh -c`. If null, the services on the hosts are used, or else the operator is asked. */
   hookRestart: z
     .string()
     .regex(/^[^\0]*$/, 'not a command')
@@ -51,6 +51,11 @@ export const UPGRADE_PLAN = z.object({
 });
 
 export type UpgradePlan = z.output<typeof UPGRADE_PLAN>;
+
+/** A plan that was made with hosts, of the flags or of a profile, stores no endpoints. */
+export function isPlannedOnHosts({ connection }: UpgradePlan): boolean {
+  return connection['endpoint'] === undefined && connection['lab'] === undefined;
+}
 
 /** Learners first, then followers, then the leader, so that the least disruptive restarts come first. */
 export function restartOrder(list: MemberList): LiveMember[] {

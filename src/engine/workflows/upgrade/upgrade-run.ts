@@ -5,6 +5,20 @@ import type { UpgradePlan } from './upgrade-plan.ts';
 import type { EarlierMoment, Presence } from './watch-presence.ts';
 import type { Clock } from '../../system/wait.ts';
 
+/** Restarts members through the services on their hosts. Members are given by their ids. */
+export interface ServiceRestarts {
+  /**
+   * @param left The members that are not done, each of which needs a host and a service.
+   * @param next Those of them that this run restarts, whose hosts must have the new program.
+   * @throws {RefusedError}
+   */
+  check(left: readonly string[], next: readonly string[]): Promise<void>;
+  isRunning(id: string): Promise<boolean>;
+  stop(id: string): Promise<void>;
+  /** Resolves once the server is unsealed and knows a leader. */
+  start(id: string): Promise<void>;
+}
+
 export interface UpgradeRun extends Clock {
   readonly journal: UpgradeJournal;
   /** The timeouts for a member to come back, and for the cluster to become stable. */
@@ -14,6 +28,8 @@ export interface UpgradeRun extends Clock {
   readonly oneStep: boolean;
   /** Stop once this many members are done. The default is all. */
   readonly mostMembers?: number | undefined;
+  /** Set if there are hosts, and the plan has no restart command. */
+  readonly services?: ServiceRestarts | undefined;
   readonly progress: (text: string) => void;
   /**
    * Asks the operator to restart a member, if there is no restart command. `onDone` lets the operator confirm it,

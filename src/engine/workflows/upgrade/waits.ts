@@ -26,7 +26,7 @@ export interface Restarting {
   readonly name: string;
   /** The last entry that was committed before the restart. */
   readonly mark: number;
-  /** Null in an upgrade, where the new version proves the restart. */
+  /** Null where the new version proves the restart, or where the process was seen to end. */
   readonly presence: Presence | null;
   /** Whether the operator has said that the member was restarted. */
   readonly isConfirmed: () => boolean;
@@ -68,6 +68,11 @@ export async function waitUntilRestarted(
             'The command has to restart the member that RAFT_INSPECTOR_MEMBER names',
           );
     }
+    if (sign === 'same' && run.services !== undefined && waitedMs > LATE_RESTART_MS)
+      throw new CheckFailedError(
+        `${name} runs ${member?.version ?? 'its old version'} after its restart, not ${plan.to}`,
+        `Make its service start ${plan.to}, then run the same command again`,
+      );
     const unchanged =
       presence === null ? `it runs ${member?.version ?? 'an unknown version'}` : 'it was not seen to stop';
     const reason = isSilent ? 'nothing listens at its address' : isOver ? 'it has not caught up' : unchanged;
@@ -91,11 +96,13 @@ function judgeByVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign
 /**
  * Waits until it is safe to stop a member.
  * @param after The last thing that the upgrade did.
+ * @param repair Is called while something is wrong, and returns whether it has done something about it.
  * @throws {RefusedError} `not-settled`, after the timeout.
  */
 export async function waitUntilStable(
   { cluster, plan, run }: Upgrade,
   after: 'restart' | 'hand-over' = 'restart',
+  repair?: (list: MemberList | null) => Promise<boolean>,
 ): Promise<MemberList> {
   const rules = upgradeRules(plan.kind);
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
@@ -103,9 +110,10 @@ export async function waitUntilStable(
   const endsAt = since + run.settleMs;
   let term: number | null = null;
   let trouble: string | null = null;
-  const readIfStable = async (): Promise<MemberList | null> => {
+  const readIfStable = async (): Promise<MemberList | 'repaired' | null> => {
+    let list: MemberList | null = null;
     try {
-      const list = await cluster.memberList({ timeoutMs: ASK_MS });
+      list = await cluster.memberList({ timeoutMs: ASK_MS });
       trouble = findMissingMember(list, plan) ?? findTrouble(list);
       if (trouble !== null || list.term !== (term ?? list.term)) since = run.nowMs();
       term = list.term;
@@ -114,11 +122,13 @@ export async function waitUntilStable(
       if (!(error instanceof UnreachableError)) throw error;
       [trouble, since] = [error.message, run.nowMs()];
     }
+    if (trouble !== null && (await repair?.(list)) === true) return 'repaired';
     // After the timeout, reporting progress would throw a general error in place of the refusal below.
     if (run.nowMs() < endsAt) run.progress(trouble ?? 'checking that all members stay healthy');
     return null;
   };
   const list = await waitUntil(readIfStable, { timeoutMs: run.settleMs, clock: run });
+  if (list === 'repaired') return waitUntilStable({ cluster, plan, run }, after);
   if (list !== null) return list;
   throw new RefusedError(
     'not-settled',
@@ -137,7 +147,7 @@ export function readMembersAtStart(
   events: readonly UpgradeEvent[],
   clock: Clock,
 ): Promise<MemberList> {
-  const isMidway = events.findLast(({ event }) => event !== 'run')?.event === 'restart';
+  const isMidway = ['restart', 'stopped'].includes(events.findLast(({ event }) => event !== 'run')?.event ?? '');
   const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
   const wait = { timeoutMs: isMidway ? RESTART_MS : 0, clock, retryOn };
   return retry(() => cluster.memberList({ timeoutMs: LIST_MS }), wait);

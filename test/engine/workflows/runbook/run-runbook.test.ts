@@ -54,6 +54,17 @@ describe('a runbook that runs', function () {
     assert.equal(ran(), 'abc', 'nothing is done twice');
   });
 
+  it('keeps the cause of a failure that a table follows', async () => {
+    const screen = [
+      'STOPPED  upgrade',
+      '  ERROR  n3 did not start:',
+      '         no disk',
+      `  restart  ${'x '.repeat(150)}`,
+    ];
+    const runbook = made({ id: 'a', run: `printf '%s\\n' '${screen.join("' '")}'; exit 8` });
+    await assert.rejects(run(runbook), { message: 'a: exit 8: ERROR n3 did not start: no disk' });
+  });
+
   it('checks before and after, and waits', async () => {
     const runbook = made({
       id: 'a',

@@ -406,6 +406,25 @@ describe('a rolling upgrade', () => {
     assert.equal(cluster.restarts.length, 3);
   });
 
+  it('runs a failed restart command again while its member is down, and only for that member', async () => {
+    const [marks, fixed] = [path.join(root, 'marks'), path.join(root, 'fixed')];
+    const plan = planned({ hookRestart: `echo "$RAFT_INSPECTOR_MEMBER" >>${marks}; [ -e ${fixed} ]` });
+    await assert.rejects(run(plan), /the restart command for n2 ended with 1/);
+    cluster.change('n3', { healthy: false, problem: 'it is down' });
+    await assert.rejects(run(plan), /not-settled/);
+    cluster.change('n3', { healthy: true, problem: null });
+    cluster.change('n2', { healthy: false, problem: 'it is down' });
+    await assert.rejects(run(plan), /the restart command for n2 ended with 1/);
+    fs.writeFileSync(fixed, '');
+    const progress = (): void => {
+      if (fs.readFileSync(marks, 'utf8') === 'n2\nn2\nn2\n')
+        cluster.change('n2', { healthy: true, problem: null, version: NEW });
+    };
+    await run(plan, { mostMembers: 1, progress });
+    assert.equal(fs.readFileSync(marks, 'utf8'), 'n2\nn2\nn2\n');
+    assert.equal(journal?.events.at(-1)?.event, 'upgraded');
+  });
+
   it('says at once that a restart command was killed, and runs it again the next time', async () => {
     const marks = path.join(root, 'marks');
     const hookRestart = `echo x >>${marks}; [ "$(wc -l <${marks})" -gt 1 ] || kill -9 $PPID`;
