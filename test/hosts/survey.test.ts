@@ -47,7 +47,11 @@ describe('the survey of etcd hosts', function () {
       return { id, name, addresses, clientAddresses: [] };
     });
     const question = { store: 'etcd', product: 'etcd', clusterId: list.clusterId, voters, timeoutMs: 4000 };
-    const asked = await bed().script('test/hosts/ask-others.ts', ['etcd-3', JSON.stringify(question)], WITHOUT_CREDENTIALS);
+    const asked = await bed().script(
+      'test/hosts/ask-others.ts',
+      ['etcd-3', JSON.stringify(question)],
+      WITHOUT_CREDENTIALS,
+    );
     assert.equal(asked.code, 0, asked.stderr);
     return (JSON.parse(asked.stdout) as VoterAnswer[]).map(({ life }) => life);
   }
@@ -55,7 +59,12 @@ describe('the survey of etcd hosts', function () {
   it('finds the other members through the one host of a profile, with the certificate of that host', async () => {
     await bed().laptop(`mkdir -p .config/raft-inspector
       echo 'profiles: { one: { host: etcd-3, from: /etc/default/etcd } }' > .config/raft-inspector/config.yaml`);
-    ({ data: list } = await eventually<Listed>(bed(), ['member', 'list', '--profile', 'one'], isWell, WITHOUT_CREDENTIALS));
+    ({ data: list } = await eventually<Listed>(
+      bed(),
+      ['member', 'list', '--profile', 'one'],
+      isWell,
+      WITHOUT_CREDENTIALS,
+    ));
   });
 
   it('reports a failed login as such, and does not call the cluster healthy', async () => {
@@ -130,7 +139,10 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
         await bed().root(1, 'systemctl restart vault');
         await eventually<Listed>(bed(), ['member', 'list', ...bed().hostFlags()], ({ exit, data }) => {
           assert.deepEqual([exit.code, states(data.endpoints)], [3, ['sealed', 'serving', 'serving']]);
-          assert.deepEqual(data.members.flatMap(({ problem }) => problem ?? []), ['it is sealed']);
+          assert.deepEqual(
+            data.members.flatMap(({ problem }) => problem ?? []),
+            ['it is sealed'],
+          );
         });
       });
 

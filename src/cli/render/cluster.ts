@@ -108,24 +108,30 @@ export function clusterHealth(list: MemberList): string {
 /** The screen of `member list`; with `--watch` it also shows each member's recent lag, and events. */
 export function* memberListLines(list: MemberList, kind: string, style: Style, watch?: WatchMemory): Lines {
   const { members, pendingChange, quorum, failuresTolerated } = list;
-  const down = members.filter((member) => !member.healthy).length;
+  const unknown = members.filter(({ isUnknown }) => isUnknown === true).length;
+  const down = members.filter((member) => !member.healthy).length - unknown;
   const voters = counted(members.filter((member) => member.role === 'voter').length, 'voter');
-  const isQuorumLost = members.filter(({ role, healthy }) => role === 'voter' && healthy).length < quorum;
+  const isQuorumLost =
+    members.filter(({ role, healthy, isUnknown }) => role === 'voter' && (healthy || isUnknown)).length < quorum;
   const tolerance = isQuorumLost
     ? 'quorum lost'
-    : failuresTolerated === 0
-      ? 'no failure tolerated'
-      : `${failuresTolerated} may fail`;
+    : unknown > 0
+      ? `${unknown} not known`
+      : failuresTolerated === 0
+        ? 'no failure tolerated'
+        : `${failuresTolerated} may fail`;
   const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${tolerance}`;
   const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
   const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
   yield* head(style, clusterHealth(list), `${voters}, ${margin}`, context);
   const seen = ({ isLeader, lastContactMs }: LiveMember): string | null =>
     isLeader ? 'now' : lastContactMs === null ? null : showDuration(lastContactMs);
-  const state = ({ healthy, lag, otherMachine }: LiveMember): string =>
+  const state = ({ healthy, isUnknown, lag, otherMachine }: LiveMember): string =>
     otherMachine !== undefined
       ? style.bad('WRONG MACHINE')
-      : style.state(!healthy ? 'DOWN' : (lag ?? 0) > CATCHING_UP_ENTRIES ? 'catching up' : 'ok');
+      : style.state(
+          isUnknown ? 'unknown' : !healthy ? 'DOWN' : (lag ?? 0) > CATCHING_UP_ENTRIES ? 'catching up' : 'ok',
+        );
   const isNamed = members.every(({ name }) => name !== '');
   yield* shortTable(style, members, [
     { header: '', cell: (row) => (row.isLeader ? style.strong('*') : '') },
@@ -147,7 +153,7 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
       if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
   for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
   // If a member is down, its own line already reports this.
-  for (const unread of down === 0 ? (list.unreadEndpoints ?? []) : [])
+  for (const unread of down + unknown === 0 ? (list.unreadEndpoints ?? []) : [])
     yield* hang(style, '  ', `${showUnread(unread)}. ${UNREAD_FIX}`);
   for (const alarm of list.alarms ?? [])
     yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);

@@ -2,7 +2,7 @@ import type { InspectorError } from '../../engine/errors.ts';
 import { SILENT } from '../../engine/live/endpoint-state.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
-import type { EndpointRow } from '../../engine/workflows/doctor/cluster/survey.ts';
+import { type EndpointRow, hasTold } from '../../engine/workflows/doctor/cluster/survey.ts';
 import { withPartialResult } from '../frame/failure.ts';
 import { hang, table } from './screen.ts';
 import { createStyle, type Lines, type Style } from './style.ts';
@@ -51,12 +51,9 @@ export function* endpointLines(rows: readonly EndpointRow[], style: Style): Line
       when: has('dataBytes'),
     },
   ]);
-  for (const { endpoint, host, state, version, problem } of rows) {
+  for (const { endpoint, host, state, isMute, problem } of rows) {
     const isUnclear =
-      endpoint === null ||
-      state === 'denied' ||
-      (state === 'silent' && problem !== SILENT.problem) ||
-      (state === 'no-leader' && version === null);
+      endpoint === null || state === 'denied' || (state === 'silent' && problem !== SILENT.problem) || isMute === true;
     if (isUnclear && problem !== null)
       yield* hang(style, endpoint === null ? '  ' : `  ${host ?? endpoint}  `, problem);
   }
@@ -69,7 +66,7 @@ export function withEndpoints(
   next: readonly Command[],
 ): InspectorError {
   // One row says no more than the message, unless the server has told something about itself.
-  if (rows.length < 2 && rows.every(({ version }) => version === null)) return error;
+  if (rows.length < 2 && !rows.some(hasTold)) return error;
   const shown = [...endpointLines(rows, createStyle({ width: 96 }))].map((line) => line.slice(2));
   const lines = [...(error.lines ?? [error.message]), ...shown];
   return withPartialResult(Object.assign(error, { lines }), { data: { endpoints: rows }, next });

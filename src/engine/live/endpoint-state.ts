@@ -14,6 +14,8 @@ export interface EndpointState {
    * - `silent`: nothing answers.
    */
   readonly state: 'serving' | 'no-leader' | 'sealed' | 'empty' | 'removed' | 'denied' | 'closed' | 'silent';
+  /** Set with `no-leader` if it takes connections and does not answer. */
+  readonly isMute?: true;
   readonly memberId: string | null;
   readonly name: string | null;
   readonly clusterId: string | null;

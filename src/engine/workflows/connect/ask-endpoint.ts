@@ -9,7 +9,7 @@ import { sleep } from '../../system/wait.ts';
 const PROMPT_MS = 300;
 
 const WITHOUT_ANSWER: Readonly<Record<PortState, EndpointFacts>> = {
-  open: { state: 'no-leader', problem: 'it accepts connections but does not answer' },
+  open: { state: 'no-leader', isMute: true, problem: 'it accepts connections but does not answer' },
   closed: CLOSED,
   silent: SILENT,
 };

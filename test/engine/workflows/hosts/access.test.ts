@@ -34,7 +34,11 @@ describe('access through hosts', () => {
     ['etcd', etcd('https://[2001:db8::1]:2379', 'https://[2001:db8::1]:2379'), 'https://[2001:db8::1]:2379'],
     ['etcd', etcd('https://127.0.0.1:2379', 'https://e1.test:2379'), 'https://db-1:2379'],
     ['consul', 'server = true', 'http://db-1:8500'],
-    ['consul', 'ports { http = -1\n https = 8501 }\nclient_addr = "0.0.0.0"\nbind_addr = "192.0.2.1"', 'https://192.0.2.1:8501'],
+    [
+      'consul',
+      'ports { http = -1\n https = 8501 }\nclient_addr = "0.0.0.0"\nbind_addr = "192.0.2.1"',
+      'https://192.0.2.1:8501',
+    ],
     ['nomad', 'bind_addr = "{{ GetPrivateIP }}"\nports { http = 5656 }\ntls { http = true }', 'https://db-1:5656'],
     ['vault', vault('https://v1.test:8200'), 'https://v1.test:8200'],
     ['vault', vault('https://balancer.test'), 'https://v1.test:8200'],
@@ -65,7 +69,9 @@ describe('access through hosts', () => {
     const voters = [{ id: '1', name: 'b', addresses: ['http://127.0.0.1:1'], clientAddresses: [] }];
     const lives = async (from: ReachedServer): Promise<string[]> => {
       const ask = await accessThroughHosts(() => NOTHING).askOthersFrom(from);
-      return (await ask({ store: 'etcd', product: 'etcd', clusterId: 'a', voters, timeoutMs: 1000 })).map(({ life }) => life);
+      return (await ask({ store: 'etcd', product: 'etcd', clusterId: 'a', voters, timeoutMs: 1000 })).map(
+        ({ life }) => life,
+      );
     };
     assert.deepEqual(await lives(server), ['silent']);
     assert.deepEqual(await lives({ ...server, host: { ...server.host, reach } }), ['unidentified']);
@@ -94,7 +100,9 @@ describe('access through hosts', () => {
         'healthcheck-client.crt': check.certificatePem,
         'healthcheck-client.key': check.privateKeyPem,
       };
-      standIn = https.createServer({ cert: own.certificatePem, key: own.privateKeyPem }, (_, answer) => answer.end('hello'));
+      standIn = https.createServer({ cert: own.certificatePem, key: own.privateKeyPem }, (_, answer) =>
+        answer.end('hello'),
+      );
       await new Promise<void>((resolve) => standIn.listen(0, '127.0.0.1', resolve));
       ({ port } = standIn.address() as net.AddressInfo);
     });

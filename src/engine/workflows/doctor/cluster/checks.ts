@@ -304,9 +304,7 @@ export function endpointCheck(list: MemberList, replies: readonly EndpointReply[
     return unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX }));
   if (replies.length === 0) return [];
   const silent = replies.flatMap((reply) => (reply.list === null ? [reply] : []));
-  const unknown = silent.filter(
-    ({ endpoint }) => !members.some(({ addresses, clientUrls = addresses }) => isAmong(clientUrls, endpoint)),
-  );
+  const unknown = silent.filter(({ endpoint }) => !members.some((member) => isEndpointOf(member, endpoint)));
   const answering = replies.length - silent.length;
   const [first] = unknown;
   // An etcd learner cannot be asked alone, but it was still read together with the others.
@@ -317,6 +315,13 @@ export function endpointCheck(list: MemberList, replies: readonly EndpointReply[
   const detail = unknown.map(({ endpoint, problem }) => `${endpoint} ${problem}`).join('; ');
   const fix = `${first.hint === '' ? 'Check the address' : first.hint}. If it belonged to a former member, leave it out`;
   return [{ ...warning(name, detail, fix), ...mark }];
+}
+
+/** Where members do not list their client addresses, an endpoint on the machine of one that is down is taken for its own. */
+function isEndpointOf({ addresses, clientUrls, healthy }: LiveMember, endpoint: string): boolean {
+  const host = parseHost(endpoint);
+  const isOnItsMachine = !isLoopback(host) && addresses.some((address) => parseHost(address) === host);
+  return isAmong(clientUrls ?? addresses, endpoint) || (clientUrls === undefined && !healthy && isOnItsMachine);
 }
 
 /** Ignores the scheme, so that `10.0.0.11:2379` matches `https://10.0.0.11:2379`. */

@@ -24,7 +24,12 @@ export function nextOnHosts(list: MemberList, kind: ClusterKind, naming: Naming)
   const ill = list.members.filter(({ healthy }) => !healthy);
   const [fresh, before] = [ill.filter(isFresh), ill.filter((member) => !isFresh(member))];
   const addresses = (members: readonly LiveMember[]): string[] => members.flatMap((each) => each.addresses.slice(0, 1));
-  if (ill.length === 0) return list.leader === null ? hostCommands(addresses(list.members)) : [];
+  if (ill.length === 0) {
+    if (list.leader !== null) return [];
+    const { host, from, profile, 'cluster-kind': named } = naming.connection;
+    const onAll = command('doctor host', [], { host, from, profile, 'cluster-kind': named });
+    return naming.hasHosts ? [onAll] : hostCommands(addresses(list.members));
+  }
   const recover = recoverCommand(addresses(list.members), naming);
   if (naming.hasHosts) return recover;
   return [

@@ -3,7 +3,7 @@ import { commandText, placeholder } from '../../../model/command.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { type DoctorCheck, wrong } from '../check.ts';
 import { knownReply } from './probes.ts';
-import { type EndpointRow, isRunning } from './survey.ts';
+import { type EndpointRow, hasTold, isRunning } from './survey.ts';
 
 /** The way on when members do not come back. */
 export const IF_LOST = `If they are lost, see what a recovery would do: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
@@ -16,7 +16,7 @@ function describeRow(row: EndpointRow): string {
 
 /** Whether a server has told its state, and none has a leader. */
 function isLeaderless(rows: readonly EndpointRow[]): boolean {
-  return rows.some(({ version }) => version !== null) && !rows.some(({ state }) => state === 'serving');
+  return rows.some(hasTold) && !rows.some(({ state }) => state === 'serving');
 }
 
 /** Whether the rows show an outage, as opposed to a mistake in the command or its credentials. */
@@ -51,7 +51,7 @@ export function checksWithoutList(rows: readonly EndpointRow[]): DoctorCheck[] |
     { name: 'leader', ok: false, detail: 'there is no leader' },
     ...(down.length === 0 ? [] : [{ name: 'members', ok: false, detail: down.map(describeRow).join('; ') }]),
     isTooFew
-      ? wrong('majority', `${seen}, which is no majority of them`, fix)
+      ? wrong('majority', `only ${seen}, which is not a majority`, fix)
       : { name: 'majority', ok: null, detail: `${seen}; without a leader they do not list the voters`, fix },
   ];
 }

@@ -51,7 +51,7 @@ const HANGS = {
 };
 
 /** The reply of an endpoint that cannot list the members, without asking it again. Null for one that may. */
-export function knownReply({ endpoint, state, version }: EndpointRow): (EndpointReply & { list: null }) | null {
+export function knownReply({ endpoint, state, isMute }: EndpointRow): (EndpointReply & { list: null }) | null {
   const because = (problem: string, hint: string) =>
     endpoint === null ? null : { endpoint, list: null, problem, hint };
   switch (state) {
@@ -66,7 +66,7 @@ export function knownReply({ endpoint, state, version }: EndpointRow): (Endpoint
     case 'empty':
       return because('has not joined a cluster', 'Add it to the cluster');
     case 'no-leader':
-      return version === null ? because(HANGS.problem, HANGS.hint) : null;
+      return isMute === true ? because(HANGS.problem, HANGS.hint) : null;
     default:
       return null;
   }

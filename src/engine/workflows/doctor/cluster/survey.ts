@@ -60,9 +60,7 @@ export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: 
   if (answer instanceof InspectorError) return { list: null, error: answer, rows };
   // If every member has just answered, a row without an answer shows only that this machine is slow.
   const telling =
-    isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || row.version === null))
-      ? []
-      : rows;
+    isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || !hasTold(row))) ? [] : rows;
   return { list: withRows(answer, telling), rows: telling };
 }
 
@@ -83,8 +81,13 @@ async function surveyEndpoints({ endpoints, ask, hosts }: Surveyed, timeoutMs: n
 }
 
 /** Whether the server has said that it takes part in elections. */
-export function isRunning({ state, version }: EndpointRow): boolean {
-  return state === 'serving' || (state === 'no-leader' && version !== null);
+export function isRunning({ state, isMute }: EndpointRow): boolean {
+  return state === 'serving' || (state === 'no-leader' && isMute !== true);
+}
+
+/** Whether the server itself has told its state. */
+export function hasTold(row: EndpointRow): boolean {
+  return isRunning(row) || ['sealed', 'empty', 'removed'].includes(row.state);
 }
 
 /** Whether the rows say more than the member list: there is no leader, or the endpoints do not agree with it. */
