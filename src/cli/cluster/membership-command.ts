@@ -28,7 +28,7 @@ import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/ch
 import { withCluster, liveFlags, type OpenedCluster } from './live-command.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
-import { manner, showOnStderr } from '../frame/output-options.ts';
+import { manner } from '../frame/output-options.ts';
 import type { Values } from '../flags/common.ts';
 import { type joinFlags, joinOptions, unsealWaitMs } from '../flags/join.ts';
 import { showDuration } from '../flags/measure.ts';
@@ -48,7 +48,13 @@ import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';
 import { hang } from '../render/screen.ts';
 import type { HostChange, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
-import { hostChangeLines, retireAdviceLines, type StartAdvice, startAdviceLines } from '../render/new-member.ts';
+import {
+  hostChangeLines,
+  retireAdviceLines,
+  showInstruction,
+  type StartAdvice,
+  startAdviceLines,
+} from '../render/new-member.ts';
 
 /**
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,
@@ -191,9 +197,9 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       holder: `${operatorName()}@${os.hostname()}, ${use.command.id}`,
       onLocked: () => this.changing(again),
       progress: (text) => this.progress(0, 0, text),
-      instruct: ({ text, command: typed }) => {
+      instruct: (step) => {
         this.clearProgress();
-        showOnStderr((style) => [...hang(style, '  ', text), `    ${typed}`].map(escapeControl));
+        showInstruction(step);
       },
     }).finally(() => journal?.close());
     this.clearProgress();

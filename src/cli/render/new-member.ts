@@ -3,7 +3,9 @@ import type { HostChange, HostOutcome } from '../../engine/workflows/membership/
 import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import type { Product } from '../../engine/products/product.ts';
 import { showSize } from '../flags/measure.ts';
-import { manualLines } from './screen.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { showOnStderr } from '../frame/output-options.ts';
+import { hang, manualLines } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
 /** How the operator starts a new member by hand. */
@@ -26,6 +28,11 @@ export function* startAdviceLines({ name, changes, command }: StartAdvice, produ
       : { text: `${lead}. These are guesses: ${product.membership.guesses}.`, command: command.join('\n') },
   ];
   yield* manualLines(`Start it on the host of ${name}:`, steps, style);
+}
+
+/** Shows a command that the operator has to type now. It is shown with --quiet too, and is not wrapped. */
+export function showInstruction({ text, command }: Required<ManualStep>): void {
+  showOnStderr((style) => [...hang(style, '  ', text), `    ${command}`].map(escapeControl));
 }
 
 /** What the operator does on the host of a member that is removed. */

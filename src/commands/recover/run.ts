@@ -11,6 +11,7 @@ import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForHosts, askForService, isGuidable, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
+import { showInstruction } from '../../cli/render/new-member.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines } from '../../cli/render/run.ts';
 import { EXIT, InspectorError, UsageError } from '../../engine/errors.ts';
@@ -124,6 +125,10 @@ and 9 if there is no data to recover from.`;
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
+      instruct: (step) => {
+        this.clearProgress();
+        showInstruction(step);
+      },
       ...(!quiet && { onEvent: (event) => this.steps.show(event), onWait: (text) => this.steps.wait(text) }),
     });
   }

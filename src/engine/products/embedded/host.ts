@@ -19,7 +19,7 @@ const server: ServerProfile = {
   timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
   installation: {
     manifests: [],
-    usualSettings: ['/etc/raft-inspector/node.yaml', '/etc/raft-inspector/member.yaml'],
+    usualSettings: ['/etc/raft-member/member.yaml', '/etc/raft-inspector/node.yaml', '/etc/raft-inspector/member.yaml'],
     recognises: (settings) => settings.has('cluster-id') && settings.has('listen'),
     isMember: () => true,
     memberFiles: () => null,

@@ -20,8 +20,8 @@ export const joinRules: JoinRules = {
   async newIdentityRisk(server, { authorityKey }) {
     if (authorityKey !== undefined || (await readConfig(server)).tls === null) return null;
     return (
-      `The member on ${server.host} gets a new id, and needs a certificate for it. Without --ca-key, ` +
-      'the command stops there and says which certificate to issue.'
+      'A recovered or replaced member gets a new id, and needs a certificate for it. Add --ca-key <file> to have it ' +
+      'issued. Otherwise the command stops at each such member, and says which certificate it needs.'
     );
   },
   async firstSettings(server, { memberId, ...issuing }) {

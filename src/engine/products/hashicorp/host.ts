@@ -86,8 +86,11 @@ const vault: ServerProfile = {
     serverProgram('vault', {
       subcommand: 'server',
       addImpliedSettings(settings, { environment }) {
-        const raftPath = firstSetting(environment, 'VAULT_RAFT_PATH');
-        if (raftPath !== null) settings.set('data-dir', raftPath);
+        const overriding = { 'data-dir': 'RAFT_PATH', name: 'RAFT_NODE_ID', 'cluster-addr': 'CLUSTER_ADDR' };
+        for (const [name, variable] of Object.entries(overriding)) {
+          const value = firstSetting(environment, `VAULT_${variable}`);
+          if (value !== null) settings.set(name, value);
+        }
       },
     }),
   ],

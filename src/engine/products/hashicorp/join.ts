@@ -166,8 +166,11 @@ const seal: SealRules = {
   command: (url) => `vault operator unseal -address=${shellQuote(url)}`,
 };
 
-async function vaultIdentity({ settings }: InstalledServer): Promise<ConfiguredIdentity> {
-  const id = firstSetting(settings, 'name');
+/** Without node_id, Vault draws an id at its first start and keeps it in a file. */
+async function vaultIdentity(server: InstalledServer): Promise<ConfiguredIdentity> {
+  const { settings } = server;
+  const id =
+    firstSetting(settings, 'name') ?? (await server.readFile(`${settings.get('data-dir')}/node-id`))?.trim() ?? null;
   const address = firstSetting(settings, 'cluster-addr')?.replace(/^\w+:\/\/|\/$/g, '') ?? null;
   return { name: id, id, address: address?.includes('{{') === true ? null : address };
 }

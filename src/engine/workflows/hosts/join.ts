@@ -271,6 +271,9 @@ class Join {
           : async () =>
               introduce(installedServer(server), await access.connection([server]), await this.describeCluster()),
     });
+    // A server may choose its id at its first start.
+    if (memberId === null && this.identity.id === null)
+      this.identity = await this.rules.identity(installedServer(server));
     // The address that the new member advertises may be reachable only through its host.
     const wider = await access.open([...options.members.filter(({ host }) => host.name !== server.host.name), server]);
     await this.cluster.close();

@@ -32,8 +32,10 @@ export const ASK_MS = 2000;
 const PROCESS_CHECK_MS = 500;
 const INTRODUCE_MS = 2000;
 /** A joining server stays sealed after the last key, until it has the cluster's data. */
-const UNSEAL_AGAIN_MS = 15_000;
-const UNSEAL_ATTEMPTS = 3;
+const UNSEAL_AGAIN_MS = 10_000;
+const UNSEAL_ATTEMPTS = 2;
+/** A server that refuses this tool, or says that it is no member, for this long will go on doing so. */
+const REJECTED_MS = 15_000;
 const LOG_LINES = 60;
 const REASON_LENGTH = 300;
 
@@ -83,6 +85,7 @@ export async function waitUntilServing(
   let endsAt = performance.now() + options.timeoutMs;
   let keysEndAt: number | null = null;
   let introducedAt = Number.NEGATIVE_INFINITY;
+  let acceptedAt = performance.now();
   let obstacle: string | null = null;
   for (;;) {
     const own = await options.access.ask(server, ASK_MS);
@@ -103,9 +106,10 @@ export async function waitUntilServing(
         throw new UnreachableError(request, 'Unseal it and run the command again, or add --unseal-command');
       endsAt = performance.now() + options.timeoutMs;
     }
-    if (performance.now() >= endsAt)
+    if (own.state !== 'denied' && own.state !== 'removed') acceptedAt = performance.now();
+    if (performance.now() >= Math.min(endsAt, acceptedAt + REJECTED_MS))
       throw new UnreachableError(
-        `${product.title} on ${host.name} does not serve after ${Math.round(options.timeoutMs / 1000)} s: ${problem}`,
+        `${product.title} on ${host.name} was started, and does not serve: ${problem}`,
         `Read its log on ${host.name}, and run the command again`,
       );
     await sleep(request === null ? POLL_MS : PROCESS_CHECK_MS);
@@ -134,12 +138,14 @@ function unsealer(server: HostServer, seal: SealRules, options: StartOptions): (
       hasInstructed = true;
       return `${where} is sealed and has ${count}${instruct === undefined ? `. Type once for each key: ${command}` : ''}`;
     }
-    if (performance.now() - ranAt < UNSEAL_AGAIN_MS && keys.given === 0) return null;
-    if (attempts++ === UNSEAL_ATTEMPTS)
+    const isSpent = attempts === UNSEAL_ATTEMPTS;
+    if (performance.now() - ranAt < UNSEAL_AGAIN_MS || (isSpent && keys.given === 0)) return null;
+    if (isSpent)
       throw new CheckFailedError(
         `${where} is still sealed after --unseal-command, with ${count}`,
         'The command must give the server all the keys that it needs. Correct it, and run the command again',
       );
+    attempts += 1;
     options.progress?.(`unsealing ${where}`);
     const run = unsealing.then(async () =>
       runUnsealCommand(unsealCommand, server, seal, await withoutRoute(own, options.timeoutMs), options),

@@ -5,8 +5,9 @@ import { STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { LOAD_PATH } from '../../../places/from/systemd.ts';
 import { SERVER_KINDS } from './kinds.ts';
 
-// A unit is of interest if its name or its command names a program. Only the units that an administrator wrote are
-// read for this. An instance of a template has no file, so it is known from its link or from systemd.
+// A unit is of interest if its name or its command names a program. Only the units that an administrator wrote, and
+// those with Raft in their name, are read for this. An instance of a template has no file, so it is known from its
+// link or from systemd.
 const INVENTORY = String.raw`${STATE_DIRECTORY}
 directories=$1; shift
 printf '%s\0' directory "$(pwd)"
@@ -17,7 +18,7 @@ for directory in $directories; do
   for file in "$directory"/*.service; do
     [ -e "$file" ] || continue
     text=$file
-    case $directory in /etc/* | /run/systemd/system | /usr/local/*)
+    case $file in /etc/* | /run/systemd/system/* | /usr/local/* | *raft*)
       [ ! -f "$file" ] || while read -r line; do case $line in Exec* | Environment* | /*) text="$text $line" ;; esac; done <"$file" ;;
     esac
     printf '%s\0' present "$file"

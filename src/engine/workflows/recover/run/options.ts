@@ -5,6 +5,7 @@ import type { RunEvent } from '../../../model/run-report.ts';
 import type { OpenOptions } from '../../../places/open.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { ServerHints } from '../../hosts/find-server.ts';
+import type { StartOptions } from '../../hosts/join.ts';
 
 export interface RunOptions {
   readonly hosts: readonly Host[];
@@ -39,5 +40,7 @@ export interface RunOptions {
   readonly onEvent?: ((event: RunEvent) => void) | undefined;
   /** Says what a step is waiting for. */
   readonly onWait?: ((text: string) => void) | undefined;
+  /** Asks the operator to type a command, for which the run then waits. */
+  readonly instruct?: StartOptions['instruct'];
   readonly progress?: Progress | undefined;
 }

@@ -25,8 +25,16 @@ export class Steps {
   }
 
   get startOptions(): StartOptions {
-    const { access, unsealCommand, authorityKey, onWait } = this.options;
-    return { access, unsealCommand, authorityKey, timeoutMs: START_MS, unsealTimeoutMs: UNSEAL_MS, progress: onWait };
+    const { access, unsealCommand, authorityKey, instruct, onWait } = this.options;
+    return {
+      access,
+      unsealCommand,
+      authorityKey,
+      instruct,
+      timeoutMs: START_MS,
+      unsealTimeoutMs: UNSEAL_MS,
+      progress: onWait,
+    };
   }
 
   get joinOptions(): StartOptions {
