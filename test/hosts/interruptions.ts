@@ -16,7 +16,10 @@ import { assertFullStrength, assertSurvivesRestart, recoverRun, writeKeys } from
 export type Fault = 'kill' | 'drop' | 'silence' | 'reboot';
 
 export type Point =
-  /** A call of ssh, before it is made or while its script runs. With `step`, calls count from the start of that step. */
+  /**
+   * A call of ssh, before it is made or while its script runs. With `step`, calls count from the start of that step on
+   * a host on which no earlier run has begun it. `next` stands for any such step.
+   */
   | { readonly moment: 'before' | 'during'; readonly number: number; readonly step?: string }
   /** A line of the run's journal, which also marks the steps that need no new call. */
   | { readonly moment: 'line'; readonly number: number };
@@ -58,7 +61,7 @@ for word; do
   [ "\${last:-}" != -- ] || host=$word
   last=$word
 done
-[ -z "$STEP" ] || grep -qs "\\"step\\":\\"$STEP\\"" "$HOME/${JOURNAL}" || exec ssh "$@"
+[ -z "$STEP" ] || grep -s "$STEP" "$HOME/${JOURNAL}" | grep -qvF -f ../begun || exec ssh "$@"
 set -C
 number=1
 until true 2>/dev/null >"$number"; do number=$((number + 1)); done
@@ -145,7 +148,11 @@ export class Incident {
     fs.chmodSync(bed.laptopPath('calls'), 0o777);
     fs.writeFileSync(bed.laptopPath('counting-ssh'), WRAPPER, { mode: 0o755 });
     const call = point?.moment === 'line' ? null : point;
-    const env = { FATAL: String(call?.number ?? 0), MOMENT: call?.moment ?? '', STEP: call?.step ?? '' };
+    const step =
+      call?.step === undefined ? '' : `"event":"step","step":${call.step === 'next' ? '' : `"${call.step}"`}`;
+    const env = { FATAL: String(call?.number ?? 0), MOMENT: call?.moment ?? '', STEP: step };
+    const begun = this.lines.flatMap((line) => /"event":"step","step":"[^"]*","host":[^,]*/.exec(line) ?? []);
+    fs.writeFileSync(bed.laptopPath('begun'), begun.map((line) => `${line}\n`).join(''));
     return bed.spawnCli(['recover', ...words, '--json'], {
       env: { ...env, RAFT_INSPECTOR_SSH: `${LAPTOP_USER.home}/counting-ssh` },
     });

@@ -17,6 +17,8 @@ import { planCommand, type PlanName } from '../../engine/workflows/recover/comma
 import { command, type Command, commandText, type ConnectionFlags, withFlags } from '../../engine/model/command.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import type { ApplyRefusal } from '../../engine/model/apply-report.ts';
+import { sourceOnHost, sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 
 /**
  * The command that checks the running result; null if no adapter knows such clusters.
@@ -25,7 +27,7 @@ import type { ApplyRefusal } from '../../engine/model/apply-report.ts';
 export async function verifyCommand(
   plan: RecoveryPlan,
   name: PlanName,
-  dataDir: string | null = plan.dataDir,
+  dataDir: string | null = sourcePlace(plan),
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<Command | null> {
   const product = findProduct(plan);
@@ -34,6 +36,8 @@ export async function verifyCommand(
   const verify = planCommand('recover verify', name);
   // If the plan names endpoints, verify reads them there.
   if (lab !== null || hasEndpoints(plan)) return withFlags(verify, { lab: lab?.lab });
+  const host = parseHostPath(dataDir ?? '')?.host;
+  if (host !== undefined) return withFlags(verify, { host });
   const endpoint = isNamedIn(env, product.name) ? null : await product.recovery.findEndpoint(plan, dataDir);
   return withFlags(verify, connectionFlags(plan, endpoint));
 }
@@ -45,6 +49,8 @@ export async function verifyCommand(
 export async function reachedWith(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
   const lab = labFlags(plan);
   if (lab !== null || hasEndpoints(plan)) return lab;
+  const host = parseHostPath(sourceOnHost(plan) ?? '')?.host;
+  if (host !== undefined) return { host };
   const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, plan.dataDir);
   return endpoint?.isGuess === false ? connectionFlags(plan, endpoint) : null;
 }
@@ -69,7 +75,7 @@ export function startWords(plan: RecoveryPlan, into: string | null = null): stri
   const flags = recovery?.startFlags(plan, isArchive(into) ? '<that directory>' : into) ?? null;
   const usual = isArchive(into)
     ? 'on that directory'
-    : `with ${recovery?.dataDirSetting ?? 'its data directory'} ${shellQuote(into)}`;
+    : `with ${recovery?.dataDirSetting ?? 'its data directory'} ${shellQuote(parseHostPath(into)?.path ?? into)}`;
   const where = flags === null ? usual : `with ${flags.map((word) => shellQuote(word)).join(' ')}`;
   return [
     ...(isArchive(into) ? [`unpack ${shellQuote(into)} into a new directory`] : []),

@@ -14,6 +14,7 @@ import { findWorkArea } from '../../engine/workflows/recover/apply/work-area.ts'
 import { plansPerMember } from '../../engine/workflows/recover/plan/copies.ts';
 import type { OpenedPlan } from './case-command.ts';
 import { paragraphs } from '../render/screen.ts';
+import { sourceOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
 
 /** A disk of the plan: its own plan, its checks, and its result so far. */
 export interface Disk<Report> {
@@ -186,7 +187,7 @@ function afterOthers(done: readonly string[], left: string, cause: InspectorErro
 
 /** The disks that one run changes or shows. */
 export interface DisksOfPlan {
-  /** One plan for each disk on this host; never empty. */
+  /** One plan for each disk on this host or reached over ssh; never empty. */
   here: RecoveryPlan[];
   elsewhere: NonNullable<FurtherDisks<unknown>['elsewhere']>;
 }
@@ -201,7 +202,7 @@ export function locateDisks(
   isOne: boolean,
 ): DisksOfPlan {
   const all = plansPerMember(plan);
-  const here = all.filter(isHere);
+  const here = all.filter((each) => isHere(each) || sourceOnHost(each) !== null);
   if (isOne || all.length === 1 || here.length === 0) return { here: [plan], elsewhere: [] };
   const elsewhere = all.filter((plan) => !here.includes(plan));
   return {

@@ -4,6 +4,7 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
@@ -107,6 +108,13 @@ function mergeConnection(
 
 async function configured({ from }: Source) {
   if (from === undefined) return null;
+  const file = parseHostPath(from);
+  if (file !== null) {
+    const { hostOf } = await import('../../engine/places/ssh.ts');
+    const { findServer } = await import('../../engine/workflows/hosts/find-server.ts');
+    // Its certificates are files on that host.
+    return { ...(await findServer(hostOf(file), { from: file.path })).facts, connection: null };
+  }
   const { connectionTo, serverFrom } = await import('../../engine/places/from.ts');
   const server = await serverFrom(from);
   return { ...server, connection: connectionTo(server) };

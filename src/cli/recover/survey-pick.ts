@@ -110,7 +110,12 @@ export async function surveyAndPick(
   { need, progress, tool }: { need: 'report' | 'records'; progress: Progress; tool: string },
 ): Promise<SurveyedPick> {
   const { redact } = flags;
-  const opened = await openNamed(words, flags, { progress, need, command: 'recover pick' });
+  const opened = await openNamed(words, flags, {
+    progress,
+    need,
+    joinsLog: need === 'records',
+    command: 'recover pick',
+  });
   refuseUnpermitted(opened);
   const [error] = wrongPlaces(opened) ?? [];
   if (error !== undefined && need === 'records')

@@ -10,6 +10,7 @@ import { showSize } from '../flags/measure.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf, lossWords, nameOf, formatPosition, formatRange, showMinute, uniqueNames } from './words.ts';
+import { sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
 
 const SHOWN_CHANGES = 8;
 const SHOWN_NOTES = 2;
@@ -157,9 +158,10 @@ function checkWords({ outcome, product, target, keepTo }: RecoveryPlan, firstInd
 }
 
 /** The disks that are changed as the source is. */
-function copyWords({ copies = [], source }: RecoveryPlan): string[] {
+function copyWords({ copies = [], source, why }: RecoveryPlan): string[] {
   return copies.map(({ label, dataDir, changes }) => {
-    const where = dataDir ?? 'made from a copy: name the data directory with apply --data';
+    const where =
+      sourcePlace({ dataDir, why, source: label }) ?? 'made from a copy: name the data directory with apply --data';
     return `${label}, changed as ${source} is: ${counted(changes.length, 'file')} in ${where}`;
   });
 }

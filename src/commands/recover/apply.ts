@@ -15,15 +15,17 @@ import { type Disk, DiskChanges, locateDisks } from '../../cli/recover/disk-chan
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import { listOf } from '../../cli/render/words.ts';
-import { EXIT, type InspectorError } from '../../engine/errors.ts';
-import type { ApplyReport } from '../../engine/model/apply-report.ts';
+import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
+import type { ApplyReport, RecoveryStatus } from '../../engine/model/apply-report.ts';
 import { type RecoveryPlan } from '../../engine/model/plan.ts';
 import { prepareApply } from '../../engine/workflows/recover/apply/apply.ts';
-import { recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
+import { recordedStatus, recoveryStatus } from '../../engine/workflows/recover/apply/status.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
+import { isOnHost, sourceOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {
   static override summary = 'Back up the data and apply the plan';
@@ -33,6 +35,8 @@ confirm with the cluster id.
 Nothing is changed until every check has passed, and the result is read back before it replaces the data. The command
 first contacts the other voters at the addresses stored in the data. It refuses to change data in place if a majority of
 them is still running. An address that answers but cannot be identified counts as running.
+
+Data on another host (host:path) is changed over ssh, with sudo. That is the default for a plan that was made from it.
 
 A plan for several data directories (recover plan --new-address) is applied to all of them on this host, or to none.
 
@@ -45,9 +49,9 @@ original data.`;
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: textFlag('<dir>', 'Data directory of this member, if it differs from the one in the plan'),
+    data: textFlag('<[host:]dir>', 'Data directory of this member, if it differs from the one in the plan'),
     into: textFlag(
-      '<dir|.tgz>',
+      '<[host:]dir|.tgz>',
       'Build the result in a new or empty directory, or a new archive, and leave the source unchanged',
     ),
     ...backupFlags,
@@ -59,6 +63,8 @@ original data.`;
   protected async execute(): Promise<Answer<ApplyReport>> {
     const { args, flags } = await this.parse(RecoverApply);
     const overrides = this.checkOverrides(OVERRIDES['recover apply']);
+    if (flags.into !== undefined && !isOnHost(flags.into) && parseHostPath(flags.into) !== null)
+      throw new UsageError(`${flags.into} is an archive on another host`, 'Name a directory there, or an archive here');
     const opened = await this.openPlan(args.plan, flags.case, flags.data);
     const { plan, caseDir, name } = opened;
     const { here, elsewhere } = locateDisks(opened, 'apply', flags.data !== undefined || flags.into !== undefined);
@@ -66,20 +72,26 @@ original data.`;
     const undoHere = withFlags(undo, { data: flags.data });
     const look = async (recoveryPlan: RecoveryPlan): Promise<Omit<Disk<ApplyReport>, 'report'>> => {
       const options = {
-        dataDir: flags.data,
-        into: flags.into === undefined ? undefined : path.resolve(flags.into),
+        dataDir: flags.data ?? sourceOnHost(recoveryPlan) ?? undefined,
+        into: flags.into === undefined || isOnHost(flags.into) ? flags.into : path.resolve(flags.into),
         backupDir: backupFor(recoveryPlan, plan, flags['backup-dir']),
         caseDir,
         undo: undoHere,
         overrides: [...overrides],
         progress: this.progress,
       };
+      if (isOnHost(options.dataDir) || isOnHost(options.into)) {
+        const { prepareApplyOnHost } = await import('../../cli/recover/on-host.ts');
+        return { plan: recoveryPlan, prepared: await prepareApplyOnHost(recoveryPlan, options, flags) };
+      }
       const world = await askingWorld(recoveryPlan, { dataDir: flags.data, given: flags });
       return { plan: recoveryPlan, prepared: await prepareApply(recoveryPlan, options, world) };
     };
     const disks = [];
     for (const plan of here) disks.push(await look(plan));
-    const verify = await verifyCommand(plan, name);
+    const verify = await verifyCommand(plan, name, [flags.into, flags.data].find(isOnHost));
+    const statusOf = (recoveryPlan: RecoveryPlan, { dataDir }: ApplyReport): RecoveryStatus =>
+      isOnHost(dataDir) ? recordedStatus(recoveryPlan, dataDir, caseDir) : recoveryStatus(recoveryPlan, { dataDir });
     const changes = new DiskChanges<ApplyReport>(plan, disks, elsewhere, {
       command: command('recover apply', [args.plan], {
         case: flags.case,
@@ -88,9 +100,9 @@ original data.`;
       overrides,
       severe: severeReason(plan),
       already: 'already-applied',
-      left: ({ plan, report }) => ({ backup: flags.into === undefined ? recoveryStatus(plan, report).backup : null }),
+      left: ({ plan, report }) => ({ backup: flags.into === undefined ? statusOf(plan, report).backup : null }),
       lines: (disk, style) => applyLines(disk.report, disk.plan, style, undo),
-      wayOn: (error, disk) => wayOn(error, disk, undoHere, verify),
+      wayOn: (error, disk) => wayOn(error, statusOf(disk.plan, disk.report), undoHere, verify),
     });
     const preview = await changes.settle(flags, {
       begin: () => this.beginCase(flags.data),
@@ -119,7 +131,9 @@ original data.`;
       *screen(style) {
         yield* changes.lines(style);
         yield* afterApplyLines(plan, style);
-        if (plan.fences.length > 0) yield '  The next steps are for this host.';
+        const host = parseHostPath(answer.result)?.host;
+        if (host !== undefined) yield `  Start the server on ${host}. The other steps are for this machine.`;
+        else if (plan.fences.length > 0) yield '  The next steps are for this host.';
       },
     };
   }
@@ -135,12 +149,11 @@ function backupFor(recoveryPlan: RecoveryPlan, plan: RecoveryPlan, given: string
 /** The next command, if running apply again does not help and the error names none. */
 function wayOn(
   { exitCode }: InspectorError,
-  { plan, report }: Disk<ApplyReport>,
+  { state }: RecoveryStatus,
   undo: Command,
   verify: Command | null,
 ): Command[] {
   if (exitCode !== EXIT.drift && exitCode !== EXIT.findings) return [];
-  const { state } = recoveryStatus(plan, report);
   // The server has run on the result, as intended.
   if (state === 'applied') return verify === null ? [] : [verify];
   return state === 'applying' ? [undo] : [];

@@ -32,6 +32,7 @@ import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, flagWords } from '../../engine/model/command.ts';
+import { isOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
 
 /** The answer of `recover bootstrap`. */
 export interface BootstrapReport {
@@ -81,12 +82,15 @@ data.`;
     this.keepIn(caseDir, originals(opened));
     refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
     const [only] = opened;
-    if (only?.kind !== 'reading' || !only.isOriginal)
+    if (only?.kind !== 'reading' || !(only.isOriginal || isOnHost(only.path)))
       throw new UsageError(
-        `${args.place ?? `--from ${flags.from}`} is not a data directory on this machine`,
+        `${args.place ?? `--from ${flags.from}`} is not a data directory`,
         'Name the data directory itself; plans of archives are made with recover plan and applied with --into',
       );
     refuseInsideData(this.readers, caseDir, [only.directory]);
+    const onHost = only.isOriginal ? null : await import('../../cli/recover/on-host.ts');
+    // The copy in the case stays the same between a preview and its run, as the directory itself would.
+    const directory = (await onHost?.adoptSource(only, { ...flags, caseDir })) ?? only.directory;
     const decided = {
       ...(await readPlanChoices(flags)),
       factWords: flagWords(stated).map(String),
@@ -99,15 +103,15 @@ data.`;
       report: outcome.report,
       facts,
       dead: [...(facts.dead ?? [])],
-      randomHex: await repeatableHex(only.directory, decided),
+      randomHex: await repeatableHex(directory, decided),
       progress: this.progress,
     });
     // A run that was cut off before it changed the data has written and begun this same plan.
     const begun = await planInCase(caseDir, made.planId);
     const plan = begun?.plan ?? made;
     const options = { backupDir: flags['backup-dir'], caseDir, overrides: [...lifted], progress: this.progress };
-    const world = await askingWorld(plan, { given: flags });
-    const prepared = await prepareApply(plan, options, world);
+    const prepared = await (onHost?.prepareApplyOnHost(plan, { ...options, dataDir: only.path }, flags) ??
+      prepareApply(plan, options, await askingWorld(plan, { given: flags })));
     const { preview } = prepared;
     // Without a cluster id, the server's id is confirmed: that of the plan would differ in the next run.
     const clusterId = plan.cluster.clusterId ?? plan.outcome.memberId ?? plan.source;
@@ -150,7 +154,7 @@ data.`;
       *screen(style) {
         yield* bothScreens(plan, apply, style);
         yield* afterApplyLines(plan, style);
-        yield* paragraphs(style, [['Start here', startHints(plan)]]);
+        yield* paragraphs(style, [[onHost === null ? 'Start here' : 'Start there', startHints(plan)]]);
       },
     };
   }

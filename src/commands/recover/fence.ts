@@ -8,6 +8,7 @@ import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/
 import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 import { changeFlags } from '../../cli/frame/change-command.ts';
+import { isOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
 
 export default class RecoverFence extends CaseCommand<FenceReport> {
   static override summary = 'Keep an old member from starting again';
@@ -15,8 +16,8 @@ export default class RecoverFence extends CaseCommand<FenceReport> {
 the old one with other old members.
 
 This command moves the data aside and leaves an empty data directory with the same owner, in which a new member can
-start. If the directory is a mount point, the data stays on the same disk. For the embedded engine, it adds a file that
-prevents the member from starting instead. --lift reverses either change.
+start. If the directory is a mount point, the data stays on the same disk. For the embedded engine on this machine, it
+adds a file that prevents the member from starting instead. --lift reverses either change.
 
 It refuses to fence a directory that a running server is using, or the data that the plan recovers from.`;
   static override examples = [
@@ -25,7 +26,10 @@ It refuses to fence a directory that a running server is using, or the data that
     '<%= config.bin %> recover fence lab/n2 --lift --execute',
   ];
   static override args = {
-    dir: Args.string({ required: true, description: 'Data directory of the member that must not start again' }),
+    place: Args.string({
+      required: true,
+      description: 'Data directory of the member that must not start again, as [host:]path',
+    }),
   };
   static override flags = {
     plan: textFlag(
@@ -43,10 +47,12 @@ It refuses to fence a directory that a running server is using, or the data that
     this.checkOverrides([]);
     const plan = await this.planIfAny(flags.plan, flags.case);
     const lift = flags.lift === true;
-    const again = command('recover fence', [args.dir], givenFlags(RecoverFence.flags, { ...flags, execute: true }));
+    const again = command('recover fence', [args.place], givenFlags(RecoverFence.flags, { ...flags, execute: true }));
     if (flags.execute) this.changing(again);
     const planIs = flags.plan === undefined && flags.case === undefined ? 'found' : 'named';
-    const report = await fence({ dataDir: args.dir, plan, planIs, lift, act: flags.execute === true });
+    const request = { dataDir: args.place, plan, planIs, lift, act: flags.execute === true } as const;
+    const onHost = isOnHost(args.place) ? await import('../../cli/recover/on-host.ts') : null;
+    const report = await (onHost?.fenceOnHost(await onHost.dataAt(args.place, {}), request) ?? fence(request));
     // The plan found here belongs to another cluster: this disk is not part of its case.
     if (plan !== null && report.planId === null) this.keepIn(null);
     return {

@@ -29,6 +29,7 @@ import { encryptionFlags, type EncryptionFlagValues } from '../../cli/flags/encr
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, flagWords, formatCommand, withFlags } from '../../engine/model/command.ts';
+import { sourceOnHost, sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
   static override summary = 'Write a recovery plan, without changing any data';
@@ -89,6 +90,11 @@ source is not the best member) and quorum-present (a majority is intact), each w
       tool: this.config.version,
       progress: this.progress,
     });
+    for (const place of plansPerMember(plan).flatMap((disk) => sourceOnHost(disk) ?? [])) {
+      const { adoptSource } = await import('../../cli/recover/on-host.ts');
+      const known = { ...flags, plan, caseDir: flags.output === undefined ? caseDir : null };
+      for (const member of opened.filter(({ path }) => path === place)) await adoptSource(member, known);
+    }
     if (flags.output === '-')
       return { data: plan, findingsDecide: false, screen: () => escapeJson(planText(plan)).trimEnd().split('\n') };
     const warnings = [...resultFindings(plan), ...(await addressFindings(plan, flags)), ...(await applyFindings(plan))];
@@ -131,7 +137,7 @@ async function applyFindings(plan: RecoveryPlan): Promise<Finding[]> {
 
 /** One apply changes every disk that lies here; a rehearsal is about one alone. */
 function nextAfter(plan: RecoveryPlan, name: PlanName, keys: EncryptionFlagValues): Command[] {
-  if (plan.dataDir === null) return [planCommand('recover show', name)];
+  if (sourcePlace(plan) === null) return [planCommand('recover show', name)];
   const apply = planCommand('recover apply', name);
   return plan.copies === undefined ? [withFlags(planCommand('recover rehearse', name), keys), apply] : [apply];
 }

@@ -16,6 +16,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { commandText, withFlags } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
 import { textFlag } from '../../cli/flags/common.ts';
+import { isOnHost, sourceOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
+import type { RecoveryPlan } from '../../engine/model/plan.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
@@ -36,7 +38,7 @@ offline checks passed but no server is available to run the copy.`;
   ];
   static override args = { plan: planArg };
   static override flags = {
-    data: textFlag('<dir>', 'Data directory of the source, if it differs from the one in the plan'),
+    data: textFlag('<[host:]dir>', 'Data directory of the source, if it differs from the one in the plan'),
     scratch: textFlag('<dir>', 'Where to make the copy (default: the directory for temporary files)'),
     binary: textFlag('<file>', 'The etcd or Consul binary to start (default: ETCD_BINARY or CONSUL_BINARY, then PATH)'),
     ...caseFlags,
@@ -48,9 +50,8 @@ offline checks passed but no server is available to run the copy.`;
     const overrides = this.checkOverrides(OVERRIDES['recover rehearse']);
     const { plan, caseDir, name } = await this.openPlan(args.plan, flags.case, flags.data);
     const problem = await this.beginCase(flags.data);
-    const report = await rehearse(plan, {
+    const options = {
       program: toolProgram(this.config.root),
-      dataDir: flags.data,
       scratch: flags.scratch === undefined ? undefined : path.resolve(flags.scratch),
       binary: flags.binary,
       encryption: parseKeySource(flags),
@@ -59,7 +60,12 @@ offline checks passed but no server is available to run the copy.`;
       verifyMs: this.globals.timeout,
       user: clientEnvironment('etcd', process.env).user,
       progress: this.progress,
-    });
+    };
+    const place = flags.data ?? sourceOnHost(plan) ?? undefined;
+    const onHost = isOnHost(place) ? await import('../../cli/recover/on-host.ts') : null;
+    const tryOn = (planned: RecoveryPlan, dataDir: string | undefined) => rehearse(planned, { ...options, dataDir });
+    const report = await (onHost?.withPlannedCopy(plan, place ?? '', { caseDir, progress: this.progress }, tryOn) ??
+      tryOn(plan, place));
     const isKept = problem === null && keepResult(this.readers, caseDir, REHEARSAL_FILE, report);
     this.clearProgress();
     const why = problem ?? `${caseDir} cannot be written`;

@@ -5,6 +5,7 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { formatCommand, withFlags } from '../../engine/model/command.ts';
+import { sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
 
 export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override summary = 'Show what a plan changes, file by file';
@@ -21,8 +22,8 @@ reasons, the steps for adding members again, the evidence and the digests.`;
 
   protected about([{ plan, name }]: [OpenedPlan]): Answer<RecoveryPlan> {
     // A plan that was made from an archive runs on the unpacked directory, which usually has the member's name.
-    const data = plan.dataDir === null ? plan.source : undefined;
-    const into = plan.dataDir === null ? `${plan.source}-recovered` : undefined;
+    const data = sourcePlace(plan) === null ? plan.source : undefined;
+    const into = sourcePlace(plan) === null ? `${plan.source}-recovered` : undefined;
     return {
       data: plan,
       findings: lintPlan(plan),

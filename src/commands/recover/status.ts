@@ -18,6 +18,8 @@ import { readResult, VERIFICATION_FILE } from '../../engine/workflows/recover/ca
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
+import { isOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
+import type { RecoveryPlan } from '../../engine/model/plan.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];
@@ -29,7 +31,7 @@ step. Exits 8 if a step was started but not finished.`;
   static override examples = ['<%= config.bin %> recover status', '<%= config.bin %> recover status 5c2e91 --json'];
   static override args = { plan: planArg };
   static override flags = {
-    data: textFlag('<dir>', 'Data directory, if it differs from the one in the plan'),
+    data: textFlag('<[host:]dir>', 'Data directory, if it differs from the one in the plan'),
     ...caseFlags,
   };
 
@@ -37,7 +39,11 @@ step. Exits 8 if a step was started but not finished.`;
     const { plan, caseDir, name } = opened;
     const { here, elsewhere } = locateDisks(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
-    if (dataDir !== undefined && ![dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text)))
+    if (
+      dataDir !== undefined &&
+      !isOnHost(dataDir) &&
+      ![dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text))
+    )
       throw new UsageError(
         `${dataDir} does not exist, and there is no journal beside it`,
         'Name the directory as it was given to recover apply',
@@ -45,13 +51,14 @@ step. Exits 8 if a step was started but not finished.`;
     const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
     if (lost !== null) throw journalLost(plan, lost);
     const verified = readResult(caseDir, VERIFICATION_FILE, plan);
-    const disks = here.map((recoveryPlan) => {
-      const status = recoveryStatus(recoveryPlan, { dataDir: dataDir ?? memberDirectory(recoveryPlan, plan, caseDir) });
+    const look = async (recoveryPlan: RecoveryPlan) => {
+      const status = await statusAt(recoveryPlan, dataDir ?? memberDirectory(recoveryPlan, plan, caseDir), caseDir);
       const since = status.events.at(-1)?.at ?? '';
       const isVerified =
         status.state === 'applied' && verified?.report.verdict === 'verified' && verified.at.toISOString() > since;
       return { plan: recoveryPlan, status: isVerified ? { ...status, verifiedAt: verified.at.toISOString() } : status };
-    });
+    };
+    const disks = await Promise.all(here.map(look));
     // Unfinished work comes first.
     disks.sort((a, b) => ORDER.indexOf(a.status.state) - ORDER.indexOf(b.status.state));
     const status = answerFor(
@@ -79,4 +86,10 @@ step. Exits 8 if a step was started but not finished.`;
       },
     };
   }
+}
+
+async function statusAt(plan: RecoveryPlan, dataDir: string | undefined, caseDir: string): Promise<RecoveryStatus> {
+  if (!isOnHost(dataDir)) return recoveryStatus(plan, { dataDir });
+  const { dataAt, hostStatus } = await import('../../cli/recover/on-host.ts');
+  return hostStatus(plan, await dataAt(dataDir, { plan, caseDir }), caseDir);
 }

@@ -4,7 +4,7 @@ import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/reco
 import { changeFlags } from '../../cli/frame/change-command.ts';
 import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/recover/disk-changes.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
-import { EXIT } from '../../engine/errors.ts';
+import { EXIT, RefusedError } from '../../engine/errors.ts';
 import type { UndoReport } from '../../engine/model/apply-report.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { type RecoveryPlan } from '../../engine/model/plan.ts';
@@ -12,6 +12,7 @@ import {
   memberDirectory,
   lostPlans,
   planBeside,
+  recordedStatus,
   recoveryStatus,
   type Undoable,
   undoable,
@@ -25,6 +26,9 @@ import { command, type ToolCommand, withFlags } from '../../engine/model/command
 import { textFlag } from '../../cli/flags/common.ts';
 import { findRunToUndo, undoRunAnswer } from '../../cli/recover/undo-run.ts';
 import type { RunUndoReport } from '../../engine/workflows/recover/run/undo.ts';
+import { isOnHost, sourceOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
+
+const onHost = () => import('../../cli/recover/on-host.ts');
 
 /** Without a plan: what can be undone. */
 interface UndoList {
@@ -56,7 +60,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag(
-      '<dir>',
+      '<[host:]dir>',
       'Data directory, if it differs from the one in the plan; without a plan, undoes the last one applied there',
     ),
     ...caseFlags,
@@ -78,7 +82,10 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     for (const recoveryPlan of meant.here) {
       const dataDir = flags.data ?? memberDirectory(recoveryPlan, plan, caseDir);
       const options = { dataDir, caseDir, undo, overrides: [...overrides], progress: this.progress };
-      disks.push({ plan: recoveryPlan, prepared: await prepareUndo(recoveryPlan, options) });
+      const prepared = isOnHost(dataDir)
+        ? (await onHost()).prepareUndoOnHost(recoveryPlan, dataDir, { ...options, caseDir: caseDir ?? '.' })
+        : prepareUndo(recoveryPlan, options);
+      disks.push({ plan: recoveryPlan, prepared: await prepared });
     }
     const loses = disks.every((disk) => disk.prepared.preview.setAside === null)
       ? 'the plan is abandoned, and the data stays as it is'
@@ -110,8 +117,8 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
   }
 
   private async asked(word: string | undefined, data: string | undefined, caseDir: string | undefined): Promise<Asked> {
-    if (word !== undefined || data === undefined) {
-      const opened = await this.openPlan(word, caseDir, data);
+    if (word !== undefined || data === undefined || isOnHost(data)) {
+      const opened = await this.openPlan(word ?? (isOnHost(data) ? await planOnHost(data) : undefined), caseDir, data);
       const given = withFlags(planCommand('recover undo', opened.name), { data });
       return { plan: opened.plan, caseDir: opened.caseDir, given, disks: begun(opened, data !== undefined) };
     }
@@ -141,10 +148,24 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
   }
 }
 
+/** The id of the last plan on a host. The plan itself stays in its case. */
+async function planOnHost(data: string): Promise<string> {
+  const { dataAt, lastPlanOnHost } = await onHost();
+  const planId = await lastPlanOnHost(await dataAt(data, {}));
+  if (planId !== null) return planId;
+  const hint = 'Name the directory as it was given to recover apply';
+  throw new RefusedError('nothing-to-undo', `no plan was begun on ${data}`, hint);
+}
+
 /** Of several disks, those on which the plan was begun: there is nothing to undo on the others. */
 function begun(opened: OpenedPlan, isOne: boolean): DisksOfPlan {
   const disks = locateDisks(opened, 'undo', isOne);
   if (disks.here.length === 1) return disks;
-  const here = disks.here.filter((plan) => recoveryStatus(plan, {}).state !== 'planned');
+  const here = disks.here.filter((plan) => {
+    const place = sourceOnHost(plan);
+    return (
+      (place === null ? recoveryStatus(plan, {}) : recordedStatus(plan, place, opened.caseDir)).state !== 'planned'
+    );
+  });
   return here.length === 0 ? disks : { ...disks, here };
 }

@@ -23,12 +23,8 @@ export async function measureData(data: HostData): Promise<{ files: number; byte
 // finishes an interrupted change, and does nothing after a complete one. The server must be stopped.
 
 /** Moves the member's files aside on the same disk, and leaves an empty directory. Returns where they are now. */
-export async function setDataAside(
-  data: HostData,
-  changeId: string,
-  plan: string | null = null,
-): Promise<{ keptIn: string | null }> {
-  return changeOnce(await listData(data), changeId, () => ({ plan, files: [], directories: [] }));
+export async function setDataAside(data: HostData, changeId: string): Promise<{ keptIn: string | null }> {
+  return changeOnce(await listData(data), changeId, () => ({ files: [], directories: [] }));
 }
 
 /** Sets the member's files aside, and puts a copy of a directory of this machine in their place. */
@@ -36,20 +32,19 @@ export async function installData(
   data: HostData,
   changeId: string,
   directory: string,
-  plan: string | null = null,
 ): Promise<{ keptIn: string | null }> {
   const listing = await listData(data);
-  return changeOnce(listing, changeId, () => ({ plan, ...contentOf(listing, directory, null) }));
+  return changeOnce(listing, changeId, () => contentOf(listing, directory, null));
 }
 
 async function changeOnce(
   listing: Listing,
   changeId: string,
-  describe: () => Omit<Change, 'journal'>,
+  describe: () => Content,
 ): Promise<{ keptIn: string | null }> {
   const earlier = await finishChange(listing, changeId);
   if (earlier !== null) return { keptIn: keptIn(listing, earlier) };
-  const staged = await stageChange(listing, { ...describe(), journal: `change-${changeId}` });
+  const staged = await stageChange(listing, { ...describe(), plan: null, journal: `change-${changeId}` });
   await staged.swap();
   return { keptIn: keptIn(listing, staged.note) };
 }

@@ -37,6 +37,8 @@ export interface OpenOptions extends ReadOptions {
   from?: string;
   /** With `report`, a remote host may send evidence instead of its files. The default is `records`. */
   need?: 'report' | 'records';
+  /** Puts the separate log of a remote member into its copy, because a plan needs one directory with both. */
+  joinsLog?: boolean;
   /** Gives up on a silent host after this long. */
   idleMs?: number;
 }
@@ -120,7 +122,7 @@ interface Fetched {
 async function fetchRemote(
   remote: Extract<Place, { kind: 'remote' }>,
   walDir: string | undefined,
-  { need, idleMs, keys }: OpenOptions,
+  { need, idleMs, keys, joinsLog }: OpenOptions,
 ): Promise<Fetched> {
   const { fetchCopy, fetchEvidence } = await import('./ssh.ts');
   const place: HostPath = { host: remote.path.slice(0, -remote.directory.length - 1), path: remote.directory };
@@ -128,7 +130,12 @@ async function fetchRemote(
   const copy = (isReportEnough ? await fetchEvidence(place, idleMs) : null) ?? (await fetchCopy(place, idleMs));
   if (walDir === undefined) return { copy, walDir };
   try {
-    return { copy, walDir: await fetchCopy(parseHostPath(walDir) ?? { ...place, path: walDir }, idleMs) };
+    const log = await fetchCopy(parseHostPath(walDir) ?? { ...place, path: walDir }, idleMs);
+    const usual = path.join(copy, (await import('../hosts/data/shape.ts')).LOG_PLACE);
+    if (joinsLog !== true || !isDirectory(path.dirname(usual))) return { copy, walDir: log };
+    fs.rmSync(usual, { recursive: true, force: true });
+    fs.renameSync(log, usual);
+    return { copy, walDir: undefined };
   } catch (error) {
     // The operator may have copied the WAL to this machine.
     if (error instanceof MissingOnHostError && isDirectory(walDir)) return { copy, walDir };
@@ -143,8 +150,8 @@ async function open(
   options: OpenOptions,
 ): Promise<Content> {
   if (fetch?.status === 'rejected') throw fetch.reason;
-  const { from: _from, need: _need, idleMs: _idleMs, walDir: _walDir, ...rest } = options;
-  const walDir = fetch?.value?.walDir ?? givenWalDir;
+  const { from: _from, need: _need, idleMs: _idleMs, joinsLog: _joinsLog, walDir: _walDir, ...rest } = options;
+  const walDir = fetch?.value == null ? givenWalDir : fetch.value.walDir;
   const read: ReadOptions = walDir === undefined ? rest : { ...rest, walDir };
   if (fetch?.value != null) {
     const { copy } = fetch.value;

@@ -26,6 +26,17 @@ const LEFT_OUT = [
   '*.snap.broken',
   'serf',
   'ballast',
+  // Keys stay on their host.
+  '*.key',
+  '*.pem',
+  '*.p12',
+  '*.pfx',
+  '*.keyring',
+  'keystore',
+  'fixtures',
+  'secret-id',
+  'acl-tokens.json',
+  'auto-config.json',
   LOST_AND_FOUND,
   `${WORK_DIRECTORY}*`,
 ];

@@ -127,6 +127,11 @@ export async function fingerprintTree(
   return found.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
+/** One digest for the names and contents of these files. */
+export function digestOfFiles(files: readonly TreeFile[]): string {
+  return crypto.hash('sha256', files.map((file) => `${file.sha256}  ${file.path}\n`).join(''));
+}
+
 /** Describes the differences between two lists of files. */
 export function differences(
   expected: readonly TreeFile[],

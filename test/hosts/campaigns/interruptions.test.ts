@@ -26,6 +26,7 @@ const FAULTS: Record<Scenario, [Fault, Point['moment']][]> = {
     ['drop', 'during'],
   ],
 };
+const CALLS_INTO_A_STEP = 8;
 const MOMENTS = { before: 'before each call', during: 'during each call', line: 'at each line of the journal' };
 
 describe('recover run on etcd, interrupted everywhere', function () {
@@ -57,6 +58,17 @@ describe('recover run on etcd, interrupted everywhere', function () {
         }
         assert.deepEqual(failed, []);
       }
+
+      for (const fault of ['kill', 'drop', 'reboot'] as const)
+        it(`gets to the end although a ${fault} comes again in each step`, async () => {
+          for (let number = SHARD; number <= CALLS_INTO_A_STEP; number += SHARDS) {
+            await theBed().reset();
+            const incident = await Incident.begin(theBed(), scenario, confirm);
+            for (let where; (where = await incident.interrupt(fault, { moment: 'during', step: 'next', number }));)
+              console.log(`        call ${number} of a step: ${where}`);
+            await incident.finish();
+          }
+        });
 
       for (const [fault, moment] of faults)
         it(`is finished by the same command after a ${fault} ${MOMENTS[moment]}`, () =>

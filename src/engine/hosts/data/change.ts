@@ -29,6 +29,7 @@ export interface Change {
   /** `change-<id>` or `undo-<id>`. */
   readonly journal: string;
   readonly plan: string | null;
+  readonly result?: string;
   readonly files: readonly Arrival[];
   /** Each directory comes before those in it. */
   readonly directories: readonly (Access & { readonly path: string })[];
@@ -83,6 +84,7 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
     only: data.only,
     walDir: data.walDir,
     plan: change.plan,
+    result: change.result,
   };
   const steps = [['note', JSON.stringify(note)], ...swapSteps(listing, change, `./${keep}`, attempt, home)];
   // A directory that is new, or an empty disk that was just mounted, belongs to root.

@@ -41,6 +41,8 @@ const noteSchema = z.object({
   walDir: z.string().nullable(),
   /** The id of the plan that the change belongs to. */
   plan: z.string().nullable(),
+  /** A digest of the files that the plan has put in place. */
+  result: z.string().optional(),
 });
 
 /** What a journal on a host records about its change. */

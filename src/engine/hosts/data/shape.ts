@@ -22,15 +22,16 @@ export const STORE_DIRECTORIES = [...new Set(LAYOUTS.flatMap((layout) => layout.
 export const LOG_PLACE = LAYOUTS.find((layout) => layout.movableLog !== null)?.movableLog ?? 'wal';
 
 const KEY_FILE = /\.(?:key|pem|p12|pfx)$/;
+const UNFINISHED = /\.(?:tmp|part)(?:\/|$)/;
 
 /** Whether a file holds keys or tokens. Such a file is never read or moved. */
 export function isKeyFile(file: string): boolean {
   return KEY_FILE.test(file) || LAYOUTS.some((layout) => layout.keyFiles.some((pattern) => pattern.test(file)));
 }
 
-/** Whether a file only reserves space, so that a copy does not need it. */
+/** Whether a file only reserves space or was never finished, so that a copy does not need it. */
 export function isSpareFile(file: string): boolean {
-  return LAYOUTS.some((layout) => layout.spareFiles.some((pattern) => pattern.test(file)));
+  return UNFINISHED.test(file) || LAYOUTS.some((layout) => layout.spareFiles.some((pattern) => pattern.test(file)));
 }
 
 /** Whether this may be the database that a server opens first, which the start blocker replaces. */

@@ -13,7 +13,7 @@ export const storeRecovery: StoreRecovery = {
   ],
   honorsFenceFile: true,
   reportsProgram: false, // any service can embed the engine
-  layout: { directories: ['raft', 'snapshots', 'state'], movableLog: null, keyFiles: [], spareFiles: [] },
+  layout: { directories: ['raft', 'snapshots', 'state'], movableLog: null, keyFiles: [], spareFiles: [/^ballast$/] },
   async findDataRoot(place) {
     const found = (await import('./disk/data-dir.ts')).findNativeDir(place);
     return found === null || found.state === null ? null : found.root;

@@ -29,7 +29,7 @@ export const storeRecovery: StoreRecovery = {
     directories: ['member', 'snap', 'wal'],
     movableLog: 'member/wal',
     keyFiles: [/^fixtures\//], // written by --auto-tls and --peer-auto-tls
-    spareFiles: [/(?:^|\/)wal\/\d+\.tmp$/],
+    spareFiles: [/(?:^|\/)snap\/db\.tmp[^/]*$/, /\.snap\.broken$/],
   },
   findDataRoot: async (place) => (await dataDirectory()).findDataRoot(place),
   findMemberFiles: () => Promise.resolve(null),

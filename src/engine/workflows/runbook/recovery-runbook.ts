@@ -18,6 +18,8 @@ import { kubernetesSteps } from '../../model/kubernetes.ts';
 import { formerMembers, ownTools, whyRehearsedOffline } from '../recover/plan-product.ts';
 import type { LossVerdict } from '../../model/pick-report.ts';
 import { findProduct } from '../../products/index.ts';
+import { sourceOnHost, sourcePlace } from '../recover/plan/source-place.ts';
+import { parseHostPath } from '../../places/host-path.ts';
 
 /** The steps of a recovery in order, gates in between, when not to act, and how to roll back. */
 export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runbook {
@@ -32,7 +34,8 @@ export function recoveryRunbook(plan: RecoveryPlan, words: RunbookWords): Runboo
 }
 
 function summary(plan: RecoveryPlan): string[] {
-  const { cluster, madeBy, dataDir } = plan;
+  const { cluster, madeBy } = plan;
+  const dataDir = sourcePlace(plan);
   const { loss } = plan.why;
   const members = cluster.members.map(({ id }) => mdText(calledIn(plan)(id))).sort();
   const id = cluster.clusterId === null ? 'the store has no cluster id' : mdCode(cluster.clusterId);
@@ -206,12 +209,21 @@ function stopEverything(plan: RecoveryPlan): RunbookStep[] {
     {
       id: 'stop-source',
       title: 'Stop the server of the source',
-      text: ['Nothing may have the directory open: a unit that restarts it, a static pod, a backup job.'],
+      text: [
+        ...onItsHost(plan),
+        'Nothing may have the directory open: a unit that restarts it, a static pod, a backup job.',
+      ],
       expect: 'the preview below finds no process that has the directory open',
       otherwise: 'the refusal names the process and how to stop it',
       isDone: 'Is it stopped?',
     },
   ];
+}
+
+/** The commands of the runbook reach a source on another host over ssh, but its service is handled there. */
+function onItsHost(plan: RecoveryPlan): string[] {
+  const host = parseHostPath(sourceOnHost(plan) ?? '')?.host;
+  return host === undefined ? [] : [`Do this on ${mdText(host)}.`];
 }
 
 function fence(plan: RecoveryPlan): RunbookStep {
@@ -302,7 +314,7 @@ function describeLoss(plan: RecoveryPlan): string {
 }
 
 function change(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] {
-  const isCopy = plan.dataDir === null;
+  const isCopy = sourcePlace(plan) === null;
   const data = isCopy ? unquoted(DATA_DIRECTORY.typed) : undefined;
   const preview = withFlags(planCommand('recover apply', words.plan), { data });
   const apply: RunbookStep = {
@@ -343,7 +355,10 @@ function startAndVerify(plan: RecoveryPlan, words: RunbookWords): RunbookStep[] 
   const start: RunbookStep = {
     id: 'start',
     title: `Start ${source}`,
-    text: [hints.length === 0 ? 'Start it as usual.' : hints.map((hint) => `- ${mdText(hint)}`).join('\n')],
+    text: [
+      ...onItsHost(plan),
+      hints.length === 0 ? 'Start it as usual.' : hints.map((hint) => `- ${mdText(hint)}`).join('\n'),
+    ],
     ...startedBy(plan.source, words),
     expect: 'it leads alone within seconds',
     otherwise: 'stop it, keep its log, and go to the section Rollback',

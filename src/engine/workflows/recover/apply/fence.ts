@@ -24,16 +24,7 @@ import {
   removeStaging,
   type Site,
 } from './staged.ts';
-import {
-  isBelow,
-  listDirectories,
-  findWorkArea,
-  freeName,
-  isNearWork,
-  STAGING,
-  type WorkArea,
-  workFor,
-} from './work-area.ts';
+import { isBelow, listDirectories, findWorkArea, freeName, isNearWork, STAGING, workFor } from './work-area.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
 
 /** The result of `recover fence`. */
@@ -175,7 +166,8 @@ async function findSite(dataDir: string, store: StoreName | null, world: LocalWo
   return { ...findWorkArea(dataDir, { mainFile, scope: (await memberScope(root, store)) ?? undefined }, world), ops };
 }
 
-async function examineForFence({ dataDir, plan: given, planIs, lift }: FenceRequest, world: LocalWorld) {
+async function examineForFence(request: FenceRequest, world: LocalWorld) {
+  const { dataDir, plan: given, lift } = request;
   const { ops } = world;
   const first = await findSite(dataDir, null, world);
   const facts = ops.facts(first.dataDir);
@@ -200,8 +192,9 @@ async function examineForFence({ dataDir, plan: given, planIs, lift }: FenceRequ
   }
   const { store = null, clusterId = null, memberId = null } = identity ?? {};
   const site = moved === null ? await findSite(dataDir, store, world) : first;
-  const isForeign = given !== null && (isOtherCluster(given, clusterId) || isOtherSystem(given, store));
-  const plan = planIs === 'found' && isForeign && !isSource(given, site) ? null : given;
+  const isSource = given?.dataDir != null && path.resolve(given.dataDir) === site.dataDir;
+  const fenced = { dataDir: site.dataDir, isSource, store, clusterId, member: memberId };
+  const plan = planForFence(request, fenced);
   const recovery = store === null ? null : storeNamed(store).recovery;
   const usesFile = moved === null && recovery?.honorsFenceFile === true;
   const file = path.join(site.dataDir, FENCE_FILE);
@@ -219,7 +212,7 @@ async function examineForFence({ dataDir, plan: given, planIs, lift }: FenceRequ
   };
   if (isDue) {
     if (!lift && moved === null && memberId === null) await recovery?.checkFence(site.dataDir);
-    if (plan !== null && !lift) refuseSurvivor(plan, site, report);
+    if (plan !== null && !lift) refuseSurvivor(plan, fenced);
     for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) checkNotInUse(place, world);
   }
   return { report, plan, site, moved, mainFile: moved === null ? site.mainFile : moved.mainFile };
@@ -234,12 +227,22 @@ function isOtherSystem(plan: RecoveryPlan, found: string | null): boolean {
   return found !== null && found !== plan.store && !storeHasTarget(found, plan.target);
 }
 
-function isSource(plan: RecoveryPlan, at: WorkArea): boolean {
-  return plan.dataDir !== null && path.resolve(plan.dataDir) === at.dataDir;
+/** The data that is to be fenced. */
+interface Fenced extends Pick<FenceReport, 'dataDir' | 'member' | 'clusterId'> {
+  /** Whether it is where the plan has its source. */
+  readonly isSource: boolean;
+  readonly store: StoreName | null;
 }
 
-function refuseSurvivor(plan: RecoveryPlan, at: WorkArea, { member, clusterId }: FenceReport): void {
-  const isItsSource = isSource(plan, at);
+/** The plan that a fence belongs to. One that was only found nearby is ignored if it is for another cluster. */
+export function planForFence({ plan, planIs }: FenceRequest, at: Fenced): RecoveryPlan | null {
+  const isForeign = plan !== null && (isOtherCluster(plan, at.clusterId) || isOtherSystem(plan, at.store));
+  return planIs === 'found' && isForeign && !at.isSource ? null : plan;
+}
+
+/** @throws {RefusedError} `fence-source`, `other-cluster`. */
+export function refuseSurvivor(plan: RecoveryPlan, at: Fenced): void {
+  const { member, clusterId, isSource: isItsSource } = at;
   const what = isItsSource ? 'the source of the plan' : `that of ${member}, which is the whole cluster after it`;
   if (!isItsSource && isOtherCluster(plan, clusterId))
     throw new RefusedError(

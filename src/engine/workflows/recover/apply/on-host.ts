@@ -6,17 +6,17 @@ import { contentOf, finishChange, type HostData, journalsOf, keptIn } from '../.
 import { checkMayChange, findBlocker, stageChange } from '../../../hosts/data/change.ts';
 import { listData, type Listing } from '../../../hosts/data/listing.ts';
 import { updateMirror } from '../../../hosts/data/mirror.ts';
-import { placeName } from '../../../hosts/data/shape.ts';
+import { isKeyFile, isSpareFile, placeName } from '../../../hosts/data/shape.ts';
 import type { AppliedStep } from '../../../model/apply-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { counted } from '../../../model/measure-words.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
 import type { Progress } from '../../../model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../../../places/open.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { differences, listTree, type TreeFile } from '../../../system/tree.ts';
+import { differences, digestOfFiles, listTree, type TreeFile } from '../../../system/tree.ts';
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
 import { buildResult, checkResult, filesNow, syncTree } from './build.ts';
 import type { ApplyStepId, JournalEvent } from './journal.ts';
@@ -124,12 +124,12 @@ export async function applyOnHost(
   await checkMirror(job, data);
   run.note({ event: 'begin', digest: plan.digest, dataDir: placeName(data), backup, overrides, tool: plan.tool });
   await run.step('backup', async () => {
-    await keepBackup(mirror, backup);
-    return `${counted(plan.files.length, 'file')}, sha256 equal`;
+    await linkTree(mirror, backup);
+    return `${counted(job.plan.files.length, 'file')}, sha256 equal`;
   });
   const built = `${mirror}.new`;
   try {
-    await run.build(job, built);
+    const result = digestOfFiles(await run.build(job, built));
     // What is outside the plan's scope stays where it is.
     const scoped = plan.scope === undefined ? listing : withinScope(listing, plan.scope);
     let kept: string | null = null;
@@ -138,6 +138,7 @@ export async function applyOnHost(
       const staged = await stageChange(scoped, {
         journal: `change-${changeId}`,
         plan: plan.planId,
+        result,
         progress,
         ...content,
       });
@@ -166,8 +167,24 @@ function withinScope(listing: Listing, scope: readonly string[]): Listing {
 }
 
 /** The job that builds the result of a plan from a copy. */
-export function mirrorJob(plan: RecoveryPlan, mirror: string, progress: Progress | undefined): RecoveryJob {
-  return createJob(plan, { dataDir: mirror, caseDir: null, overrides: [], progress }, REAL_WORLD);
+export function mirrorJob(
+  plan: RecoveryPlan,
+  mirror: string,
+  progress: Progress | undefined,
+  overrides: readonly string[] = [],
+): RecoveryJob {
+  return createJob(planForMirror(plan), { dataDir: mirror, caseDir: null, overrides, progress }, REAL_WORLD);
+}
+
+function isCopied({ path: file }: { readonly path: string }): boolean {
+  return !isKeyFile(file) && !isSpareFile(file);
+}
+
+/** A plan that was made on the host itself, or from an archive, also lists files that a copy leaves out. */
+export function planForMirror(plan: RecoveryPlan): RecoveryPlan {
+  if (plan.files.every(isCopied)) return plan;
+  const { digest: _, ...rest } = plan;
+  return sealPlan({ ...rest, files: plan.files.filter(isCopied), changes: plan.changes.filter(isCopied) });
 }
 
 /** @throws {DriftError} If the copy, which equals the data on the host, is not what the plan was made for. */
@@ -187,20 +204,23 @@ export async function checkMirror(job: RecoveryJob, data: HostData): Promise<str
   );
 }
 
-/** Links the files of the copy into the backup. An update of the copy replaces a linked file before it changes it. */
-async function keepBackup(mirror: string, backup: string): Promise<void> {
+/**
+ * Makes a new directory with links to the files of another, unless it exists. An update of a copy replaces a linked
+ * file before it changes it.
+ */
+export async function linkTree(source: string, target: string): Promise<void> {
   const ops = REAL_FILES;
-  if (ops.facts(backup) !== null) return;
-  const part = `${backup}.part`;
+  if (ops.facts(target) !== null) return;
+  const part = `${target}.part`;
   removeTree(ops, part);
   makeDirectories(ops, part, 0o700);
-  for (const { path: below, facts } of listTree(mirror)) {
-    const [from, to] = [path.join(mirror, below), path.join(part, below)];
+  for (const { path: below, facts } of listTree(source)) {
+    const [from, to] = [path.join(source, below), path.join(part, below)];
     if (facts.kind === 'directory') fs.mkdirSync(to, { mode: 0o700 });
     else if (!tryLink(from, to, ops)) await copyFile(from, to);
   }
   syncTree(part, ops);
-  renameDurably(ops, part, backup);
+  renameDurably(ops, part, target);
 }
 
 /** Times the steps of a change on a host, and records them in the case. The journal that decides is on the host. */
@@ -246,12 +266,13 @@ export class HostRun {
   }
 
   /** Builds the result in a directory of this machine, and checks it there. */
-  async build(job: RecoveryJob, into: string): Promise<void> {
+  async build(job: RecoveryJob, into: string): Promise<TreeFile[]> {
     let result: TreeFile[] = [];
     await this.step('build', async () => {
       result = await buildResult(job, into, 'links');
       return `${job.plan.changes.filter(({ kind }) => kind !== 'remove').length} of ${result.length} files differ`;
     });
     await this.step('check', () => checkResult(job, into, result));
+    return result;
   }
 }

@@ -198,16 +198,23 @@ export async function runPreflight(job: RecoveryJob<ApplyWorld>): Promise<Prefli
     const isEqual = await checks.add('files', () => filesAsPlanned(job, begun));
     await checks.add('member', () => memberAsPlanned(job, isEqual));
     await checks.add('space', () => checkFreeSpace((rooms = estimateSpace(job, isPlaced ? begun : null))));
-    await checks.add('rehearsed', () => lastRehearsal(plan, options.caseDir));
-    await checks.add('plan', () => checkPlanLint(job));
-    await checks.add('source', () => verifiedSource(job));
-    await checks.add('loss', () => acceptedLoss(job));
+    await addPlanChecks(checks, job);
     if (isInPlace) await checks.add('other plans', () => noOtherPlan(job, journal));
     const where = already.length === 0 ? 'with the backup' : 'after the backup';
     if (isResuming) await checks.add('journal', () => `plan ${shortId} was interrupted, and continues ${where}`);
   }
   const [{ neededBytes, freeBytes } = { neededBytes: 0, freeBytes: ops.freeBytes(path.dirname(dataDir)) }] = rooms;
   return { checks, journal, begun, isPastBuild, already, neededBytes, freeBytes };
+}
+
+type PlanJob = Pick<RecoveryJob, 'plan' | 'shortId' | 'dataDir' | 'options' | 'lifted' | 'world'>;
+
+/** The checks that do not read the data. */
+export async function addPlanChecks(checks: Checks, job: PlanJob): Promise<void> {
+  await checks.add('rehearsed', () => lastRehearsal(job.plan, job.options.caseDir));
+  await checks.add('plan', () => checkPlanLint(job));
+  await checks.add('source', () => verifiedSource(job));
+  await checks.add('loss', () => acceptedLoss(job));
 }
 
 /**
@@ -228,7 +235,7 @@ export async function predictRefusals(plan: RecoveryPlan, world: LocalWorld = RE
 }
 
 /** The `recover pick` command for the members that the plan was made from, with the source at its current path. */
-function pickCommand({ plan: { why, source }, dataDir }: RecoveryJob): Command {
+function pickCommand({ plan: { why, source }, dataDir }: PlanJob): Command {
   const others = why.ranking.filter((member) => member.label !== source && member.path !== '');
   const places = [`${source}=${dataDir}`, ...others.map((member) => `${member.label}=${member.path}`)];
   return command('recover pick', places);
@@ -319,7 +326,7 @@ async function memberAsPlanned({ plan, dataDir, world }: RecoveryJob, isEqual: b
   return name;
 }
 
-function checkPlanLint({ plan, shortId, world }: RecoveryJob): CheckOutcome {
+function checkPlanLint({ plan, shortId, world }: PlanJob): CheckOutcome {
   // A certain loss has its own check, which the apply can override.
   const [wrong, ...more] = lintPlan(plan, world.now()).filter(
     (finding) => finding.severity === 'error' && finding.rule !== 'certain-loss',
@@ -332,7 +339,7 @@ function checkPlanLint({ plan, shortId, world }: RecoveryJob): CheckOutcome {
   );
 }
 
-function verifiedSource(job: RecoveryJob): CheckOutcome {
+function verifiedSource(job: PlanJob): CheckOutcome {
   const { why, source } = job.plan;
   const ranked = why.ranking.find((member) => member.label === source);
   if (ranked?.disqualified === null) return `source ${source}: ${ranked.health}`;
@@ -344,7 +351,7 @@ function verifiedSource(job: RecoveryJob): CheckOutcome {
   );
 }
 
-function acceptedLoss({ plan, lifted }: RecoveryJob): CheckOutcome {
+function acceptedLoss({ plan, lifted }: PlanJob): CheckOutcome {
   const { loss } = plan.why;
   if (loss.verdict !== 'certain' || lifted.has('certain-loss')) return `loss ${loss.verdict}`;
   throw new RefusedError(

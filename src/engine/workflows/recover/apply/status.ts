@@ -15,6 +15,8 @@ import { THIS_MACHINE, type ApplyOptions, findWorkArea } from './work-area.ts';
 import { type LocatedPlan, locatePlan } from './world.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { orElse } from '../../../system/or-else.ts';
+import { isOnHost, sourcePlace } from '../plan/source-place.ts';
+import { digestOfFiles } from '../../../system/tree.ts';
 
 /** Reads the state of a plan from the journal of its data directory. */
 export function recoveryStatus(
@@ -31,6 +33,22 @@ export function recoveryStatus(
     lastStep: lastStep(job, journaled),
     backup: completedBackup(plan, journaled),
     events: journaled.lines.map((line) => ({ at: line.at, event: line.event, detail: describeEvent(line) })),
+  };
+}
+
+/** The state of a plan for data on another host, as far as the case shows it. The host is not asked. */
+export function recordedStatus(plan: RecoveryPlan, dataDir: string, caseDir: string): RecoveryStatus {
+  const lines = recordedEvents(plan, caseDir).filter((line) => plan.copies === undefined || line.dataDir === dataDir);
+  const last = lines.findLast(({ event }) => ['begin', 'applied', 'undone'].includes(event));
+  const backup = lines.findLast((line) => line.event === 'begin')?.backup;
+  return {
+    planId: plan.planId,
+    dataDir,
+    state:
+      last === undefined ? 'planned' : last.event === 'applied' || last.event === 'undone' ? last.event : 'applying',
+    lastStep: lines.findLast((line) => line.event === 'done')?.step ?? null,
+    backup: backup === undefined ? null : { id: shortPlanId(plan), path: backup, sha256: digestOfFiles(plan.files) },
+    events: lines.map((line) => ({ at: line.at, event: line.event, detail: describeEvent(line) })),
   };
 }
 
@@ -85,7 +103,9 @@ export async function undoable(caseDir: string): Promise<Undoable[]> {
     for (const disk of plansPerMember(plan)) {
       const place = memberDirectory(disk, plan, caseDir);
       if (place === undefined) continue;
-      const { planId, dataDir, state, events, backup } = recoveryStatus(disk, { dataDir: place });
+      const { planId, dataDir, state, events, backup } = isOnHost(place)
+        ? recordedStatus(disk, place, caseDir)
+        : recoveryStatus(disk, { dataDir: place });
       if (state === 'planned') continue;
       found.push({ planId, file, dataDir, state, at: events.at(-1)?.at ?? null, backup: backup?.path ?? null });
     }
@@ -108,21 +128,23 @@ export function memberDirectory(
   { copies }: RecoveryPlan,
   caseDir: string | null,
 ): string | undefined {
-  const isOne = copies === undefined || disk.dataDir === null;
-  return (isOne && caseDir !== null ? lastDirectory(disk, caseDir) : disk.dataDir) ?? undefined;
+  const isOne = copies === undefined || sourcePlace(disk) === null;
+  return (isOne && caseDir !== null ? lastDirectory(disk, caseDir) : sourcePlace(disk)) ?? undefined;
 }
 
 const MAX_CASE_BYTES = 64 * 1024 ** 2;
 
 /** Where the plan was applied: the last directory in the case's journal, or else the one in the plan. */
 export function lastDirectory(plan: RecoveryPlan, caseDir: string): string | null {
-  return recordedDirectory(plan, caseDir) ?? plan.dataDir;
+  return recordedDirectory(plan, caseDir) ?? sourcePlace(plan);
 }
 
 /** The directory in which a plan was begun, if its journal is gone because the disk was moved or unmounted. */
 export function lostDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   const dataDir = plan.copies === undefined ? recordedDirectory(plan, caseDir) : null;
-  return dataDir !== null && recoveryStatus(plan, { dataDir }).state === 'planned' ? dataDir : null;
+  return dataDir !== null && !isOnHost(dataDir) && recoveryStatus(plan, { dataDir }).state === 'planned'
+    ? dataDir
+    : null;
 }
 
 /** The error for a plan whose journal is not in {@link lostDirectory}. */

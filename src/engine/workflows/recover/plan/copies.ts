@@ -5,6 +5,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { Journal } from '../apply/journal.ts';
 import { findWorkArea } from '../apply/work-area.ts';
 import { orElse, unlessDenied } from '../../../system/or-else.ts';
+import { isOnHost, sourceOnHost } from './source-place.ts';
 
 /**
  * Derives the plan of one further member, which apply, status and undo treat like any other plan. The result is
@@ -24,6 +25,7 @@ export function plansPerMember(plan: RecoveryPlan): RecoveryPlan[] {
 /** The plan for `dataDir`: that of a further member with this path or label, or else the plan itself. */
 export function planAt(plan: RecoveryPlan, dataDir: string | undefined): RecoveryPlan {
   if (dataDir === undefined || plan.copies === undefined) return plan;
+  if (isOnHost(dataDir)) return plansPerMember(plan).find((each) => sourceOnHost(each) === dataDir) ?? plan;
   const place = orElse(() => fs.realpathSync(dataDir), path.resolve(dataDir));
   // After a disk was moved, only its journal says which of the plans was applied to it.
   const lines = unlessDenied(() => Journal.read(findWorkArea(place).journal, REAL_FILES).lines, []);

@@ -51,6 +51,7 @@ import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { type FileProgress, fingerprintTree, listFiles } from '../../../system/tree.ts';
+import { isOnHost } from './source-place.ts';
 
 /**
  * Plans a recovery without writing anything: the source, the last entry to keep, the changes to each file and the
@@ -324,7 +325,7 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
       keepsCommit: member.hardState.commitIndex !== null,
       targetMembers: decision.targetMembers,
     }),
-    ...(isOriginal
+    ...(isOriginal || isOnHost(member.path)
       ? []
       : [`Made from a copy of ${member.path}: give rehearse and apply the data directory with --data <directory>`]),
     ...draft.notes,
