@@ -118,6 +118,8 @@ describe('recover run on three hosts with etcd', function () {
     assert.deepEqual(await bed.readAll(3), { foreign: 'value' });
     await bed.stopService(3);
     assert.match((await recoverRun(bed)).data.summary, /etcd-3 holds data of another cluster/i);
+    await Promise.all([bed.stopService(1), bed.stopService(2)]);
+    assert.match((await recoverRun(bed)).data.summary, /different clusters/);
 
     await assertFullStrength(bed, await previewAndExecute(bed, 'replace', ['--keep', 'etcd-1']), keys);
   });

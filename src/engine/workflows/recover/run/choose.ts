@@ -300,8 +300,8 @@ class Chooser {
     let pick = pickAmong(used.length > 0 || snapshot !== null ? used : all.filter(hasLog));
     if (this.kept !== null) pick = this.narrowTo(this.kept, pick);
     this.pick = pick;
-    const { report, isMixed, clusters, histories, refused } = pick.outcome;
-    if (isMixed && clusters.length > 1)
+    const { report, clusters, histories, refused } = pick.outcome;
+    if (hasSeveralClusters(pick))
       return this.disagreement(
         `the hosts hold data of different clusters: ` +
           showList(clusters.map(({ clusterId, labels }) => `${clusterId ?? 'one'} on ${showList(labels)}`)),
@@ -377,9 +377,10 @@ class Chooser {
   /** Leaves out the disks of other clusters and of other histories than that of the kept host. */
   private narrowTo({ name }: SurveyedHost, pick: HostsPick): HostsPick {
     const { disks, outcome } = pick;
-    const cluster = outcome.isMixed ? outcome.clusters.find(({ labels }) => labels.includes(name))?.labels : undefined;
+    const isMixed = hasSeveralClusters(pick);
+    const cluster = isMixed ? outcome.clusters.find(({ labels }) => labels.includes(name))?.labels : undefined;
     const history = outcome.histories.find(({ members }) => members.includes(name))?.members;
-    const labels = history ?? cluster ?? (outcome.isMixed || outcome.histories.length > 0 ? [name] : null);
+    const labels = history ?? cluster ?? (isMixed || outcome.histories.length > 0 ? [name] : null);
     return labels === null ? pick : pickAmong(disks.filter(({ host }) => labels.includes(host.name)));
   }
 
@@ -465,6 +466,11 @@ function judgeDisk(disk: HostDisk, cluster: ServingCluster): 'start' | 'rejoin' 
     return { problem: `${host.name} holds committed entries up to ${report.commitFloor}, which is more than` };
   const isSameGeneration = (report.generation ?? 0) === (list.generation ?? 0);
   return isMember && isSameGeneration && fault === null && host.state?.state !== 'removed' ? 'start' : 'rejoin';
+}
+
+/** The pick takes the cluster that most disks belong to. Here a person decides, since the others would be set aside. */
+function hasSeveralClusters({ outcome: { isMixed, clusters, findings } }: HostsPick): boolean {
+  return (isMixed && clusters.length > 1) || findings.some(({ rule }) => rule === 'foreign-cluster');
 }
 
 function hasLog({ evidence }: HostDisk): boolean {
