@@ -1,7 +1,8 @@
 import path from 'node:path';
-import { PartialError, UsageError } from '../errors.ts';
+import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import type { Host } from './host.ts';
+import { runTask, splitRecords } from './task.ts';
 
 /** Where the kubelet looks for static pods, unless it is configured otherwise. */
 export const MANIFESTS = '/etc/kubernetes/manifests';
@@ -34,22 +35,12 @@ export interface PodIdentity {
   readonly dataDir: string | null;
 }
 
-/** Runs a script that is expected to succeed. `what` completes the sentence "could not …". */
-export async function runPodScript(host: Host, what: string, script: string, args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await host.run(script, args, { timeoutMs: 120_000 });
-  if (code === 0) return stdout;
-  throw new PartialError(
-    `${host.name}: could not ${what}: ${stderr.trim().split('\n').at(-1) || `exit ${code}`}`,
-    'Remove the cause, then run the same command again',
-  );
-}
-
 /**
  * Reads a manifest, whether it is in place or parked. If both exist, the one in place counts.
  * @throws {UsageError} If there is none, or it does not describe a pod.
  */
 export async function readPodIdentity(host: Host, manifestPath: string): Promise<PodIdentity> {
-  const text = await runPodScript(
+  const text = await runTask(
     host,
     `read ${manifestPath}`,
     'for file; do if [ -f "$file" ]; then exec head -c 524288 "$file"; fi; done',
@@ -117,11 +108,10 @@ export async function listPods(host: Host, directory: string): Promise<Map<strin
   const script = `for file in "$1"/*; do
     if [ -f "$file" ]; then printf '%s\\0' "\${file##*/}"; head -c 65536 "$file" | tr -d '\\0'; printf '\\0'; fi
   done`;
-  const fields = (await runPodScript(host, `read ${directory}`, script, [directory])).split('\0');
   const pods = new Map<string, PodIdentity>();
-  for (let at = 0; at + 1 < fields.length; at += 2) {
-    const pod = await parsePodIdentity(fields[at + 1] ?? '');
-    if (pod !== null) pods.set(fields[at] ?? '', pod);
+  for (const [name = '', text = ''] of splitRecords(await runTask(host, `read ${directory}`, script, [directory]), 2)) {
+    const pod = await parsePodIdentity(text);
+    if (pod !== null) pods.set(name, pod);
   }
   return pods;
 }

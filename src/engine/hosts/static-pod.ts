@@ -1,17 +1,12 @@
 import path from 'node:path';
 import { PartialError } from '../errors.ts';
+import { printable } from '../model/control-characters.ts';
 import { waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import {
-  findDataDir,
-  listPods,
-  parkedManifestPath,
-  type PodIdentity,
-  readPodIdentity,
-  runPodScript,
-} from './pod-manifest.ts';
+import { findDataDir, listPods, parkedManifestPath, type PodIdentity, readPodIdentity } from './pod-manifest.ts';
 import { killProcesses } from './processes.ts';
 import type { Service } from './service.ts';
+import { runTask } from './task.ts';
 
 export { activeManifestPath, MANIFESTS, parkedManifestPath, parkingDirectory } from './pod-manifest.ts';
 
@@ -22,11 +17,16 @@ export interface StaticPodOptions {
   readonly noticeMs?: number;
   /** How long a server may take to end after SIGTERM. */
   readonly graceMs?: number;
-  /** How long a start may take, which can include pulling an image. */
+  /**
+   * How long a start may take before the kubelet is restarted, and again after that. The kubelet may have to pull an
+   * image, and each of its calls to an API server that has lost its etcd holds it up for 34 s.
+   */
   readonly startMs?: number;
+  /** Whether the server may be ended without waiting for its clients. An API server would keep its watches for 30 s. */
+  readonly isStateless?: boolean;
 }
 
-const DEFAULTS = { logs: '/var/log/pods', noticeMs: 22_000, graceMs: 30_000, startMs: 180_000 };
+const DEFAULTS = { logs: '/var/log/pods', noticeMs: 22_000, graceMs: 30_000, startMs: 60_000, isStateless: false };
 
 /** A kubelet may be part of another program. Where none is seen, the server must stay away for this long. */
 const UNKNOWN_SUPERVISOR_MS = 2000;
@@ -121,35 +121,24 @@ class StaticPod implements Service {
   }
 
   async stop(): Promise<void> {
-    const { noticeMs, graceMs } = this.options;
+    const { noticeMs, isStateless } = this.options;
     const pod = await this.identify();
     await this.refuseCopies(pod);
     const before = await this.look(pod);
     const isStopping = (await this.move('park', PARK)) !== '';
-    if (!isStopping && before.pids.length === 0) return;
+    if (!isStopping && !isAlive(before)) return;
+    if (isStateless) await this.endProcesses(pod, 0);
 
     // Without a process, the pod may be waiting for its next restart. Only its end shows that the kubelet has noticed.
-    let wasSeen = before.pids.length > 0 || before.hasSandbox;
-    await this.watch(pod, noticeMs, (state) => {
-      const isThere = state.pids.length > 0 || state.hasSandbox;
-      wasSeen ||= isThere;
-      return !state.hasKubelet || (wasSeen && !isThere);
+    let wasSeen = isThere(before);
+    const noticed = await this.watch(pod, noticeMs, (state) => {
+      wasSeen ||= isThere(state);
+      return !state.hasKubelet || (wasSeen && !isThere(state));
     });
-
-    // Containers outlive a kubelet that is down. A kubelet that has not reached an API server since it started forgets
-    // the pod, but does not end it.
-    const quietMs = before.hasKubelet ? 0 : Math.min(noticeMs, UNKNOWN_SUPERVISOR_MS);
-    for (const signal of ['TERM', 'KILL', null]) {
-      const { pids = [] } = (await this.watch(pod, quietMs, isAlive)) ?? {};
-      if (pids.length === 0) break;
-      if (signal === null)
-        throw new PartialError(
-          `${this.host.name}: ${pod.program} still runs, although ${this.manifestPath} is parked`,
-          `Find out what starts process ${pids.join(', ')}, then run the same command again`,
-        );
-      await this.host.run('signal=$1; shift; kill -s "$signal" "$@"', [signal, ...pids]);
-      await this.watch(pod, graceMs, (state) => !state.pids.some((pid) => pids.includes(pid)));
-    }
+    // A kubelet ends no pod until it has reached an API server once, and none while it waits for one that hangs. It may
+    // then start the pod again, and starts no changed one of the same name. A new kubelet knows only the directory.
+    if (noticed === null && (await this.look(pod)).hasSandbox) await restartKubelet(this.host);
+    await this.endProcesses(pod, before.hasKubelet ? 0 : Math.min(noticeMs, UNKNOWN_SUPERVISOR_MS));
     await this.move('park', MARK_STOPPED);
   }
 
@@ -162,7 +151,7 @@ class StaticPod implements Service {
     const { noticeMs, startMs } = this.options;
     const pod = await this.identify();
     const found = await this.look(pod);
-    if (found.isInPlace && found.pids.length > 0) {
+    if (found.isInPlace && isAlive(found)) {
       await this.move('return', RETURN);
       return;
     }
@@ -171,21 +160,21 @@ class StaticPod implements Service {
     await this.stop();
     const { logMark, hasKubelet } = await this.look(pod);
     await this.move('return', RETURN);
-    if (!hasKubelet) await this.restartKubelet();
+    if (!hasKubelet) await this.host.run('systemctl start kubelet', [], { timeoutMs: 120_000 });
 
-    const wasTried = (state: PodState): boolean => isAlive(state) || state.logMark !== logMark;
+    const wasTried = (state: PodState): boolean => isAlive(state) || (state.logMark ?? logMark) !== logMark;
     let state = await this.watch(pod, noticeMs, wasTried);
-    if (state === null && !(await this.look(pod)).hasKubelet)
+    if (state === null && (await this.watch(pod, noticeMs / 10, (now) => now.hasKubelet)) === null)
       throw new PartialError(
         `${this.host.name}: ${pod.program} cannot start, because the kubelet is not running`,
         'Start the kubelet there, then run the same command again',
       );
-    // A kubelet that could not end the old pod starts no other with its name, until it is restarted itself.
-    if (state === null && hasKubelet) await this.restartKubelet();
     state ??= await this.watch(pod, startMs, wasTried);
-    if (state !== null && (isAlive(state) || (await this.watch(pod, noticeMs, isAlive)) !== null)) return;
+    if (state === null) await restartKubelet(this.host);
+    state ??= await this.watch(pod, startMs, wasTried);
+    if (state !== null && (isAlive(state) || (await this.watch(pod, noticeMs / 4, isAlive)) !== null)) return;
 
-    const lastLine = state === null ? '' : ((await this.readLog(1)) ?? '').trim();
+    const lastLine = state === null ? '' : printable(((await this.readLog(1)) ?? '').trim());
     throw new PartialError(
       state === null
         ? `${this.host.name}: the kubelet does not start ${this.manifestPath}`
@@ -222,12 +211,27 @@ class StaticPod implements Service {
 
   private move(verb: string, script: string): Promise<string> {
     const paths = [this.manifestPath, parkedManifestPath(this.manifestPath)];
-    return runPodScript(this.host, `${verb} ${this.manifestPath}`, script, paths);
+    return runTask(this.host, `${verb} ${this.manifestPath}`, script, paths);
   }
 
-  /** Containers keep running while the kubelet restarts. If this fails, the caller sees that the pod does not start. */
-  private async restartKubelet(): Promise<void> {
-    await this.host.run('systemctl restart kubelet', [], { timeoutMs: 120_000 });
+  /**
+   * Signals the processes that the kubelet has not ended. Containers outlive a kubelet that is down.
+   * @param quietMs How long there must be none.
+   */
+  private async endProcesses(pod: PodIdentity, quietMs: number): Promise<void> {
+    const { isStateless, graceMs } = this.options;
+    for (const signal of ['TERM', 'KILL', 'KILL', null]) {
+      const { pids = [] } = (await this.watch(pod, quietMs, isAlive)) ?? {};
+      if (pids.length === 0) return;
+      if (signal === null)
+        throw new PartialError(
+          `${this.host.name}: ${pod.program} still runs, although ${this.manifestPath} is parked`,
+          `Find out what starts process ${pids.join(', ')}, then run the same command again`,
+        );
+      await this.host.run('signal=$1; shift; kill -s "$signal" "$@"', [signal, ...pids]);
+      const patienceMs = isStateless && signal === 'TERM' ? graceMs / 10 : graceMs;
+      await this.watch(pod, patienceMs, (state) => !state.pids.some((pid) => pids.includes(pid)));
+    }
   }
 
   private watch(pod: PodIdentity, timeoutMs: number, holds: (state: PodState) => boolean): Promise<PodState | null> {
@@ -244,7 +248,7 @@ class StaticPod implements Service {
 
   private async look(pod: PodIdentity): Promise<PodState> {
     const args = [...this.logArguments(pod), pod.program.slice(0, 15), this.manifestPath];
-    const lines = (await runPodScript(this.host, `look for ${pod.program}`, LOOK, args)).split('\n');
+    const lines = (await runTask(this.host, `look for ${pod.program}`, LOOK, args)).split('\n');
     const facts = (kind: string): string[] =>
       lines.filter((line) => line.startsWith(`${kind} `)).map((line) => line.slice(kind.length + 1));
     const uids = facts('uid');
@@ -259,6 +263,21 @@ class StaticPod implements Service {
       logMark: facts('log')[0] ?? null,
     };
   }
+}
+
+const kubeletRestarts = new WeakMap<Host, Promise<unknown>>();
+
+/** Containers keep running meanwhile. Pods that need it at the same time share one restart. A failure is ignored. */
+async function restartKubelet(host: Host): Promise<void> {
+  const restart =
+    kubeletRestarts.get(host) ??
+    host.run('systemctl try-restart kubelet', [], { timeoutMs: 120_000 }).finally(() => kubeletRestarts.delete(host));
+  kubeletRestarts.set(host, restart);
+  await restart;
+}
+
+function isThere(state: PodState): boolean {
+  return isAlive(state) || state.hasSandbox;
 }
 
 function isAlive(state: PodState): boolean {

@@ -23,7 +23,9 @@ export async function findDependents(server: HostServer, options: StaticPodOptio
     ...new Map([...(await listPods(host, parkingDirectory(manifests))), ...(await listPods(host, manifests))]),
   ];
   const found = cachingPrograms.flatMap((name) => pods.filter(([, pod]) => pod.program === name));
-  const services = found.map(([file]) => staticPodService(host, path.posix.join(manifests, file), options));
+  const services = found.map(([file]) =>
+    staticPodService(host, path.posix.join(manifests, file), { ...options, isStateless: true }),
+  );
   return { names: [...new Set(found.map(([, pod]) => pod.program))], restart: () => restartTogether(services) };
 }
 
