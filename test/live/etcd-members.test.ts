@@ -45,7 +45,7 @@ describe('live: members of etcd that died, came back empty or moved', function (
     const screen = runCli(['member', 'replace', 'n3', 'n3', url, ...trio.words], { members: 'own' }).stdout;
     assert.match(screen, /Start it on the host of n3:\n.*Keep any earlier member there from starting/);
     assert.match(screen, /^ +--initial-cluster=n\d=.*n3=http\S+\n +--initial-cluster-state=existing\n.*/m);
-    assert.match(screen.replaceAll(/\s+/g, ' '), /paths, file names and client ports are guesses/);
+    assert.match(screen.replaceAll(/\s+/g, ' '), /These are guesses: the data directory, the client port/);
     // The server is started as soon as the cluster takes it.
     const starting = (async (): Promise<void> => {
       const hasLearner = (): boolean =>
