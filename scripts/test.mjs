@@ -31,6 +31,15 @@ const isSampled = (file) => fs.readFileSync(path.join(root, file), 'utf8').inclu
 // it, so its tests are a run of their own.
 const isSimulated = (file) => file.startsWith('test/sim/');
 
+/** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
+const LONGEST = [
+  /^test\/golden\/screens\./,
+  /\/long\/(campaign|drills|membership-load)\./,
+  /^test\/crash\/(apply|corpus)-killed\./,
+  /^test\/live\/(healthy-disks|rolling-restart|runbooks)/,
+];
+const isLongest = (file) => LONGEST.some((pattern) => pattern.test(file));
+
 function isInScope(file) {
   if (scope === 'hosts') return file.startsWith('test/hosts/');
   if (file.startsWith('test/hosts/campaigns/')) return false;
@@ -47,7 +56,8 @@ function groups() {
     .readdirSync(path.join(root, 'test'), { recursive: true })
     .map((name) => `test/${name.replaceAll(path.sep, '/')}`)
     .filter((name) => name.endsWith('.test.ts') && isInScope(name))
-    .sort();
+    .sort()
+    .sort((a, b) => isLongest(b) - isLongest(a));
   const groupOf = (file) => (isSimulated(file) ? 2 : isSlow(file) || (scope !== 'quick' && isSampled(file)) ? 1 : 0);
   return [0, 1, 2].map((group) => files.filter((file) => groupOf(file) === group)).filter((group) => group.length > 0);
 }
