@@ -85,10 +85,14 @@ async function measureSurvey(bed: Bed): Promise<Figures> {
 /** The resident memory of the laptop's processes in MB, apart for the etcd that a rehearsal starts. */
 function laptopMemory(bed: Bed): { tool: number; server: number } {
   const proc = bed.path(LAPTOP, '/proc');
+  const commandOf = (pid = ''): string => readOrEmpty(`${proc}/${pid}/cmdline`);
   const sums = { tool: 0, server: 0 };
   for (const pid of fs.readdirSync(proc).filter((name) => /^\d+$/.test(name))) {
-    const status = readOrEmpty(`${proc}/${pid}/status`);
+    const [command, status] = [commandOf(pid), readOrEmpty(`${proc}/${pid}/status`)];
     if (/^Uid:\t0\t/m.test(status)) continue;
+    // Between fork and exec, a child shows the memory of its parent once more.
+    const parent = /PPid:\s*(\d+)/.exec(status)?.[1];
+    if (command === '' || command === commandOf(parent)) continue;
     sums[status.startsWith('Name:\tetcd\n') ? 'server' : 'tool'] +=
       Number(/VmRSS:\s*(\d+)/.exec(status)?.[1] ?? 0) * 1.024e-3;
   }
