@@ -84,7 +84,9 @@ describe('the survey of etcd hosts', function () {
     await Promise.all(
       bed().members.map(async (n) => {
         await bed().root(n, `echo ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379 >> /etc/default/etcd`);
-        await bed().restart(n);
+        await bed().powerOff(n);
+        await bed().powerOn(n, { services: false });
+        await bed().startService(n);
       }),
     );
     const check = ({ exit, data }: Envelope<DoctorReport>): void => {
@@ -114,7 +116,9 @@ describe('the survey of etcd hosts', function () {
   });
 
   it('sees a server that was restarted without its majority, and finishes no handshake', async () => {
-    await bed().restart(3);
+    await bed().powerOff(3);
+    await bed().powerOn(3, { services: false });
+    await bed().startService(3);
     await eventually<Listed>(bed(), ['member', 'list', '--host', 'etcd-1,etcd-3'], ({ exit, data }) =>
       assert.deepEqual([exit.code, states(data.endpoints)], [6, ['closed', 'no-leader']]),
     );
@@ -156,5 +160,9 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
         assert.match(majority.detail, /^1 of 3 /);
         assert.deepEqual(next, [`raft-inspector recover run ${bed().hostFlags().join(' ')}`]);
       });
+      // The product is detected without a leader too.
+      await eventually<Listed>(bed(), ['member', 'list', '--endpoint', bed().endpoint(3)], ({ exit, data }) =>
+        assert.deepEqual([exit.code, states(data.endpoints)], [6, ['no-leader']]),
+      );
     });
   });

@@ -59,6 +59,15 @@ describe('live: doctor on etcd members in trouble', function () {
     assert.match(gone.envelope.error?.message ?? '', /^no member answers: (?:http:\S+ refuses connections(?:; )?){3}$/);
   });
 
+  it('takes the endpoint from the settings of a server on this machine', async () => {
+    trio = await EtcdTrio.start('3.5');
+    const file = path.join(trio.root, 'etcd.env');
+    const listen = trio.endpoints[0]!.replace('127.0.0.1', '0.0.0.0');
+    fs.writeFileSync(file, `ETCD_DATA_DIR=${trio.root}/n1\nETCD_LISTEN_CLIENT_URLS=${listen}\n`);
+    const { code, envelope } = runJson<DoctorReport>(['doctor', '--from', file], { members: 'own' });
+    assert.deepEqual([code, envelope.data.kind], [0, 'etcd'], JSON.stringify(envelope));
+  });
+
   it('a commit that does not move while a leader is still named', async () => {
     trio = await EtcdTrio.start('3.4', ['--heartbeat-interval', '500', '--election-timeout', '5000']);
     // Followers that stop wait for another leader as long as the election timeout says.

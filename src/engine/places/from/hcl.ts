@@ -1,3 +1,5 @@
+import { mergeBlocks } from '../../model/merged-blocks.ts';
+
 const MAX_DEPTH = 64;
 const MAX_LABELS = 4;
 
@@ -73,7 +75,7 @@ function put(record: HclRecord, names: readonly string[], value: HclValue): void
   const before = record[name];
   const isBlock = before !== undefined && typeof before !== 'string' && !Array.isArray(before);
   if (rest.length === 0) {
-    record[name] = isBlock && typeof value !== 'string' && !Array.isArray(value) ? { ...before, ...value } : value;
+    record[name] = isBlock && typeof value !== 'string' && !Array.isArray(value) ? mergeBlocks(before, value) : value;
     return;
   }
   const inner: HclRecord = isBlock ? before : (Object.create(null) as HclRecord);

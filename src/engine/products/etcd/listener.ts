@@ -36,13 +36,11 @@ export function readListener(settings: ReadonlyMap<string, string>): ClientListe
   const [best] = paired.toSorted((a, b) => a.rank - b.rank);
   if (best === undefined) return null;
 
-  const generated = (port: string, name: string): string | null =>
-    setting(port === 'peer' ? 'peer-auto-tls' : 'auto-tls') === null
-      ? null
-      : path.posix.join(dataDir, 'fixtures', port, name);
-  const serverCert = setting('cert-file') ?? generated('client', 'cert.pem');
+  // With --auto-tls, etcd signs a certificate itself, for the addresses on which it listens.
+  const isGenerated = best.isSecure && setting('cert-file') === null;
+  const serverCert = setting('cert-file') ?? path.posix.join(dataDir, 'fixtures/client/cert.pem');
   const ca = setting('trusted-ca-file', 'ca-file');
-  const beside = (name: string): string => path.posix.join(path.posix.dirname(serverCert ?? ''), name);
+  const beside = (name: string): string => path.posix.join(path.posix.dirname(serverCert), name);
   const peerPairs = [
     ...keyPair(setting('peer-client-cert-file'), setting('peer-client-key-file')),
     ...keyPair(setting('peer-cert-file'), setting('peer-key-file')),
@@ -57,7 +55,8 @@ export function readListener(settings: ReadonlyMap<string, string>): ClientListe
   return {
     host: /^[\w.:%-]*$/.test(best.host) ? best.host : null,
     port: best.port,
-    advertised: best.url?.address ?? null,
+    advertised: isGenerated ? null : (best.url?.address ?? null),
+    ownHost: best.url?.host ?? null,
     isSecure: best.isSecure,
     serverCert,
     authorities: ca === null ? [] : [ca],

@@ -1,6 +1,7 @@
-import { type ClientListener, isGlobalAddress, keyPair } from '../../live/client-listener.ts';
+import { type ClientListener, isGlobalAddress, isLoopback, keyPair } from '../../live/client-listener.ts';
 import { type ConfigurationDocument, firstSetting, type Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { separateBlocks } from '../../model/merged-blocks.ts';
 import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
 import type { HashicorpKind } from './live/api.ts';
 
@@ -24,7 +25,13 @@ export function addListenerSettings(settings: Settings, { content }: Configurati
   for (const name of SWITCHES) add(`tls.${name}`, content[name], MAX_DEPTH);
   for (const name of BLOCKS.filter((block) => block !== 'listener')) add(name, content[name], 0);
   // Vault may have several listeners, whose settings must not be mixed.
-  const [listener] = records(content['listener']).flatMap((block) => records(block['tcp']));
+  const listeners = records(content['listener'])
+    .flatMap((block) => records(block['tcp']).flatMap(separateBlocks))
+    .filter((block) => block['role'] !== 'metrics_only' && block['proxy_protocol_behavior'] !== 'use_always');
+  // One that other machines use is preferred, since a joining node needs it.
+  const isPublic = ({ address }: Record<string, unknown>): boolean =>
+    typeof address === 'string' && !isLoopback(splitAddress(address).host);
+  const listener = listeners.find(isPublic) ?? listeners[0];
   if (listener !== undefined) add('listener', { ...VAULT_DEFAULTS, ...listener }, 0);
   const joins = records(content['storage']).flatMap((block) => records(block['raft']));
   add('listener.join', joins.flatMap((raft) => records(raft['retry_join'])).slice(0, 1), 0);

@@ -91,6 +91,12 @@ class HostAccess implements ClusterAccess {
   }
 
   async ask(server: ReachedServer, timeoutMs: number): Promise<EndpointState> {
+    const state = await this.askOnce(server, timeoutMs);
+    // Through a tunnel, a server that has just ended looks like one that turns the client away.
+    return state.state === 'denied' ? this.askOnce(server, timeoutMs) : state;
+  }
+
+  private async askOnce(server: ReachedServer, timeoutMs: number): Promise<EndpointState> {
     const endpoint = this.endpoint(server);
     // Credentials that cannot be read are the operator's mistake, and not a fact about the server.
     this.operator(server);

@@ -43,6 +43,7 @@ describe('access through hosts', () => {
     ['vault', vault('https://v1.test:8200'), 'https://v1.test:8200'],
     ['vault', vault('https://balancer.test'), 'https://v1.test:8200'],
     ['vault', 'listener "tcp" { tls_disable = 1 }', 'http://db-1:8200'],
+    ['vault', `listener "tcp" { tls_disable = 1 }\n${vault('https://v1.test:8200')}`, 'https://v1.test:8200'],
     ['native', 'member: { id: n1, listen: "0.0.0.0:7001", advertise: "n1.test:7001" }', 'n1.test:7001'],
   ] as const;
 
