@@ -143,6 +143,21 @@ describe('a server that scripts start', () => {
     assert.match(await bed().log(1, 200), /"election-timeout":"600ms"/);
   });
 
+  it('is changed in the file from which a script takes its flags', async () => {
+    await bed().stopService(1);
+    await bed().root(1, `echo 'ETCD_OPTS="--name opts --data-dir /var/lib/opts"' >/etc/default/etcd`);
+    const hints = {
+      serviceStop: 'kill $(cat /run/opts.pid)',
+      serviceStart: '. /etc/default/etcd; echo $$ >/run/opts.pid; exec etcd $ETCD_OPTS',
+    };
+    assert.deepEqual(await act(bed(), 1, hints, 'start', 'find', 'stop', '{"snapshot-count": "8"}'), [
+      'ok',
+      { ...server, name: 'opts', dataDir: '/var/lib/opts', owner: null, service: 'commands etcd' },
+      'ok',
+      [server.foundIn],
+    ]);
+  });
+
   it('is found again after its stop if only its command line describes it', async () => {
     await bed().stopService(1);
     const start = 'exec /usr/bin/etcd --name lone --data-dir /var/lib/lone';

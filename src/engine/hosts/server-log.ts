@@ -3,7 +3,7 @@ import { isRecord } from '../model/is-record.ts';
 import { orElse } from '../system/or-else.ts';
 
 const MAX_REASON = 300;
-const FATAL = /\b(?:fatal|panic)\b|^\s*==> .*(?:error|fail|must|cannot|invalid)/i;
+const FATAL = /\b(?:fatal|panic)\b| C \| |^\s*==> .*(?:error|fail|must|cannot|invalid)/i;
 const TROUBLE = /error|fail|cannot|denied|invalid|not found|no such|not defined|conflict|in use/i;
 
 /** Picks the line of a log that most likely says why a server ended, and shortens it. */
@@ -13,7 +13,9 @@ export function reasonInLog(log: string | null): string | null {
   const own = lines.filter((line) => !/^\s/.test(line));
   const line = own.findLast((text) => FATAL.test(text)) ?? own.findLast((text) => TROUBLE.test(text)) ?? lines.at(-1);
   if (line === undefined) return null;
-  const reason = printable(withoutFraming(line.trim()));
+  // Consul announces its errors, and lists them below.
+  const below = line.trimEnd().endsWith(':') ? (lines[lines.lastIndexOf(line) + 1] ?? '').replace(/^[\s*]*/, ' ') : '';
+  const reason = printable(`${withoutFraming(line.trim())}${below}`.trim().replace(/\.$/, ''));
   return reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason;
 }
 

@@ -76,6 +76,11 @@ describe("a service of the operator's commands", () => {
 });
 
 describe('the reason in a log', () => {
+  it('includes the error that a line announces', () => {
+    const log = '==> failed to parse a.hcl: 1 error occurred:\n\t* invalid config key bogus\n';
+    assert.equal(reasonInLog(log), 'failed to parse a.hcl: 1 error occurred: invalid config key bogus');
+  });
+
   it('is the fatal line, without its JSON and its stack', () => {
     const log =
       '{"level":"warn","msg":"failed to dial"}\n{"level":"fatal","msg":"no wal","error":"denied"}\n\tmain.go:1 error\nexit';

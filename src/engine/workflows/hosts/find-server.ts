@@ -19,6 +19,8 @@ import {
   type Candidates,
   findCandidates,
   isSameServer,
+  preferFile,
+  RANK,
   readNamed,
   type Survey,
   usesFile,
@@ -65,10 +67,11 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
   const { chosen, others } = await survey.files
     .resolve(async () => {
       const candidates = await findCandidates(survey);
-      const chosen =
+      const best =
         survey.from === null
           ? chooseServer(host, survey, candidates)
           : await chooseNamed(survey.from, survey, candidates);
+      const chosen = await preferFile(best, survey, candidates);
       return { chosen, others: candidates.found.filter((other) => isSameServer(other, chosen)) };
     })
     .catch((error: unknown) => {
@@ -144,8 +147,15 @@ async function surveyHost(host: Host, { kind, from }: ServerHints): Promise<Surv
 function chooseServer(host: Host, { kinds }: Survey, { found, broken }: Candidates): Candidate {
   // A server whose settings are broken must not be passed over for a less likely one.
   const blocking = broken.filter(({ kind, rank }) => !found.some((other) => other.kind === kind && other.rank >= rank));
-  const failure = blocking.toSorted((a, b) => b.rank - a.rank).find(({ rank }) => rank > 0 || found.length === 0);
-  if (failure !== undefined) throw failure.error;
+  const failure = blocking
+    .toSorted((a, b) => b.rank - a.rank)
+    .find(({ rank }) => rank >= RANK.enabled || found.length === 0);
+  if (failure !== undefined && found.every(({ kind }) => kind === failure.kind)) throw failure.error;
+  if (failure !== undefined)
+    throw new ChoiceError(
+      `${host.name} has several servers, and the settings of ${failure.kind.profile.kind} cannot be read: ${failure.error.message}`,
+      'Choose one with --cluster-kind or --from',
+    );
   const best = found
     .filter(({ kind, rank }) => rank === found.find((other) => other.kind === kind)?.rank)
     .filter((candidate, at, list) => list.findIndex((other) => isSameServer(other, candidate)) === at);
@@ -168,7 +178,7 @@ function chooseServer(host: Host, { kinds }: Survey, { found, broken }: Candidat
 
 /** The file that the operator names may be only a part of the settings, so the unit or process that uses it is preferred. */
 async function chooseNamed(file: string, survey: Survey, { found }: Candidates): Promise<Candidate> {
-  const users = found.filter((candidate) => candidate.rank > 0 && usesFile(candidate, file, survey.files));
+  const users = found.filter((candidate) => candidate.rank > RANK.usual && usesFile(candidate, file, survey.files));
   const [first] = users;
   if (first !== undefined && users.every((other) => other.rank < first.rank || isSameServer(other, first)))
     return first;

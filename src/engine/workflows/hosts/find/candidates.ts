@@ -11,7 +11,7 @@ import { SERVER_KINDS, type ServerKind } from './kinds.ts';
 import { currentPlace, parseNote, readSource, type SettingsSource, startedCommand } from './source.ts';
 
 /** How sure it is that a candidate is the server that the host runs. The surest one is taken. */
-const RANK = { usual: 0, installed: 1, noted: 2, enabled: 3, notedService: 4, process: 5, active: 6 } as const;
+export const RANK = { usual: 0, installed: 1, enabled: 2, manifest: 3, noted: 3, process: 4, active: 5 } as const;
 
 /** One description of a server. A server can have several, such as its unit, its process and its environment file. */
 export interface Candidate {
@@ -40,7 +40,10 @@ export interface Candidates {
   readonly broken: readonly { readonly kind: ServerKind; readonly rank: number; readonly error: InspectorError }[];
 }
 
-type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user'> & { readonly kinds: readonly ServerKind[] };
+type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user'> & {
+  readonly kinds: readonly ServerKind[];
+  readonly isNote?: boolean;
+};
 
 /** Reads everything that may describe a server. Call it inside `files.resolve`. */
 export async function findCandidates(survey: Survey): Promise<Candidates> {
@@ -52,6 +55,7 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
       if (candidate !== null) found.push(candidate);
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
+      if (lead.isNote === true) continue;
       const kind =
         lead.kinds.length === 1
           ? lead.kinds[0]
@@ -72,6 +76,21 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
 /** Reads what the operator has named. @throws {InspectorError} */
 export async function readNamed(file: string, survey: Survey): Promise<Candidate | null> {
   return follow({ source: { file }, rank: RANK.usual, unit: null, user: null, kinds: survey.kinds }, survey, true);
+}
+
+/**
+ * A script may build a server's flags from an environment file. That file is then the better source, because it can be
+ * changed. It counts as such if it has a setting for each flag.
+ */
+export async function preferFile(chosen: Candidate, survey: Survey, { found }: Candidates): Promise<Candidate> {
+  const { form, launch } = chosen.read.origin;
+  if (form !== 'process' || launch === null || launch.flags.length === 0) return chosen;
+  const named = survey.from === null ? null : await readNamed(survey.from, survey).catch(() => null);
+  const covers = (other: Candidate): boolean =>
+    other.read.origin.form === 'environment' &&
+    isSameServer(other, chosen) &&
+    launch.flags.every(({ name }) => other.read.settings.has(name));
+  return [...(named === null ? [] : [named]), ...found].find(covers) ?? chosen;
 }
 
 export function isSameServer(a: Candidate, b: Candidate): boolean {
@@ -108,7 +127,7 @@ function serviceLeads({ inventory, processes, kinds, files }: Survey): Lead[] {
   const manifests = kinds.flatMap((kind) =>
     kind.installation.manifests
       .filter((file) => files.kind(currentPlace(file, files)) === 'file')
-      .map((file): Lead => ({ source: { file }, rank: RANK.notedService, unit: null, user: null, kinds: [kind] })),
+      .map((file): Lead => ({ source: { file }, rank: RANK.manifest, unit: null, user: null, kinds: [kind] })),
   );
   return [...units.map((unit) => unitLead(unit, kinds)), ...manifests];
 }
@@ -130,7 +149,7 @@ function processLeads({ inventory, processes, kinds, files, from }: Survey): Lea
     .flatMap(({ source, unit, user }): Lead[] => {
       const isThere = unit !== null && inventory.findUnit(unit) !== null;
       if ('file' in source && !isThere) return [];
-      return [{ source, rank: isThere ? RANK.notedService : RANK.noted, unit: isThere ? unit : null, user, kinds }];
+      return [{ source, rank: RANK.noted, unit: isThere ? unit : null, user, kinds, isNote: true }];
     });
   return [...running, ...noted];
 }

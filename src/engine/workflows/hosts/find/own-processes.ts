@@ -13,6 +13,20 @@ const IS_SAME = `
 while [ ! -e "$1" ] && [ ! -e "$2" ] && [ "\${1##*/}" = "\${2##*/}" ] && [ "$1" != / ]; do set -- "$(dirname "$1")" "$(dirname "$2")"; done
 if [ "$1" -ef "$2" ]; then echo same; fi`;
 
+// Only a file that is open for writing counts, since a reader may be a backup.
+const HOLDERS = `
+directory=$1; shift
+for pid; do
+  for open in /proc/"$pid"/fd/*; do
+    [ -f "$open" ] || continue
+    for file in "$directory"/* "$directory"/*/*; do
+      [ "$open" -ef "$file" ] || continue
+      case $(stat -c %A "$open" 2>/dev/null) in ??w*) echo "$pid"; continue 3 ;; esac
+    done
+  done
+done
+exit 0`;
+
 /**
  * Finds the processes of the server that has this data directory. Any process of its program counts, unless its
  * settings show that it has other data.
@@ -21,7 +35,8 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
   const verdicts = new Map<string, boolean>();
   return async () => {
     const own: HostProcess[] = [];
-    for (const process of await listProcesses(host, [kind.program.name])) {
+    const all = await listProcesses(host, [kind.program.name]);
+    for (const process of all) {
       // A process that is ending loses its command line before it closes its files.
       const isOwn =
         verdicts.get(process.identity) ??
@@ -29,7 +44,15 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
       if (isOwn !== null) verdicts.set(process.identity, isOwn);
       if (isOwn === true) own.push(process);
     }
-    return own;
+    if (own.length > 0 || !kind.profile.isLibrary) return own;
+    // A program that embeds the server can have any name.
+    const others = all.filter(({ identity }) => !verdicts.has(identity));
+    if (others.length === 0) return [];
+    const args = [dataDir, ...others.map(({ pid }) => String(pid))];
+    const holders = (await runTask(host, 'look for open files', HOLDERS, args)).split('\n');
+    const holding = others.filter(({ pid }) => holders.includes(String(pid)));
+    for (const { identity } of holding) verdicts.set(identity, true);
+    return holding;
   };
 }
 
