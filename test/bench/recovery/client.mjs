@@ -1,4 +1,4 @@
-// The cluster's client in the recovery benchmark. It has a machine of its own, so that it is not counted for the laptop.
+// The cluster's client in the recovery benchmark. It has its own machine, so that it does not count for the laptop.
 // Usage: client.mjs fill BYTES ENDPOINT... | watch SURVIVOR ENDPOINT... | count ENDPOINT...
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';

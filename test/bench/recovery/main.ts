@@ -160,7 +160,8 @@ function showTables(surveys: readonly Figures[], recoveries: ReadonlyMap<string,
   for (const name of Object.keys(script[0]!)) {
     const cell = (all: readonly Figures[]): string => {
       const ratio = median(all, name) / median(script, name);
-      return `${median(all, name).toFixed(1)}${all !== script && name.endsWith(', s') ? ` (${ratio.toFixed(2)} times)` : ''}`;
+      const isCompared = all !== script && name.endsWith(', s');
+      return `${median(all, name).toFixed(1)}${isCompared ? ` (${ratio.toFixed(2)} times)` : ''}`;
     };
     row(name, ...[...recoveries.values()].map(cell));
   }

@@ -133,7 +133,9 @@ export class Bed extends Machines {
     return this.spawnOnLaptop(['node', '--import', loader, path.resolve(ROOT, file), ...args], options);
   }
 
-  /** Runs a shell script on the laptop as its user. `raft-inspector`, `ssh` and the product's programs are in the PATH. */
+  /**
+   * Runs a shell script on the laptop as its user. `raft-inspector`, `ssh` and the product's programs are in the PATH.
+   */
   laptop(script: string, options?: CliOptions): Promise<Result> {
     return this.spawnOnLaptop(['sh', '-c', script], options).ended;
   }

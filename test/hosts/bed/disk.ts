@@ -124,7 +124,9 @@ export class Disk {
     for (const program of programs) this.link(`/usr/bin/${program}`, `/opt/${name}/${program}`);
   }
 
-  /** Makes a directory for a server's data. Unless the bed was told otherwise, it is a mount point with `lost+found`. */
+  /**
+   * Makes a directory for a server's data. Unless the bed was told otherwise, it is a mount point with `lost+found`.
+   */
   addVolume(name: string, owner: string): void {
     this.mkdir(name, { mode: 0o700, owner });
     this.volumes.set(name, this.idOf(owner));

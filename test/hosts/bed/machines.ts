@@ -50,6 +50,8 @@ export function machinesMissing(supervisor: Supervisor = 'systemd'): string | nu
     'ip',
     'nsenter',
     'setpriv',
+    'ps',
+    'curl',
     ...(supervisor === 'systemd' ? ['systemctl'] : []),
   ];
   const absent = programs.find((name) => !fs.existsSync(`/usr/bin/${name}`) && !fs.existsSync(`/usr/sbin/${name}`));
@@ -114,13 +116,17 @@ export class Machines {
     return initOf(this.home(n)) !== null;
   }
 
-  /** A path by which this process reaches a file of a machine that is on. Absolute links in it lead to the real machine. */
+  /**
+   * A path by which this process reaches a file of a machine that is on. Absolute links in it lead to the real machine.
+   */
   path(n: number, file: string): string {
     const isOnDisk = n === LAPTOP && /^\/(home|tmp|etc|var)(\/|$)/.test(file);
     return path.join(isOnDisk ? path.join(this.home(n), 'root') : `/proc/${this.pid(n)}/root`, file);
   }
 
-  /** Gives a machine a new disk with the operating system and whatever `install` adds. Its ssh host key stays the same. */
+  /**
+   * Gives a machine a new disk with the operating system and whatever `install` adds. Its ssh host key stays the same.
+   */
   async format(n: number, install: (disk: Disk) => void | Promise<void>): Promise<void> {
     await this.powerOff(n);
     const home = this.home(n);
@@ -198,7 +204,9 @@ export class Machines {
     await Promise.all([forget(LAPTOP, this.address(n)), this.isOn(n) && forget(n, '10.77.0.0/24')]);
   }
 
-  /** Ends the open ssh connections of a host, by killing the processes that serve them. New ones can be made at once. */
+  /**
+   * Ends the open ssh connections of a host, by killing the processes that serve them. New ones can be made at once.
+   */
   async dropSsh(n: number): Promise<void> {
     await this.root(
       n,

@@ -78,7 +78,10 @@ export function outputOf(what: string, result: Result): string {
   return result.stdout;
 }
 
-/** Repeats `attempt` until it returns something other than false. An error counts as false, and the last one is reported. */
+/**
+ * Repeats `attempt` until it returns something other than false. An error counts as false, and the last one is
+ * reported.
+ */
 export async function waitFor<T>(
   what: string,
   attempt: () => T | false | Promise<T | false>,

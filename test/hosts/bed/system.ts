@@ -85,7 +85,7 @@ export function installHostSystem(disk: Disk, hostKey: SshKeys, userKey: SshKeys
     for (const [name, text] of Object.entries(UNITS)) disk.write(`/usr/lib/systemd/system/${name}`, text);
   } else {
     disk.removePrograms(['systemctl', 'journalctl']);
-    const services = `for link in ${BOOT_DIRECTORY.scripts}/*; do [ ! -e "$link" ] || "$(readlink "$link")" start; done`;
+    const services = `for f in ${BOOT_DIRECTORY.scripts}/*; do [ ! -e "$f" ] || "$(readlink "$f")" start; done`;
     disk.write('/bed/init', `#!/bin/sh\n${services}\n/usr/sbin/sshd -E /var/log/sshd.log\n${IDLE}`, { mode: 0o755 });
   }
 }

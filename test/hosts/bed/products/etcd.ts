@@ -9,7 +9,9 @@ import { CLIENT_TLS } from '../system.ts';
 const DATA_DIR = '/var/lib/etcd';
 const SETTINGS = '/etc/default/etcd';
 
-/** Debian's unit, with the restart policy of the Red Hat package, which also restarts an etcd that exits with an error. */
+/**
+ * Debian's unit, with the restart policy of the Red Hat package, which also restarts an etcd that exits with an error.
+ */
 const UNIT = `[Unit]
 Description=etcd - highly-available key value store
 After=network.target

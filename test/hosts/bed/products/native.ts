@@ -85,7 +85,8 @@ export const nativeInstaller: Installer = {
     for (const endpoint of wanted) {
       const status = answers.find(({ address }) => address === endpoint)?.status;
       assert.ok(status?.leader && !status.isBehind && !status.isChangePending, `${endpoint} does not serve`);
-      assert.deepEqual(status.members.map(({ address, role }) => role === 'voter' && address).toSorted(), wanted);
+      const voters = status.members.map(({ address, role }) => (role === 'voter' ? address : role));
+      assert.deepEqual(voters.toSorted(), wanted);
     }
   },
 };

@@ -101,7 +101,7 @@ async function readUnder(bed: Bed, n: number, prefix: string): Promise<[string, 
 }
 
 /**
- * Vault with integrated storage and one unseal key: `bed.secret('unseal-key')`. `bed.secret('token')` is the root token.
+ * Vault with integrated storage and one unseal key. `bed.secret` has the `unseal-key` and the root `token`.
  * Keys are secrets under `secret/`, and a standby passes reads on to the leader. After `powerOn` a server is sealed.
  */
 export const vaultInstaller: Installer = {
