@@ -61,8 +61,7 @@ describe('a [user@]host:path where a local path is needed', () => {
   });
 
   it('is refused by the arguments that are not read over ssh', () => {
-    for (const command of ['recover fence', 'recover show', 'recover diff x'])
-      assertRefused([...command.split(' '), REMOTE]);
+    for (const command of ['recover show', 'recover diff x']) assertRefused([...command.split(' '), REMOTE]);
     for (const command of ['drill report', 'drill run', 'runbook run', 'upgrade status'])
       assertRefused([...command.split(' '), REMOTE]);
   });

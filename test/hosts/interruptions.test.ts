@@ -7,12 +7,13 @@ describe('recover run on etcd, interrupted', function () {
   this.timeout(600_000);
   const theBed = useBed({ product: 'etcd', electionMs: 500 });
 
-  it('gets a step further each time it is killed or loses its connection', async () => {
+  it('gets a step further each time it is killed, loses its connection or sees a host reboot', async () => {
     const incident = await Incident.begin(theBed(), 'recover');
     assert.ok(await incident.interrupt('drop', { moment: 'during', step: 'backup', number: 2 }));
-    assert.ok(await incident.interrupt('kill', { moment: 'during', step: 'apply', number: 3 }));
-    assert.ok(await incident.interrupt('drop', { moment: 'during', step: 'set-aside', number: 2 }));
-    assert.ok(await incident.interrupt('kill', { moment: 'before', step: 'join', number: 6 }));
+    // The server starts on its old data again, so the plan no longer fits.
+    assert.ok(await incident.interrupt('reboot', { moment: 'during', step: 'apply', number: 1 }));
+    assert.ok(await incident.interrupt('drop', { moment: 'during', step: 'verify', number: 2 }));
+    assert.ok(await incident.interrupt('kill', { moment: 'during', step: 'set-aside', number: 3 }));
     await incident.finish();
   });
 

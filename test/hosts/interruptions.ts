@@ -173,6 +173,7 @@ export class Incident {
     else await bed.powerOff(n).then(() => bed.powerOn(n));
     fs.writeFileSync(bed.laptopPath('calls/struck'), '');
     if (fault === 'silence') await Promise.race([running.ended, pause(SILENCE_MS)]).then(() => bed.reconnect(n));
+    await waitFor('the interrupted command to end', () => running.hasEnded, 300_000).finally(() => running.kill());
     if (fault !== 'kill') assertExplained(await running.ended);
     return `${[last.event ?? 'survey', last.step].filter(Boolean).join(' ')}, ${bed.name(n)}`;
   }

@@ -65,6 +65,13 @@ describe('the single steps of a recovery, from the laptop', function () {
   it('rehearses, applies, verifies and reports', async () => {
     const bed = theBed();
     await recover('rehearse');
+    const runbook = await bed.laptop('raft-inspector runbook render case-*/plan.json');
+    assert.match(
+      runbook.stdout,
+      /Do this on etcd-3\.[^]*recover verify .*--endpoint https:\/\/10\.77\.0\.13:2379/,
+      runbook.stderr,
+    );
+    assert.doesNotMatch(runbook.stdout, /--data /);
     assert.equal((await recover<ApplyReport>(`apply ${confirm}`)).data.state, 'applied');
     const status = await recover<RecoveryStatus>('status');
     assert.deepEqual([status.data.state, status.data.dataDir], ['applied', SOURCE]);

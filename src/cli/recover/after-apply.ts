@@ -9,6 +9,7 @@ import { findProduct } from '../../engine/products/index.ts';
 import { keepsVoters } from '../../engine/workflows/recover/targets.ts';
 import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';
 import { isArchive } from '../../engine/workflows/recover/apply/work-area.ts';
+import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
 import { isNamedIn } from '../cluster/client-environment.ts';
 import { manualLines, warningLines, paragraphs } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
@@ -46,12 +47,13 @@ export async function verifyCommand(
  * The flags that reach the recovered member, or null if neither the plan nor the data gives them. Nothing is guessed,
  * because a runbook changes the cluster that it connects to.
  */
-export async function reachedWith(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
+export async function reachedWith(plan: RecoveryPlan, name: PlanName = {}): Promise<ConnectionFlags | null> {
   const lab = labFlags(plan);
   if (lab !== null || hasEndpoints(plan)) return lab;
-  const host = parseHostPath(sourceOnHost(plan) ?? '')?.host;
-  if (host !== undefined) return { host };
-  const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, plan.dataDir);
+  const place = sourceOnHost(plan);
+  const caseDir = caseDirectory(name.case, plan.cluster.clusterId, plan.source);
+  const dataDir = place === null ? plan.dataDir : (await import('./on-host.ts')).copyInCase(place, caseDir);
+  const endpoint = await findProduct(plan)?.recovery.findEndpoint(plan, dataDir);
   return endpoint?.isGuess === false ? connectionFlags(plan, endpoint) : null;
 }
 

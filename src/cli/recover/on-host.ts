@@ -109,6 +109,11 @@ export async function withPlannedCopy<Result>(
   return withNames(new Map([[copy.dataDir, placeName(data)]]), () => work(copy.plan, copy.dataDir));
 }
 
+/** The copy in the case of the data at a `host:path`. It may not exist. */
+export function copyInCase(word: string, caseDir: string): string {
+  return mirrorOf(bareData(word), caseDir);
+}
+
 /** Prepares an apply for which `options.dataDir`, `options.into` or both are on a host. */
 export async function prepareApplyOnHost(
   plan: RecoveryPlan,

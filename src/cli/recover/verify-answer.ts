@@ -151,5 +151,9 @@ function nextGrowthCommands(
       command('lab start', [join.member], { dir: connection.lab }),
       command('member add', [join.member], connection),
     ];
-  return [command('member add', [join.member, join.address], connection)];
+  // With hosts, the command also starts the new member, so it needs that member's host too.
+  const hosts = [connection.host ?? []].flat().flatMap((word) => String(word).split(','));
+  const lacksHost = hosts.length > 0 && hosts.length <= list.members.length;
+  const host = lacksHost ? [...hosts, `<host of ${join.member}>`].join(',') : connection.host;
+  return [command('member add', [join.member, join.address], { ...connection, host })];
 }

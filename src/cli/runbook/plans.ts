@@ -127,7 +127,7 @@ export async function runbookOfRecovery(
   for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const typed = givenFlags(liveFlags, flags);
   const isTyped = Object.keys(typed).length > 0;
-  const reached = isTyped ? typed : await reachedBy(plan);
+  const reached = isTyped ? typed : await reachedBy(plan, name);
   const lab = reached?.lab;
   const isKnown = isTyped || (plan.connection?.endpoints.length ?? 0) > 0;
   const blanks = isKnown ? [] : [endpointOf(plan), ...CERTIFICATES];
@@ -160,11 +160,11 @@ function startInLab(directory: string): string {
  * The flags of live commands: what the plan carries or its data tell, else a place to fill in; null where none speaks
  * to such clusters.
  */
-async function reachedBy(plan: RecoveryPlan): Promise<ConnectionFlags | null> {
+async function reachedBy(plan: RecoveryPlan, name: PlanName): Promise<ConnectionFlags | null> {
   const { connection } = plan;
   if (!canBeAsked(plan)) return null;
   if (connection === null || connection.endpoints.length === 0)
-    return (await reachedWith(plan)) ?? { endpoint: endpointOf(plan).shown };
+    return (await reachedWith(plan, name)) ?? { endpoint: endpointOf(plan).shown };
   const { endpoints, cacert, cert, key } = connection;
   return { endpoint: endpoints.map(withoutCredentials), cacert, cert, key };
 }
@@ -225,7 +225,7 @@ function wordsWithout(
   opened: OpenedCluster,
   flags: LiveFlagValues,
 ): { connection: ConnectionFlags; blanks: Blank[] } {
-  if (flags.lab !== undefined) return { connection: opened.connection, blanks: [] };
+  if (flags.lab !== undefined || opened.hosts !== null) return { connection: opened.connection, blanks: [] };
   const { kind } = opened.cluster;
   const lasting = lastingFlags(flags, kind);
   const stays = lastingEndpoints(list, kind, opened.endpoints, old.id);

@@ -41,7 +41,7 @@ export function mirroredShape(copy: string): Pick<HostData, 'walDir' | 'only' | 
 
 /**
  * Makes a directory of this machine equal to a member's data. Only the blocks that differ are fetched, and each is
- * checked against a digest from the host. The copy of a running server may mix two moments. Returns the listing that the
+ * checked against a digest from the host. The copy of a running server is not final, and may mix two moments. Returns the listing that the
  * copy corresponds to.
  * @throws {UnreadableError} If files keep changing although no process has them open, or cannot be read.
  */
@@ -113,8 +113,8 @@ interface Block {
   readonly bytes: number;
 }
 
-/** A block that differs here, with its digest on the host. */
-type Wanted = Block & { readonly digest: string };
+/** A block that differs here, with its digest on the host if that was computed. */
+type Wanted = Block & { readonly digest: string | null };
 
 function blocksOf(file: HostEntry): Block[] {
   return Array.from({ length: Math.ceil(file.bytes / BLOCK_BYTES) }, (_, index) => {
@@ -129,12 +129,17 @@ async function fetchFiles(
   copy: string,
   progress: FileProgress | undefined,
 ): Promise<Set<HostEntry>> {
-  const blocks = files.flatMap(blocksOf);
+  // A database that is in use and has no copy yet is needed whole, and is verified once the server has stopped.
+  const isNeededWhole = ({ path: below, bytes, allocatedBytes }: HostEntry): boolean =>
+    listing.user !== null && isMainFile(below) && allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
+  const [whole, hashed] = [files.filter(isNeededWhole), files.filter((file) => !isNeededWhole(file))];
+  const blocks = hashed.flatMap(blocksOf);
   const digest = digester(listing);
-  const [there, here] = await Promise.all([hashOnHost(listing, files, blocks.length), hashHere(files, copy, digest)]);
+  const [there, here] = await Promise.all([hashOnHost(listing, hashed, blocks.length), hashHere(hashed, copy, digest)]);
   const differing = blocks
     .map((block, at): Wanted => ({ ...block, digest: there[at] ?? '' }))
-    .filter((block, at) => block.digest !== here[at]);
+    .filter((block, at) => block.digest !== here[at])
+    .concat(whole.flatMap(blocksOf).map((block) => ({ ...block, digest: null })));
   const isZero = (block: Wanted): boolean => block.digest === digest(ZEROS.subarray(0, block.bytes));
   const wanted = differing.filter((block) => !isZero(block));
   const total = wanted.reduce((sum, block) => sum + block.bytes, 0);
@@ -145,7 +150,7 @@ async function fetchFiles(
   const changing = new Set<HostEntry>();
   let done = 0;
   await readBlocks(listing, wanted, (block, content) => {
-    if (digest(content) !== block.digest) changing.add(block.file);
+    if (block.digest !== null && digest(content) !== block.digest) changing.add(block.file);
     writeBlock(copy, block, content);
     progress?.((done += block.bytes), total, block.file.path);
   });

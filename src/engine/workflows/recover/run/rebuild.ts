@@ -14,7 +14,7 @@ import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
 import { rehearse } from '../../rehearsal/rehearse.ts';
 import { verifyRecovery } from '../../rehearsal/verify.ts';
-import { applyOnHost } from '../apply/on-host.ts';
+import { applyOnHost, isOutdated } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
@@ -47,9 +47,11 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
   await settleAll(hosts.map((host) => steps.stop(host)));
 
-  let rebuild: Rebuild | null = begun ?? restored;
+  const outdated = begun?.stage === 'decided' ? await findOutdatedPlan(steps, begun, source) : null;
+  const planned = hosts.filter(({ name }) => outdated?.evidence.some(({ label }) => label === name));
+  let rebuild: Rebuild | null = outdated === null ? (begun ?? restored) : null;
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
-  rebuild ??= await prepareRecovery(steps, course, source, pick?.disks ?? []);
+  rebuild ??= await prepareRecovery(steps, course, source, pick?.disks ?? planned.map((host) => ({ host })));
   const { from, changeId, memberId } = rebuild;
   const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
@@ -88,12 +90,22 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   journal.note({ event: 'verified' });
 }
 
+/**
+ * A host that has rebooted starts its server on the old data. If the swap had not begun, that data no longer matches the
+ * plan, and a new one has to be made. Returns the old plan in that case.
+ */
+async function findOutdatedPlan({ runCase, options }: Steps, rebuild: Rebuild, source: SurveyedHost) {
+  const plan = await readRebuildPlan(runCase.directory, rebuild);
+  const where = { caseDir: runCase.directory, changeId: rebuild.changeId, progress: options.progress };
+  return plan !== null && (await isOutdated(plan, source.server.data, where)) ? plan : null;
+}
+
 /** Backs up the stopped hosts, plans from what they really hold, rehearses, and records the decision. */
 async function prepareRecovery(
   steps: Steps,
   course: Course,
   source: SurveyedHost,
-  previewed: readonly HostDisk[],
+  previewed: readonly Pick<HostDisk, 'host'>[],
 ): Promise<Rebuild> {
   const { runCase, options, journal } = steps;
   const disks: HostDisk[] = [];
