@@ -16,6 +16,9 @@ import type { MemberReading, Progress } from '../../engine/model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../../engine/places/open.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { unreadableFinding } from '../../engine/places/unreadable.ts';
+import { hasProc } from '../../engine/system/proc.ts';
+import { manner } from '../frame/output-options.ts';
+import { writeError } from '../frame/output.ts';
 import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption.ts';
 import { textFlag, walDirFlag } from './common.ts';
 import { isNotData } from '../../engine/system/not-data.ts';
@@ -117,6 +120,8 @@ export async function openNamed(
     ...(walDir === undefined ? {} : { walDir }),
     ...(flags.from === undefined || remote !== null ? {} : { from: flags.from }),
   });
+  if (originals(opened).length > 0 && !hasProc() && !manner().quiet)
+    writeError('This system has no /proc, so it is not checked whether a server is running on these files.\n');
   return suggestRightPlaces(opened, command);
 }
 

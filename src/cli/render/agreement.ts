@@ -26,7 +26,10 @@ export function* fsckLines(
   const wrong = `${counted(count('error'), 'error')}, ${counted(count('warn'), 'warning')}`;
   // The data may be intact, but the server will not start until other files in the directory are fixed.
   const isReady = members.every((member) => member.fault === null);
-  const verdict = count('error') > 0 ? 'FAIL' : !isReady ? 'NOT READY' : isIncomplete ? 'INCOMPLETE' : 'OK';
+  // A host that could not be used says nothing about its data.
+  const unreached = findings.filter(({ rule }) => rule === 'place-unreachable').length;
+  const isWhole = !isIncomplete && unreached === 0;
+  const verdict = count('error') > unreached ? 'FAIL' : !isReady ? 'NOT READY' : isWhole ? 'OK' : 'INCOMPLETE';
   yield* head(style, verdict, `${wrong}, ${counted(entries, 'entry', 'entries')}`, context);
   const results = members.map((member) => ({
     header: member.label,

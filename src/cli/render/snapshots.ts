@@ -1,9 +1,10 @@
 import path from 'node:path';
 import { snapshotAge, minimumAge } from '../../engine/workflows/snapshot/age.ts';
 import type { SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
+import type { Finding } from '../../engine/model/finding.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { showDuration, showSize } from '../flags/measure.ts';
-import { capitals, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
+import { capitals, findingLines, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
 import { counted, formatPosition } from './words.ts';
@@ -75,10 +76,19 @@ function showTaken(report: SnapshotFileReport): string {
   return `${takenAt}, ${showAge(report) ?? ''}${snapshotAge(report, Date.now()) === null ? '' : ' ago'}`;
 }
 
+/** Goes before a screen of snapshots, whose verdict covers only those that were read. */
+export function* unreadLines(findings: readonly Finding[], style: Style): Lines {
+  const unread = findings.filter(({ rule }) => rule === 'place-unreachable' || rule === 'snapshot-unreadable');
+  if (unread.length === 0) return;
+  yield* head(style, 'INCOMPLETE', `${counted(unread.length, 'place')} could not be read`);
+  yield* findingLines(unread, style);
+}
+
 /** `snapshot verify`: one row each, and under a row that is not good, why. */
 export function* verifyScreen(reports: readonly SnapshotFileReport[], notes: readonly string[], style: Style): Lines {
   const name = { header: 'SNAPSHOT', cell: (row: SnapshotFileReport) => path.basename(row.path) };
-  yield* judgedLines(style, reports, '', [name], { header: 'FORMAT', cell: (row) => row.format, drop: 1 });
+  if (reports.length > 0)
+    yield* judgedLines(style, reports, '', [name], { header: 'FORMAT', cell: (row) => row.format, drop: 1 });
   for (const report of reports) yield* problemLines(report, style);
   for (const note of notes) yield* hang(style, '  ', note);
 }

@@ -2,7 +2,14 @@ import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/recover/agreement.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
-import { lockedExits, openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
+import {
+  lockedExits,
+  openNamed,
+  placeFindings,
+  placeFlags,
+  nothingRead,
+  refuseUnreached,
+} from '../../cli/flags/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';
@@ -37,6 +44,7 @@ warning when you use --fail-on warn.`;
     const { argv, flags } = await this.parse(InspectFsck);
     const places = argv as string[];
     const opened = await openNamed(places, flags, { progress: this.progress });
+    if (nothingRead(opened) !== null) refuseUnreached(opened);
     const readings = opened.flatMap((member) => (member.kind === 'reading' ? [member.reading] : []));
     const decoders = new Map<MemberReading, EntryDecoder>();
     for (const reading of readings) decoders.set(reading, await decoderFor(reading.report, flags.decode));

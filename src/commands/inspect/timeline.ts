@@ -1,7 +1,7 @@
 import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
-import { openNamed, placeFindings, placeFlags } from '../../cli/flags/places.ts';
+import { openNamed, placeFindings, placeFlags, nothingRead, refuseUnreached } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
@@ -21,6 +21,7 @@ logs diverge. Membership changes and damage are marked too.`;
     const { argv, flags } = await this.parse(InspectTimeline);
     const places = argv as string[];
     const opened = await openNamed(places, flags, { depth: 'log', progress: this.progress });
+    if (nothingRead(opened) !== null) refuseUnreached(opened);
     const sources = opened.flatMap((member): TimelineSource[] => {
       if (member.kind === 'unreadable') return [];
       const { report, configurations } = member.kind === 'reading' ? member.reading : member.evidence;

@@ -1,5 +1,5 @@
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { inspectScreen } from '../../cli/render/snapshots.ts';
+import { inspectScreen, unreadLines } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
@@ -37,7 +37,7 @@ the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if i
       next: [
         command('snapshot verify', argv as string[], { ...givenFlags(encryptionFlags, flags), 'trial-restore': true }),
       ],
-      screen: (style) => inspectScreen(reports, style),
+      screen: (style) => [...unreadLines(findings, style), ...inspectScreen(reports, style)],
     };
   }
 }

@@ -6,7 +6,7 @@ import { hostErrors } from '../../cli/flags/places.ts';
 import { HostError } from '../../engine/hosts/host.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { fetchCopy, withNames } from '../../engine/places/ssh.ts';
-import { listScreen } from '../../cli/render/snapshots.ts';
+import { listScreen, unreadLines } from '../../cli/render/snapshots.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { EXIT, InspectorError, UnknownStoreError } from '../../engine/errors.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
@@ -15,6 +15,7 @@ import { parsePlace } from '../../engine/places/place.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
+import { UNREACHED } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
@@ -47,9 +48,13 @@ A [user@]host:path is copied over ssh to a temporary directory, and verified the
     const { words, names, errors } = await copyRemote(argv as string[], flags['wal-dir'] !== undefined);
     const { rows, findings, count, isUnreached } = await withNames(names, () => this.list(words, nowMs, walDir));
     for (const error of errors)
-      findings.push(finding('member-unreadable', 'error', error.message, { fix: error.hint }));
+      findings.push(
+        finding(error instanceof HostError ? UNREACHED : 'member-unreadable', 'error', error.message, {
+          fix: error.hint,
+        }),
+      );
     const warnings = findings
-      .filter((finding) => finding.severity !== 'info')
+      .filter((finding) => finding.severity !== 'info' && finding.rule !== UNREACHED)
       .map((finding) =>
         finding.rule === 'member-unreadable' ? `${finding.message}. ${finding.fix}` : finding.message,
       );
@@ -62,7 +67,7 @@ A [user@]host:path is copied over ssh to a temporary directory, and verified the
         suspect === undefined
           ? []
           : [command('snapshot verify', [pathToVerify(suspect)], givenFlags(encryptionFlags, flags))],
-      screen: (style) => listScreen(rows, count, warnings, style),
+      screen: (style) => [...unreadLines(findings, style), ...listScreen(rows, count, warnings, style)],
     };
   }
 

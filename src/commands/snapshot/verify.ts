@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { durationFlag, givenFlags, snapshotArg, textFlag } from '../../cli/flags/common.ts';
-import { verifyScreen } from '../../cli/render/snapshots.ts';
+import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
@@ -16,7 +16,7 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, UNREACHED, 'snapshot-too-old'];
+const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
   static override summary = 'Check that a snapshot is intact and can be restored';
@@ -72,7 +72,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
       findings,
       exits,
       next: good === undefined ? [] : [command('snapshot inspect', [good.path], givenFlags(encryptionFlags, flags))],
-      screen: (style) => verifyScreen(reports, notes, style),
+      screen: (style) => [...unreadLines(findings, style), ...verifyScreen(reports, notes, style)],
     };
   }
 }

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { isNotData } from '../system/not-data.ts';
 import { toInode } from '../system/file-source.ts';
-import { heldLock, listProcesses, readProcessName, readProcFile, tryListing } from '../system/proc.ts';
+import { hasProc, heldLock, listProcesses, readProcessName, readProcFile, tryListing } from '../system/proc.ts';
 import { orElse } from '../system/or-else.ts';
 
 /** A process that has something open below a data directory. */
@@ -21,6 +21,8 @@ export interface DirectoryUse {
   readonly users: DirectoryUser[];
   /** The number of other users' processes whose open files could not be read. */
   readonly hidden: number;
+  /** Set if this system has no /proc, so that no process could be seen. */
+  readonly isUnknown?: true;
 }
 
 /** Where kubelet looks for static pods by default. */
@@ -33,6 +35,7 @@ const MANIFESTS = '/etc/kubernetes/manifests';
 export function findDirectoryUsers(dataDir: string, proc = '/proc', manifests = MANIFESTS): DirectoryUse {
   const root = orElse(() => fs.realpathSync(dataDir), null);
   if (root === null) return { users: [], hidden: 0 };
+  if (!hasProc(proc)) return { users: [], hidden: 0, isUnknown: true };
   const files = filesBelow(root);
   const describeUser = (pid: number | null, file: string): DirectoryUser => {
     if (pid === null) return { pid, command: null, file, stop: [] };

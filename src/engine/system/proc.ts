@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { FileSource } from './file-source.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { type FileSource, toInode } from './file-source.ts';
 import { orElse } from './or-else.ts';
 
 /** Reads a file that the kernel provides. Returns null if it is missing or belongs to another user. */
@@ -45,7 +46,27 @@ export interface HeldLock {
  * @see man 5 proc, /proc/locks
  */
 export function heldLock(sources: readonly Pick<FileSource, 'inode'>[], locksFile = '/proc/locks'): HeldLock | null {
-  const text = readProcFile(locksFile) ?? '';
+  const copied = lockedCopies.find(({ file }) => {
+    const inode = orElse(() => toInode(fs.statSync(file)), null);
+    return sources.some((source) => isDeepStrictEqual(source.inode, inode));
+  });
+  return copied?.lock ?? findLock(readProcFile(locksFile) ?? '', sources);
+}
+
+const lockedCopies: { file: string; lock: HeldLock }[] = [];
+
+/** Records that the original of a file was locked while it was copied. `heldLock` then reports that for the copy. */
+export function noteLockedCopy(file: string, lock: HeldLock): void {
+  lockedCopies.push({ file, lock });
+}
+
+/** Whether this system shows its processes and their locks. macOS has no /proc. */
+export function hasProc(proc = '/proc'): boolean {
+  return (tryListing(proc) ?? []).length > 0;
+}
+
+/** Like `heldLock`, for the text of a /proc/locks. */
+export function findLock(text: string, sources: readonly Pick<FileSource, 'inode'>[]): HeldLock | null {
   const wanted = new Set(sources.map(({ inode }) => `${inode.major}:${inode.minor}:${inode.number}`));
   let found: HeldLock | null = null;
   for (const line of text.split('\n')) {

@@ -12,7 +12,8 @@ import {
   writeLabFile,
 } from './lab-file.ts';
 import { type CheckedOrder, type LabStatus, type Order, orderSchema, type Reply, type ReplyError } from './orders.ts';
-import { readProcFile } from '../../system/proc.ts';
+import { hasProc, readProcFile } from '../../system/proc.ts';
+import { runSync } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 
 const EXIT_TIMEOUT_MS = 15_000;
@@ -47,7 +48,9 @@ async function waitUntilExited(pids: readonly number[]): Promise<void> {
 export function leftovers(dir: string): number[] {
   return readLabFile(dir).members.flatMap(({ id, pid }) => {
     if (pid === null || !isAlive(pid)) return [];
-    const commandLine = readProcFile('/proc', String(pid), 'cmdline') ?? '';
+    const commandLine = hasProc()
+      ? (readProcFile('/proc', String(pid), 'cmdline') ?? '')
+      : runSync('ps', ['-ww', '-o', 'command=', '-p', String(pid)], { timeoutMs: 2000 }).stdout;
     return commandLine.includes(labPaths.config(path.resolve(dir), id)) ? [pid] : [];
   });
 }

@@ -11,7 +11,7 @@ import { type Ask, clockFacts, judgeClock } from './clock.ts';
 import { checkDisk, raftTiming } from './disk.ts';
 import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from './ownership.ts';
 import { judgePorts, listenersOn, memberPorts } from './ports.ts';
-import { numberAfter, readProcFile, listProcesses } from '../../../system/proc.ts';
+import { hasProc, numberAfter, readProcFile, listProcesses } from '../../../system/proc.ts';
 import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
 import { loadReaders, FAMILIES } from '../../../products/index.ts';
 import { orElse } from '../../../system/or-else.ts';
@@ -188,6 +188,7 @@ export async function examineHost(options: HostOptions): Promise<HostReport> {
   const uid = pid === null ? null : numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:');
   const checks = [
     ...(dataDir === null ? [notFound(server)] : await checkData(server, dataDir, uid, options)),
+    ...(hasProc(proc) ? [] : [notKnown('server', 'this system has no /proc, so a running server cannot be seen')]),
     judgeClock(await clockFacts(options.ask)),
     judgeFileLimit(readFileLimit(pid ?? process.ppid, proc), pid === null ? 'shell' : 'server'),
     ...judgeResources(readHostResources(pid, proc)),

@@ -13,7 +13,9 @@ import type { LocalWorld, RecoveryJob } from './world.ts';
 
 /** @throws {RefusedError} `process-running`, which names the process and how to stop it. */
 export function checkNotInUse(dataDir: string, world: Pick<LocalWorld, 'useOf'>): CheckOutcome {
-  const { users, hidden } = world.useOf(dataDir);
+  const { users, hidden, isUnknown } = world.useOf(dataDir);
+  if (isUnknown === true)
+    return { ok: null, detail: 'not checked whether a process uses the directory, because this system has no /proc' };
   const [user, ...more] = users;
   if (user !== undefined) {
     const who = user.pid === null ? 'a process' : `${user.command ?? 'a process'} (pid ${user.pid})`;
