@@ -29,7 +29,11 @@ export function isArchive(file: string): boolean {
  * @param shown The name of the archive in messages.
  * @throws {UnreadableError} If it is truncated, not an archive, too large, or would write outside its directory.
  */
-export async function unpackArchive(file: string, displayName = file): Promise<UnpackDirectory> {
+export async function unpackArchive(
+  file: string,
+  displayName = file,
+  { mayBeEmpty = false } = {},
+): Promise<UnpackDirectory> {
   using source = FileSource.open(file, displayName);
   if (source.size === 0) throw new UnreadableError(displayName, 'is empty, 0 bytes', TRUNCATED_HINT);
   const format = detectFormat(source);
@@ -37,7 +41,7 @@ export async function unpackArchive(file: string, displayName = file): Promise<U
   const room = await unpack(source, packing, dataDirectoryRoom).catch((error: unknown) => {
     throw error instanceof CorruptDataError ? asUnreadable(source, error) : error;
   });
-  if (fs.readdirSync(room.directory).length === 0)
+  if (!mayBeEmpty && fs.readdirSync(room.directory).length === 0)
     throw new UnreadableError(displayName, 'holds no files', 'Pack the data directory again');
   return room;
 }

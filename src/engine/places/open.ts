@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError, UnreadableError, UsageError } from '../errors.ts';
+import { InspectorError, UnknownStoreError, UnreadableError, UsageError } from '../errors.ts';
 import { HostError } from '../hosts/host.ts';
 import type { Evidence } from '../model/evidence.ts';
 import { shellQuote } from '../model/shell-quote.ts';
@@ -157,7 +157,15 @@ async function open(
     const { copy } = fetch.value;
     if (isArchive(copy)) return openArchive(copy, place.path, read);
     if (isFile(copy) && looksLikeEvidence(copy)) return openEvidence(copy, place.path);
-    const member = await findMember(isFile(copy) ? path.dirname(copy) : copy, place.path, read);
+    const member = await findMember(isFile(copy) ? path.dirname(copy) : copy, place.path, read).catch(
+      (error: unknown) => {
+        if (!(error instanceof UnknownStoreError)) throw error;
+        throw new UnknownStoreError(
+          error.message,
+          'Name the data directory of a member. For a backup, use snapshot inspect',
+        );
+      },
+    );
     return readMember(member, place.path, read);
   }
   if (walDir !== undefined && parseHostPath(walDir) !== null)

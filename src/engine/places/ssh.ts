@@ -10,9 +10,11 @@ import { sshHost } from '../hosts/ssh.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import { cannotWrite } from '../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../system/not-data.ts';
+import { noteLockedCopy } from '../system/proc.ts';
 import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
 import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
+import { findLockedFiles } from './remote-walk.ts';
 import { MAX_UNPACKED_BYTES, scratchDirectory } from './unpack-room.ts';
 
 const IDLE_MS = 60_000;
@@ -144,10 +146,12 @@ export async function fetchCopy(place: HostPath, idleMs = IDLE_MS): Promise<stri
   const args = [target, path.posix.dirname(target), name, ...LEFT_OUT.map((each) => `--exclude=${each}`)];
   const archive = path.join(scratchDirectory(), 'remote.tar');
   try {
-    const end = await asUserThenRoot(place, 'read', (asLoginUser) =>
-      download(place, PACK, args, archive, { asLoginUser, idleMs, maxBytes: MAX_UNPACKED_BYTES }),
-    );
-    // GNU tar exits with 1 if a file changed while it was read. That means a running server, which the reader detects.
+    const end = await asUserThenRoot(place, 'read', async (asLoginUser) => {
+      const locked = await findLockedFiles(hostOf(place), target, shown(place), { asLoginUser, timeoutMs: idleMs });
+      const limits = { asLoginUser, idleMs, maxBytes: MAX_UNPACKED_BYTES };
+      return { ...(await download(place, PACK, args, archive, limits)), locked };
+    });
+    // GNU tar exits with 1 if a file changed while it was read. That means a running server.
     const hasChanged = end.code === 1 && /changed as we read|removed before we read|shrank by/.test(end.stderr);
     if (end.code !== 0 && !hasChanged) {
       const hint = `Check the path on ${hostOf(place).name}`;
@@ -155,8 +159,10 @@ export async function fetchCopy(place: HostPath, idleMs = IDLE_MS): Promise<stri
         throw new MissingOnHostError(shown(place), 'no such file or directory', hint);
       throw new UnreadableError(shown(place), complaint(end), hint);
     }
-    const { directory } = await unpackArchive(archive, shown(place));
-    return end.stderr.startsWith('file\n') ? path.join(directory, name) : directory;
+    const { directory } = await unpackArchive(archive, shown(place), { mayBeEmpty: true });
+    const copy = end.stderr.startsWith('file\n') ? path.join(directory, name) : directory;
+    for (const [below, lock] of end.locked) noteLockedCopy(path.join(copy, below), lock);
+    return copy;
   } finally {
     fs.rmSync(archive, { force: true });
   }
