@@ -57,8 +57,7 @@ describe('member add and member replace on hosts', function () {
     assert.match((await member(2, 'add', 'etcd-3', '--execute')).error?.message ?? '', /needs your confirmation/);
     const running = bed().spawnCli(['member', 'add', 'etcd-3', ...hosts(), ...confirmed]);
     await waitFor('the start of etcd-3', () => bed().root(3, 'grep -q STATE=existing "$1" && pidof etcd', SETTINGS));
-    running.killGroup();
-    await running.ended;
+    await running.killGroup();
     await member(0, 'add', 'etcd-3', ...confirmed);
     await bed().waitHealthy([1, 2, 3, 4]);
     assert.equal((await bed().root(3, 'find /var/lib/etcd -name db | wc -l')).trim(), '2');

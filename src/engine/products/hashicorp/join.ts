@@ -60,7 +60,7 @@ const GOSSIP_MEMBERS = z.union([
 interface Gossip {
   readonly kind: 'consul' | 'nomad';
   readonly port: number;
-  identity(server: InstalledServer): Promise<ConfiguredIdentity>;
+  readonly identity: JoinRules['identity'];
   joinPath(address: string): string;
 }
 

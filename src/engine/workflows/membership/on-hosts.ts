@@ -188,17 +188,16 @@ export async function runOnHosts(
     isCleared = true;
   };
   const remove = async (step: PlannedStep): Promise<void> => {
-    const stop = async (): Promise<void> => void (await leaving?.service.stop());
     // A server that gossips would join again, and any other one hands over the leadership when it is removed.
     const stopsFirst = server.product.membership.beforeRemoval !== null;
-    if (stopsFirst) await stop();
+    if (stopsFirst) await leaving?.service.stop();
     const isHere = plan.members.some(({ id, addresses }) => id === step.target && addresses.includes(member.address));
     if (isHere) await clear();
     const controlsServer = isHere || leaving !== null;
     const only = { ...options, journal: NO_JOURNAL, progress: () => undefined, controlsServer, ...REAL_CLOCK };
     const { failure } = await runMembership(cluster, { ...plan, steps: [step] }, only);
     if (failure !== null) throw failure;
-    if (!stopsFirst) await stop();
+    if (!stopsFirst) await leaving?.service.stop();
   };
   const join = async (step: PlannedStep): Promise<void> => {
     if (given.has(step.target)) return;
