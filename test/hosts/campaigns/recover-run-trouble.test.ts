@@ -62,6 +62,8 @@ describe('recover run on etcd hosts that give trouble', function () {
     await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
     const partial = await previewAndExecute(bed, 'recover');
     assert.equal(partial.code, 8, partial.said);
+    // Old members that reach the recovered one learn that they were removed, and end.
+    await bed.stopService(3);
     await Promise.all([bed.powerOn(1), bed.powerOn(2)]);
     await Promise.all([bed.startService(1), bed.startService(2)]);
     await bed.readAll(1);
@@ -119,7 +121,7 @@ describe('recover run on etcd hosts that give trouble', function () {
     await bed.stopService(3);
     await bed.root(
       3,
-      'mount -o remount,size=200m /var/lib/etcd; cat /dev/zero > /var/lib/etcd/lost+found/filler; true',
+      'mount -o remount,size=200m /var/lib/etcd; cat /dev/zero > /var/lib/etcd/lost+found/filler || true',
     );
     const full = await recoverRun(bed, execute);
     assert.notEqual(full.code, 0, full.said);
