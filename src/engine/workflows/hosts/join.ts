@@ -55,6 +55,8 @@ export interface JoinOptions extends StartOptions {
   readonly members: readonly HostServer[];
   /** Under this id the host keeps the settings that are changed. */
   readonly changeId: string;
+  /** Called while the cluster refuses the new member, which it may do because another member is down. */
+  readonly makeRoom?: (() => Promise<void>) | undefined;
   /** The id and name of the new member, if they should not come from its settings. */
   readonly wanted?: JoinedCluster['wanted'];
 }
@@ -129,6 +131,12 @@ async function withJoin<T>(server: HostServer, options: JoinOptions, use: (join:
 }
 
 /** The way of one host into the cluster. It keeps no journal: each step is decided by what the host and the cluster show. */
+/** The first attempt usually succeeds, and need not pay for the call. */
+function exceptFirst(call: (() => Promise<void>) | undefined): () => Promise<void> {
+  let calls = 0;
+  return async () => (calls++ === 0 ? undefined : call?.());
+}
+
 class Join {
   private removed: string | null = null;
   private changedFiles: string[] = [];
@@ -198,7 +206,7 @@ class Join {
     if (startsBeforeAdd) this.identity = member;
     else if (!joinsByItself) this.identity = { ...this.identity, name: member.name };
     await rules.initialise?.(installed);
-    if (!joinsByItself && !startsBeforeAdd) await this.add(member);
+    if (!joinsByItself && !startsBeforeAdd) await this.add(member, exceptFirst(options.makeRoom));
     await this.start();
     if (!joinsByItself && startsBeforeAdd) await this.add(member, watchProcess(server));
     return this.finish();

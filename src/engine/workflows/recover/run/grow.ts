@@ -110,9 +110,11 @@ async function rejoin(steps: Steps, host: SurveyedHost, members: readonly Survey
     journal.note({ event: 'set-aside', host: host.name });
   }
 
-  await removeSilentMembers(steps, host, members);
+  // The leader may notice only later that a member is gone.
+  const makeRoom = (): Promise<void> => removeSilentMembers(steps, host, members);
+  await makeRoom();
   await steps.take('join', host, async () => {
-    const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId };
+    const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom };
     const { memberId, changedFiles } = await joinHost(host.server, options).catch((error: unknown) => {
       // After a lost connection the join goes on. After any other failure, the next run judges the host afresh.
       if (!(error instanceof HostError)) journal.note({ event: 'join-failed', host: host.name });
