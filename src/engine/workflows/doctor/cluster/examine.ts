@@ -118,7 +118,8 @@ async function takeSecondSample(
   const hasMajority = mayVote.length >= first.quorum;
   const isStuck = first.leader === null && !hasMajority;
   const timeoutMs = hasMajority ? options.timeoutMs : probeMs;
-  const silent = rows.flatMap((row) => knownReply(row) ?? []);
+  // While there is a leader, a server that was slow to answer is asked again.
+  const silent = rows.flatMap((row) => (row.isMute === true && first.leader !== null ? [] : (knownReply(row) ?? [])));
   const others = access.endpoints.filter((endpoint) => !silent.some((reply) => reply.endpoint === endpoint));
   const askOthers = (): EndpointReply[] | Promise<EndpointReply[]> => {
     const hasAnswered = (endpoint: string): boolean =>
