@@ -19,9 +19,9 @@ describe('access through hosts', () => {
 
   async function serverOf(kind: string, text: string, more: Record<string, string> = {}): Promise<ReachedServer> {
     const file = { etcd: 'etcd.env', native: 'member.yaml' }[kind] ?? 'server.hcl';
-    const { host, at } = configured({ [file]: text, ...more });
-    const { settings, locate } = await readSettings(at(file));
-    return { host, product: productNamed(kind), settings, locate, foundIn: file };
+    const machine = configured({ [file]: text, ...more });
+    const { settings, locate } = await readSettings(machine.at(file));
+    return { host: machine.host, product: productNamed(kind), settings, locate, foundIn: file };
   }
 
   const etcd = (listen: string, advertise: string): string =>

@@ -115,8 +115,19 @@ function rowOf(member: LiveMember, { members }: MemberList, rows: readonly Endpo
 
 /** Completes a member list with what the endpoints say about themselves. */
 export function withRows(list: MemberList, rows: readonly EndpointRow[]): MemberList {
-  const members = list.members.map((member): LiveMember => {
-    const row = rowOf(member, list, rows);
+  const matched = list.members.map((member) => rowOf(member, list, rows));
+  // If there is a row for each member and none of the remaining ones answers, it does not matter which is whose.
+  const spare = rows.filter((row) => !matched.includes(row));
+  const areAllDown =
+    rows.length === list.members.length &&
+    spare.length < rows.length &&
+    spare.every(({ state }) => state === 'closed' || state === 'silent');
+  const members = list.members.map((member, at): LiveMember => {
+    const row = matched[at];
+    if (row === undefined && areAllDown && member.isUnknown === true) {
+      const { isUnknown: _unknown, ...known } = member;
+      return { ...known, problem: 'it does not answer' };
+    }
     if (row === undefined || row.state === 'unknown' || row.state === 'denied') return member;
     const { isUnknown, ...known } = member;
     const version = row.version ?? member.version;
