@@ -222,6 +222,7 @@ const REASONS: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: 'its certificate is self-signed: name the authority with --cacert',
   SELF_SIGNED_CERT_IN_CHAIN: 'its certificate is of an authority not known here: name it with --cacert',
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its certificate is of an authority not known here: name it with --cacert',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its certificate is of an authority not known here: name it with --cacert',
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
 };
 

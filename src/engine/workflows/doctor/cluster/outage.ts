@@ -51,7 +51,7 @@ export function checksWithoutList(rows: readonly EndpointRow[]): DoctorCheck[] |
     { name: 'leader', ok: false, detail: 'there is no leader' },
     ...(down.length === 0 ? [] : [{ name: 'members', ok: false, detail: down.map(describeRow).join('; ') }]),
     isTooFew
-      ? wrong('majority', `only ${seen}, which is not a majority`, fix)
+      ? wrong('majority', `${seen}, which is not a majority`, fix)
       : { name: 'majority', ok: null, detail: `${seen}; without a leader they do not list the voters`, fix },
   ];
 }
