@@ -1,0 +1,24 @@
+// Runs on the laptop of a bed: static-pod-script.ts <host> stop|start|log|dependents...
+import { sshHost } from '../../src/engine/hosts/ssh.ts';
+import { findDependents } from '../../src/engine/workflows/hosts/dependents.ts';
+import { findServer } from '../../src/engine/workflows/hosts/find-server.ts';
+
+const [target = '', ...verbs] = process.argv.slice(2);
+const host = sshHost(target);
+try {
+  for (const verb of verbs) {
+    const server = await findServer(host, {});
+    if (verb === 'stop' || verb === 'start') await server.service[verb]();
+    else if (verb === 'log') console.log(await server.service.readLog(1));
+    else {
+      const dependents = await findDependents(server);
+      await dependents.restart();
+      console.log(dependents.names.join(' '));
+    }
+  }
+} catch (error) {
+  console.error((error as Error).message);
+  process.exitCode = 1;
+} finally {
+  await host.close();
+}
