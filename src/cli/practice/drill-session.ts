@@ -4,6 +4,7 @@ import { DeclinedError, EXIT, UnreachableError } from '../../engine/errors.ts';
 import { command, type Command, commandText, formatCommand, shellCommand } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
+import { showList } from '../../engine/model/measure-words.ts';
 import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
@@ -16,9 +17,13 @@ import { showDuration } from '../flags/measure.ts';
 import { writeError } from '../frame/output.ts';
 import { drillScreen, describeRegression } from '../render/drill.ts';
 import { findingLines } from '../render/screen.ts';
+import type { HostJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
+import type { HostDrillRequest } from './host-drill.ts';
 import type { StagingFlags } from './staging-drill.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+const PUT_RIGHT = 'Run the same command again, which first brings the cluster back';
 
 export const historyFlag = (summary = 'Directory of past runs') =>
   Flags.string({ helpValue: '<dir>', default: './drills/history', summary });
@@ -29,6 +34,8 @@ interface DrillRequest {
   readonly flags: StagingFlags & { readonly output: string | undefined; readonly seed: string | undefined };
   /** Whether the drill runs on the operator's own cluster. */
   readonly isStaging: boolean;
+  /** Set if it runs there through the cluster's hosts. */
+  readonly hosts: HostDrillRequest | null;
   /** The command that repeats this run. */
   readonly again: Command;
   readonly tool: { readonly root: string; readonly version: string };
@@ -41,11 +48,13 @@ export class DrillSession {
   private readonly stop = new AbortController();
   /** Records the members that a drill on the operator's own cluster has stopped. */
   private journal: StagingJournal | null = null;
+  /** The same for a drill on hosts, with the command that brings them back. */
+  private onHosts: { readonly journal: HostJournal; readonly again: Command } | null = null;
   private hasBegun = false;
 
   /** If true, the process must not simply exit at `--timeout`: there may be members to stop or to restart first. */
   get handlesTimeout(): boolean {
-    return this.hasBegun || this.stillDown().length > 0;
+    return this.hasBegun || this.stillDown().length > 0 || this.hostsDown() !== null;
   }
 
   async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
@@ -53,16 +62,19 @@ export class DrillSession {
     const { openDrill } = await import('../../engine/workflows/drill/source.ts');
     const { prepareResults } = await import('../../engine/workflows/drill/run.ts');
     const { onStagingCluster } = await import('./staging-drill.ts');
-    const source = openDrill(request.scenario, flags.seed);
+    const source = openDrill(request.scenario, flags.seed, request.hosts !== null);
     const past = history.readHistory(flags.history);
     history.makeDirectory(flags.history, '--history');
     if (flags.output !== undefined) prepareResults(flags.output);
     const run = (drill: DrillSource, staging?: DrillOptions['staging']): Promise<DrillRecord> =>
       this.runWithinTimeout(drill, staging, request, past.records);
     const onJournal = (journal: StagingJournal): void => void (this.journal = journal);
-    const record = request.isStaging
-      ? await onStagingCluster(source, run, { flags, command: formatCommand(request.again), isQuiet, onJournal })
-      : await run(source);
+    const { again, hosts } = request;
+    const record = await (hosts !== null
+      ? (await import('./host-drill.ts')).onHosts(source, run, hosts, (journal) => (this.onHosts = { journal, again }))
+      : request.isStaging
+        ? onStagingCluster(source, run, { flags, command: formatCommand(again), isQuiet, onJournal })
+        : run(source));
     return this.answer(record, history.keepRecord(flags.history, record), past, request);
   }
 
@@ -79,6 +91,12 @@ export class DrillSession {
         writeError(`Exiting without waiting. If ${names} stays down, run the same command again, or:\n${lines}`);
         process.exit(EXIT.partial);
       }
+      const hosts = this.hostsDown();
+      // Before the drill has begun, it only reads or finishes an earlier one, which the journal allows to be cut short.
+      if (hosts !== null && (this.stop.signal.aborted || !this.hasBegun)) {
+        writeError(`Exiting without waiting. ${hosts.problem}. To bring it back:\n  ${formatCommand(hosts.again)}\n`);
+        process.exit(EXIT.partial);
+      }
       this.stop.abort();
     };
     for (const signal of SIGNALS) process.on(signal, onInterrupt);
@@ -91,6 +109,12 @@ export class DrillSession {
 
   private stillDown(): ReturnType<StagingJournal['restartCommands']> {
     return this.journal?.restartCommands() ?? [];
+  }
+
+  private hostsDown(): { readonly problem: string; readonly again: Command } | null {
+    const changes = this.onHosts?.journal.changes() ?? null;
+    if (this.onHosts === null || changes === null) return null;
+    return { problem: `The cluster on ${showList(changes.hosts)} is not at full strength`, again: this.onHosts.again };
   }
 
   private async runWithinTimeout(
@@ -120,6 +144,9 @@ export class DrillSession {
       });
     } catch (error) {
       if (!(error instanceof InterruptedError)) throw error;
+      const hosts = this.hostsDown();
+      if (hosts !== null)
+        throw new PartlyDoneError(`the drill was ended. ${hosts.problem}`, PUT_RIGHT, { next: [hosts.again] });
       const down = this.stillDown();
       if (down.length > 0)
         throw new PartlyDoneError(
@@ -149,6 +176,8 @@ export class DrillSession {
     const down = this.stillDown();
     const stillDown = (name: string, fix: string): Finding =>
       finding('still-down', 'error', `${name} is still down: its start command failed`, { fix });
+    const hosts = this.hostsDown();
+    const onHosts = hosts === null ? [] : [finding('still-down', 'error', hosts.problem, { fix: PUT_RIGHT })];
     const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, flags));
     const regressions = history
       .findRegressions(record, past.records)
@@ -159,14 +188,17 @@ export class DrillSession {
         : shellCommand('open', path.join(flags.output, 'report.html'));
     return {
       data: record,
-      findings: [...past.findings, ...down.map(({ name, line }) => stillDown(name, line)), ...regressions],
+      findings: [...past.findings, ...onHosts, ...down.map(({ name, line }) => stillDown(name, line)), ...regressions],
       findingsDecide: false,
-      exits: [history.drillExitCode(record), ...(down.length > 0 ? [EXIT.partial] : [])],
-      next: down.length > 0 ? down : [record.verdict === 'could-not-run' ? again : openReport],
+      exits: [history.drillExitCode(record), ...(down.length > 0 || hosts !== null ? [EXIT.partial] : [])],
+      next: down.length > 0 ? down : [record.verdict === 'could-not-run' || hosts !== null ? again : openReport],
       *screen(style) {
         yield* drillScreen(record, history.runsBefore(record, past.records), style);
         // The start command is printed among the next steps, where it is not wrapped and can be pasted.
-        yield* findingLines([...past.findings, ...down.map(({ name }) => stillDown(name, 'Start it by hand'))], style);
+        yield* findingLines(
+          [...past.findings, ...onHosts, ...down.map(({ name }) => stillDown(name, 'Start it by hand'))],
+          style,
+        );
       },
     };
   }

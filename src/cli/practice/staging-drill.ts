@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { UsageError } from '../../engine/errors.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { productNamed } from '../../engine/products/index.ts';
-import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
+import type { StagingCluster } from '../../engine/workflows/drill/stage/staging-stage.ts';
 import type { Scenario } from '../../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
 import { newSeed } from '../../engine/workflows/drill/traffic.ts';
@@ -35,7 +35,7 @@ interface StagingRequest {
   readonly onJournal: (journal: StagingJournal) => void;
 }
 
-type Staging = NonNullable<DrillOptions['staging']>;
+type Staging = StagingCluster & { readonly command: string };
 
 /** Runs the drill on the prepared cluster. */
 type Work<T> = (source: DrillSource, staging: Staging) => Promise<T>;

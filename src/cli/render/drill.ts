@@ -16,6 +16,7 @@ import {
 } from '../../engine/model/drill-names.ts';
 import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal.ts';
 import { writesKeys } from '../../engine/workflows/drill/engines.ts';
+import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
 import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
 
 const BAR_CELLS = 42;
@@ -64,7 +65,11 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   ]);
   yield* bars(record, style);
   const hadNoWrites = record.timeline.counts === 'requests';
-  yield* paragraphs(style, [['writes', hadNoWrites ? 'the drill wrote nothing, so data loss was not measured' : null]]);
+  const whole = record.checks.find(({ name, ok }) => name === STARTED_AGAIN && ok === true);
+  yield* paragraphs(style, [
+    ['cluster', record.events === undefined ? null : (whole?.detail ?? null)],
+    ['writes', hadNoWrites ? 'the drill wrote nothing, so data loss was not measured' : null],
+  ]);
   // The "problem" line already shows the check that ended the drill early, or else the first one that failed.
   const failed = record.checks.filter(({ ok }) => ok === false);
   const problem = failed.find(({ name }) => name === FINISHED_CHECK) ?? failed[0];
@@ -244,6 +249,44 @@ export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: r
     [
       'cleanup',
       'Stopped members are restarted, even after Ctrl-C or an error. If the drill is killed, run the same command again',
+    ],
+  ]);
+}
+
+/** Shows what a drill will do on each host, and how the cluster is brought back. */
+export function* hostDrillScreen(plan: HostDrillPlan, isPreview: boolean, style: Style): Lines {
+  const { scenario, product, clusterId, hosts, isRecovery, steps, prefix, rate, risks } = plan;
+  const context = `${product}, ${counted(hosts.length, 'host')}`;
+  yield* head(style, isPreview ? 'PREVIEW' : 'DRILL', `${scenario} on your own cluster ${clusterId}`, context);
+  const part = (host: string): string => {
+    if (!steps.some(({ members }) => members.includes(host))) return isRecovery ? 'survives' : 'keeps running';
+    return style.strong(isRecovery ? 'killed, data set aside' : 'stopped and started');
+  };
+  yield* table(style, hosts, [
+    { header: 'HOST', cell: ({ host }) => host },
+    { header: 'NOW', cell: ({ found }) => found },
+    { header: 'SERVICE', cell: ({ service }) => service, drop: 1 },
+    { header: 'DATA', cell: ({ dataDir }) => dataDir, drop: 2 },
+    { header: 'IN THE DRILL', cell: ({ host }) => part(host) },
+  ]);
+  const order = steps.map((step) => `${listOf(step.members)} (${describeStoppedRole(step)})`).join(', then ');
+  const recovery = [
+    '1. Restart each service once, to see that it can be controlled',
+    '2. Kill the majority with SIGKILL, and set its data aside',
+    '3. Rebuild the cluster to full strength with recover run',
+  ];
+  const outage = 'The cluster is down for all its clients until it is rebuilt. Use a staging cluster';
+  yield* paragraphs(style, [
+    isRecovery ? ['steps', recovery] : ['stops', order],
+    ['risk', [...(isRecovery ? [outage] : []), ...risks], style.caution],
+    prefix === null
+      ? ['writes', `nothing: ${rate} requests a second check availability, and lost writes are not counted`]
+      : ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`],
+    ['old data', isRecovery ? 'stays on each host until you delete it' : null],
+    [
+      'way back',
+      `${isRecovery ? 'If the recovery fails, the original members are put back' : 'Stopped members are always started again'}. ` +
+        'If the drill is killed, run the same command again',
     ],
   ]);
 }

@@ -1,11 +1,21 @@
-import { Args, Flags } from '@oclif/core';
+import { Args, Flags, type Interfaces } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { changeFlags } from '../../cli/frame/change-command.ts';
 import { DrillSession, historyFlag } from '../../cli/practice/drill-session.ts';
 import { flagsIn, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
+import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
+import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
+import { type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
+import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
+import { escapeControl } from '../../cli/frame/escape.ts';
+import { writeError } from '../../cli/frame/output.ts';
+import type { HostDrillRequest, InterruptedDrill } from '../../cli/practice/host-drill.ts';
+import { toolProgram } from '../../cli/practice/lab-frame.ts';
+import { PREFERRED_KIND } from '../../engine/products/index.ts';
+import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { command, helpCommand } from '../../engine/model/command.ts';
+import { command, helpCommand, placeholder } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
 const { text } = flagsIn('CLUSTER');
@@ -14,7 +24,12 @@ const hookFlags = {
   'hook-start': text('<command>', 'Command that starts it again'),
 };
 
-export default class DrillRun extends BaseCommand<DrillRecord> {
+const onHostFlags = { ...joinFlags, ...encryptionFlags };
+
+type DrillFlags = Interfaces.InferredFlags<typeof DrillRun.flags>;
+type DrillAnswer = DrillRecord | HostDrillPlan | InterruptedDrill;
+
+export default class DrillRun extends BaseCommand<DrillAnswer> {
   static override summary = 'Break a cluster, recover it, and check the result';
   static override description = `Starts real member processes in a temporary directory, puts them under load, and runs
 the drill. It then reports whether acknowledged writes were lost or duplicated, how long the recovery and the election
@@ -23,9 +38,12 @@ took, and whether every check passed.
 By default the members run the embedded engine. With engine: etcd or engine: consul in the drill file, they are real
 servers, started from ETCD_BINARY, CONSUL_BINARY or PATH.
 
-With --endpoint, --hook-stop and --hook-start, the drill runs on your own staging cluster. It shows what it will do,
-asks for the cluster id, and then stops and starts members with your commands. It writes only to its own keys, and on
-Nomad or Vault it writes nothing at all.
+With --host or --profile, the drill runs on your own staging cluster, over ssh. It only previews until you add --execute
+and confirm. quorum-loss-3 kills the majority, sets its data aside, and rebuilds the cluster as recover run does. If that
+fails, the original members are put back.
+
+With --endpoint, --hook-stop and --hook-start, it stops and starts members with your commands, once you have confirmed.
+On your own cluster a drill writes only to its own keys, and on Nomad or Vault it writes nothing at all.
 
 No other cluster is touched. Ctrl-C stops the processes that the drill started and restarts your members.
 
@@ -35,11 +53,12 @@ RTO was missed, and 11 if the drill could not run.`;
     '<%= config.bin %> drill run quorum-loss-3 --output results',
     '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',
     '<%= config.bin %> drill run partition-3-2 --seed 4711 --json',
+    '<%= config.bin %> drill run quorum-loss-3 --host etcd-1,etcd-2,etcd-3 --output results',
     '<%= config.bin %> drill run failover --endpoint 10.0.0.11:2379 --hook-stop ./stop.sh --hook-start ./start.sh',
   ];
   static override args = {
     scenario: Args.string({
-      description: 'Name of a drill (drill init lists them), or a drill file. Default with --endpoint: failover',
+      description: 'Name of a drill (drill init lists them), or a drill file. Default on your own cluster: failover',
     }),
   };
   static override flags = {
@@ -53,26 +72,63 @@ RTO was missed, and 11 if the drill could not run.`;
     seed: textFlag('<word>', 'Random seed; runs with the same seed break the same members'),
     ...hookFlags,
     ...liveFlags,
+    ...onHostFlags,
+    execute: Flags.boolean({
+      helpGroup: 'CHANGE',
+      summary: 'With hosts: run the drill; without this flag, only preview it',
+    }),
     confirm: changeFlags.confirm,
   };
   private readonly session = new DrillSession();
 
-  protected async execute(): Promise<Answer<DrillRecord>> {
+  protected async execute(): Promise<Answer<DrillAnswer>> {
     const { args, flags } = await this.parse(DrillRun);
     const clusterFlags = givenFlags({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags);
     const isStaging = Object.keys(clusterFlags).length > 0;
     if (args.scenario === undefined && !isStaging)
       throw new UsageError('no scenario given', 'See its help', { next: [helpCommand('drill run')] });
-    const repeatedFlags = givenFlags(DrillRun.flags, { ...flags, output: undefined, confirm: undefined });
-    return this.session.run({
-      scenario: args.scenario ?? 'failover',
-      flags,
-      isStaging,
-      again: command('drill run', [args.scenario], repeatedFlags),
-      tool: this.config,
-      isQuiet: this.globals.quiet,
-      timeoutMs: this.globals.timeout,
+    const opened = await hostsOf(flags);
+    const scenario = args.scenario ?? 'failover';
+    const { quiet: isQuiet, timeout: timeoutMs } = this.globals;
+    const request = { scenario, flags, isStaging, tool: this.config, isQuiet, timeoutMs };
+    const given = { ...flags, host: flags.host && [flags.host.join(',')], execute: false, confirm: undefined };
+    const shown = command('drill run', [args.scenario], { ...givenFlags(DrillRun.flags, given), ...unsealFlag(flags) });
+    const again = command('drill run', [args.scenario], {
+      ...givenFlags(DrillRun.flags, { ...given, output: undefined, execute: flags.execute }),
+      ...unsealFlag(flags),
     });
+    if (opened === null) return this.session.run({ ...request, again, hosts: null });
+    try {
+      const { lab: _lab, 'unseal-command': _unseal, ...known } = { ...liveFlags, ...onHostFlags };
+      const hosts = {
+        options: this.hostOptions(opened, flags),
+        history: flags.history,
+        confirm: flags.confirm,
+        command: shown,
+        recoverCommand: command('recover run', [], { ...givenFlags(known, given), ...unsealFlag(flags) }),
+        isQuiet,
+      };
+      if (flags.execute) return await this.session.run({ ...request, again, hosts });
+      const { openDrill } = await import('../../engine/workflows/drill/source.ts');
+      const { previewHostDrill } = await import('../../cli/practice/host-drill.ts');
+      return await previewHostDrill(openDrill(scenario, flags.seed, true), hosts);
+    } finally {
+      await opened.close();
+    }
+  }
+
+  private hostOptions({ hosts, hints, access }: OpenedHosts, flags: DrillFlags): HostDrillRequest['options'] {
+    const { root, version } = this.config;
+    const { user } = clientEnvironment(PREFERRED_KIND, process.env);
+    const rehearsal = { program: toolProgram(root), binary: undefined, encryption: parseKeySource(flags), user };
+    let last = '';
+    // A wait is mentioned once, such as that for the operator to unseal a server.
+    const onWait = (text: string): void => {
+      const kind = text.replaceAll(/\d+/g, '');
+      if (kind !== last && !this.globals.quiet) writeError(`${' '.repeat(13)}${escapeControl(text)}\n`);
+      last = kind;
+    };
+    return { hosts, hints, access, tool: version, rehearsal, onWait, ...joinOptions(flags), ...keysFrom(flags) };
   }
 
   protected override answerTimeout(): void {
@@ -82,4 +138,31 @@ RTO was missed, and 11 if the drill could not run.`;
   protected override answerInterrupts(): () => void {
     return this.session.handleInterrupts();
   }
+}
+
+/** The command that unseals may hold keys, so it is never repeated. */
+function unsealFlag(flags: DrillFlags) {
+  return { 'unseal-command': flags['unseal-command'] === undefined ? undefined : placeholder('command') };
+}
+
+/**
+ * The hosts of the drill, or null if it does not run on hosts. A profile in the environment is not enough, so that a
+ * drill never breaks a cluster that the command does not name.
+ */
+async function hostsOf(flags: DrillFlags): Promise<OpenedHosts | null> {
+  const [hook] = Object.keys(givenFlags(hookFlags, flags));
+  if (flags.host !== undefined && hook !== undefined)
+    throw new UsageError(
+      `with --host, the drill stops and starts the services itself: leave out --${hook}`,
+      'If it does not detect them, give their commands with --service-stop and --service-start',
+    );
+  const mayHaveHosts = flags.profile !== undefined && hook === undefined && flags.endpoint === undefined;
+  const opened = flags.host !== undefined || mayHaveHosts ? await openHosts(flags) : null;
+  const [needless] = Object.keys(givenFlags({ execute: changeFlags.execute, ...onHostFlags }, flags));
+  if (opened === null && needless !== undefined)
+    throw new UsageError(
+      `--${needless} is for a drill on hosts, and none is named`,
+      'Leave it out, or name them with --host or --profile',
+    );
+  return opened;
 }

@@ -40,7 +40,7 @@ describe('report: the page of a recovery', () => {
       'Entry 556 and later entries may have existed only on the 2 voters whose disks were not read. If so, those writes are lost. ' +
         '' +
         'Entry 555 may or may not have been confirmed to a client, and was kept. ' +
-        'These checks could not be made: fences. No restore from a backup was tried. ' +
+        'These checks could not be made: state hash. No restore from a backup was tried. ' +
         'Application owners still have to check their own data.',
       'The cluster was last seen with 1 healthy voter, so one more failure stops it. ' +
         'Add members one at a time, up to 3, then run recover verify again to record it. Never start n2 with the old data. ' +

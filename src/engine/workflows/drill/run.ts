@@ -10,10 +10,11 @@ import { finish, type Finish } from './finish.ts';
 import { HISTORY_FILE, HistoryFile, newSeed, seededRandom } from './traffic.ts';
 import { checkTargets, expandFaults } from './presets.ts';
 import { Recorder, buildTimeline, type Measure, type Completion } from './timeline.ts';
-import type { Scenario, ScenarioResult } from './scenario.ts';
+import { adaptToHosts, type Scenario, type ScenarioResult } from './scenario.ts';
 import { readBackupClusterId } from './scenarios/disks.ts';
 import { refuseEngine, scenarioNamed, takesFaults } from './scenarios/index.ts';
 import { type DrillSource, formatTemplate } from './source.ts';
+import { type HostCluster, HostStage } from './stage/host-stage.ts';
 import { LabStage } from './stage/lab-stage.ts';
 import { ServerStage } from './stage/server-stage.ts';
 import { DrillStage } from './stage/drill-stage.ts';
@@ -49,7 +50,7 @@ export interface DrillOptions {
   /** The action items from the last run of this scenario. */
   readonly lastFollowUps?: readonly FollowUp[] | undefined;
   /** The operator's own cluster. Without it, the drill creates a cluster. */
-  readonly staging?: (StagingCluster & { readonly command: string }) | undefined;
+  readonly staging?: ((StagingCluster | HostCluster) & { readonly command: string }) | undefined;
   /** Called before the history file of the clients is removed. */
   readonly keep?: ((record: DrillRecord, historyFile: string) => void) | undefined;
 }
@@ -65,8 +66,9 @@ const ABANDON_MS = 2000;
  * @throws {InterruptedError} When the operator ends the run.
  */
 export async function runDrill(source: DrillSource, options: DrillOptions): Promise<DrillRecord> {
-  const scenario = scenarioNamed(source.file.scenario);
   const { staging, tool, signal, onPhase } = options;
+  const named = scenarioNamed(source.file.scenario);
+  const scenario = staging !== undefined && 'hosts' in staging ? adaptToHosts(named) : named;
   const file = staging === undefined ? checked(source, scenario) : onStaging(source.file, staging);
   const text =
     staging === undefined || source.name !== null
@@ -80,8 +82,7 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   const head = { seed, nodes, version: tool.version };
   const history = new HistoryFile(path.join(scratch, HISTORY_FILE), head, recorder.nowMs);
   const shared = { file, scratch, tool, recorder, history, random: seededRandom(seed), signal, snapshotEntries };
-  const OwnStage = startsRealServers(file.engine) ? ServerStage : LabStage;
-  const stage = staging === undefined ? new OwnStage(shared) : new StagingStage(shared, staging);
+  const stage = openStage(shared, staging);
   signal.addEventListener('abort', () => onPhase?.(stage.describeShutdown()), { once: true });
   const acting = act(stage, scenario);
   try {
@@ -104,6 +105,11 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   }
 }
 
+function openStage(options: StageOptions, staging: DrillOptions['staging']): ClusterStage {
+  if (staging === undefined) return new (startsRealServers(options.file.engine) ? ServerStage : LabStage)(options);
+  return 'hosts' in staging ? new HostStage(options, staging) : new StagingStage(options, staging);
+}
+
 /** Validates the drill. @throws {UsageError} With the line in the drill file, if there is one. */
 function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled {
   try {
@@ -114,11 +120,11 @@ function checked({ file, text, name }: DrillSource, scenario: Scenario): Filled 
 }
 
 /** The size of the operator's cluster is given. Its timing is unknown, so the slower one is assumed. */
-function onStaging(file: DrillFile, { cluster, list }: StagingCluster): Filled {
+function onStaging(file: DrillFile, staging: StagingCluster | HostCluster): Filled {
   return {
     ...file,
-    engine: cluster.kind,
-    nodes: list.members.length,
+    engine: 'hosts' in staging ? staging.plan.product : staging.cluster.kind,
+    nodes: staging.list.members.length,
     timing: 'calm',
     seed: file.seed ?? newSeed(),
     load: { ...file.load, keys: MOST_KEYS },
@@ -165,6 +171,7 @@ async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
 
 async function runOn(stage: ClusterStage, scenario: Scenario): Promise<ScenarioResult | undefined> {
   if (stage instanceof LabStage) return scenario.run(stage);
+  if (stage instanceof HostStage && scenario.onHosts !== undefined) return scenario.onHosts.run(stage);
   return stage instanceof DrillStage ? scenario.runAnywhere?.(stage) : scenario.runOnCluster?.(stage);
 }
 
@@ -397,7 +404,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     electionMs: measured.electionMs,
     ...(leaderLoss !== undefined && { leaderLoss }),
     ...(cluster !== null && { hosts: stage.describeHosts() }),
-    ...(recorder.events.length > 0 && { events: recorder.events }),
+    ...(recorder.events.length > 0 && { events: recorder.events.toSorted((a, b) => a.at.localeCompare(b.at)) }),
     failureRatePercent: measured.failureRatePercent,
     replicaLag: measured.replicaLag,
     statement: writeStatement(stage, outcome, { ...judged, objectives }, acknowledged),
@@ -462,6 +469,14 @@ function writeStatement(
         ? []
         : [`The other ${others} ${others === 1 ? 'was' : 'were'} met.`]),
   ].join(' ');
+  if (acted === null && stage.story !== null)
+    return [
+      stage.story.broken,
+      stage.story.done,
+      'It is not proven that this cluster can be recovered.',
+      notTested,
+      held,
+    ];
   if (acted === null) return ['The drill ended early.', ...unproven, held];
   const [result, audit] = [acted.result, acted.finish.audit];
   const doubtful = audit === null ? 0 : audit.doubtful.there + audit.doubtful.absent;
@@ -478,7 +493,7 @@ function writeStatement(
     result.leaderLoss === undefined
       ? []
       : 'A leader that is stopped can hand over first, so an election after a crash may take longer.',
-    file.backup === undefined ? 'No backup of yours was restored.' : [],
+    file.backup === undefined || stage.isShared ? 'No backup of yours was restored.' : [],
     notTested,
   ];
   return [result.broken, result.done, proven, gaps.flat().join(' '), held];

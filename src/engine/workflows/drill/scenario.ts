@@ -3,6 +3,7 @@ import type { DrillRecord } from '../../model/drill-record.ts';
 import type { DrillLimits, DrillLoad } from './drill-file.ts';
 import type { Measure } from './timeline.ts';
 import type { ClusterStage } from './stage/stage.ts';
+import type { HostStage } from './stage/host-stage.ts';
 import type { LabStage } from './stage/lab-stage.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 
@@ -59,6 +60,16 @@ export interface Scenario {
   readonly runAnywhere?: (stage: DrillStage) => Promise<ScenarioResult>;
   /** Runs on the operator's own cluster. Only for scenarios that just stop and start members. */
   readonly runOnCluster?: (stage: ClusterStage) => Promise<ScenarioResult>;
+  /** How a scenario that does more than that runs on the operator's own hosts. */
+  readonly onHosts?: Pick<Scenario, 'load' | 'limits'> & {
+    readonly run: (stage: HostStage) => Promise<ScenarioResult>;
+  };
+}
+
+/** Returns the scenario with the load and the limits that it has on the operator's own hosts. */
+export function adaptToHosts(scenario: Scenario): Scenario {
+  const { load = scenario.load ?? {}, limits = scenario.limits } = scenario.onHosts ?? {};
+  return { ...scenario, load, limits };
 }
 
 /** Limits of a scenario in which nothing may be lost. */

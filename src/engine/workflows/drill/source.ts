@@ -10,7 +10,7 @@ import type { ClusterKind } from '../../live/cluster.ts';
 import { MACHINE_NAMES } from '../../raft/native/machine-names.ts';
 import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from './engines.ts';
 import { PRESETS } from './presets.ts';
-import type { Scenario } from './scenario.ts';
+import { adaptToHosts, type Scenario } from './scenario.ts';
 
 /** A drill to run, and the text it came from. */
 export interface DrillSource {
@@ -25,16 +25,17 @@ export interface DrillSource {
  * Opens a scenario by name, a drill file, or the record of an earlier run. A word with a dot or a slash is a file.
  * @throws {UsageError} When it is none of these.
  */
-export function openDrill(word: string, seed: string | undefined): DrillSource {
+export function openDrill(word: string, seed: string | undefined, isOnHosts = false): DrillSource {
+  const loadOf = (name: string) => (isOnHosts ? adaptToHosts(scenarioNamed(name)) : scenarioNamed(name)).load;
   if (/[./]/.test(word)) {
     const text = readDrill(word);
-    const file = parseDrill(text, word, (name) => scenarioNamed(name).load);
+    const file = parseDrill(text, word, loadOf);
     // Paths in a drill file are relative to that file.
     if (file.backup !== undefined) file.backup = path.resolve(path.dirname(word), file.backup);
     if (seed !== undefined) file.seed = seed;
     return { file, text, name: word };
   }
-  const file = drillSchema.parse({ scenario: word, load: scenarioNamed(word).load, seed });
+  const file = drillSchema.parse({ scenario: word, load: loadOf(word), seed });
   return { file, text: drillTemplate(word), name: null };
 }
 
@@ -94,7 +95,9 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
     ? [
         '# The majority dies one by one (each loss is survived until the last), or at-once.',
         'kill: one-by-one',
-        '# Clients are let back in after-check (the rebuilt cluster is verified), or after-grow (at full strength).',
+        isStaging
+          ? '# The RTO ends with the first write (after-check), or with the first one at full strength (after-grow).'
+          : '# Clients are let back in after-check (the rebuilt cluster is verified), or after-grow (at full strength).',
         'reopen: after-check',
       ]
     : [];

@@ -55,10 +55,16 @@ export class Recorder {
   /** Milliseconds since the run began. */
   readonly nowMs = (): number => this.clock() - this.originMs;
 
-  async phase<T>(name: string, run: () => Promise<T>): Promise<T> {
+  /** Begins a phase that the caller ends. */
+  begin(name: string): Stretch {
     const phase: Stretch = { name, fromMs: this.nowMs(), toMs: null, ok: false };
     this.phases.push(phase);
     this.onPhase(name);
+    return phase;
+  }
+
+  async phase<T>(name: string, run: () => Promise<T>): Promise<T> {
+    const phase = this.begin(name);
     try {
       const result = await run();
       phase.ok = true;

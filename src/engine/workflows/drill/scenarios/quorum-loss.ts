@@ -5,6 +5,7 @@ import { pickOne } from '../traffic.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { LabStage } from '../stage/lab-stage.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
+import { loseQuorumOnHosts } from './quorum-loss-on-hosts.ts';
 import { CouldNotRunError } from '../stage/stage.ts';
 
 /** The time between killing the majority and killing the survivors. It lets messages in flight arrive. */
@@ -145,6 +146,8 @@ function quorumLoss(nodes: 3 | 5): Scenario {
     limits: { rtoMs: 60_000, ...NOTHING_LOST, electionMs: 1000 },
     run,
     runAnywhere: run,
+    // The operator's election timeout is unknown, and the data has to cross the network.
+    onHosts: { run: loseQuorumOnHosts, load: { rate: 100, minRate: 20 }, limits: { rtoMs: 300_000, ...NOTHING_LOST } },
   };
 }
 

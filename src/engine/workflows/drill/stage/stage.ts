@@ -13,7 +13,6 @@ import { type HistoryFile, type KvPort, type ProbePort, Traffic, pickOne } from 
 import { electionAfter, type Measure, type Recorder } from '../timeline.ts';
 import { counted } from '../../../model/measure-words.ts';
 
-const SAMPLE_MS = 150;
 const PRECONDITION_MS = 60_000;
 const STATE_MS = 5000;
 /** Under load a member is a few entries behind at any moment. */
@@ -75,6 +74,9 @@ export abstract class ClusterStage {
   readonly hasKeys: boolean = true;
   /** How a member is stopped if it is not killed. */
   readonly stopKind: NonNullable<DrillRecord['leaderLoss']> = 'graceful';
+  /** What was broken and done, for the report of a scenario that fails before its end. */
+  story: { readonly broken: string; readonly done: string } | null = null;
+  protected readonly sampleMs: number = 150;
   private isUp = false;
   private sampleFailure: unknown = null;
 
@@ -302,7 +304,7 @@ export abstract class ClusterStage {
 
   /** Records the status of the members at intervals, for as long as the cluster is up. */
   private async sample(): Promise<void> {
-    for (; this.isUp; await sleep(SAMPLE_MS)) {
+    for (; this.isUp; await sleep(this.sampleMs)) {
       const askedMs = this.nowMs();
       // A busy cluster is asked again in the next round.
       const statuses = await unlessFailed(this.statuses());

@@ -99,7 +99,7 @@ export async function waitUntilAllHealthy(cluster: LiveCluster, timeoutMs = WELL
  */
 export async function removeDrillKeys(
   cluster: LiveCluster,
-  journal: StagingJournal,
+  journal: Pick<StagingJournal, 'keys' | 'noteRemoved'>,
   count?: number,
 ): Promise<string | null> {
   const keys = journal.keys();

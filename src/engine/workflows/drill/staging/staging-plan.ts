@@ -38,12 +38,14 @@ export interface StagingPlan {
 }
 
 /** @throws {UsageError} When the drill does more than stop and start members. */
-export function refuseScenario({ name, stops }: Scenario): void {
+export function refuseScenario({ name, stops, onHosts }: Scenario): void {
   if (stops !== undefined) return;
   const suitable = catalogue().flatMap((other) => (other.stops === undefined ? [] : [other.name]));
   throw new UsageError(
     `${name} does not run on your own cluster; these drills do: ${suitable.join(', ')}`,
-    'Choose one of them, or leave out --endpoint and the hooks to run this drill on a practice cluster',
+    onHosts === undefined
+      ? 'Choose one of them, or leave out --endpoint and the hooks to run this drill on a practice cluster'
+      : `To run ${name} on your own cluster, name its machines with --host in place of --endpoint and the hooks`,
   );
 }
 
@@ -61,10 +63,7 @@ export function planStaging(
   refuseScenario(scenario);
   const prefix = `${STAGING_PREFIX}${runId}/`;
   refuseUnhealthy(list);
-  const order = shuffled(
-    list.members.flatMap(({ id, role }) => (role === 'voter' ? [nameOf(list, id)] : [])),
-    seededRandom(seed),
-  );
+  const order = orderVoters(list, seed);
   const leader = list.leader === null ? '' : nameOf(list, list.leader);
   const followers = order.filter((name) => name !== leader);
   const who = {
@@ -93,7 +92,7 @@ export function planStaging(
 }
 
 /** A drill starts only if all members are healthy, because stopping another one could otherwise lose the quorum. */
-function refuseUnhealthy(list: MemberList): void {
+export function refuseUnhealthy(list: MemberList): void {
   const look = `Check the cluster first: ${commandText('doctor')}`;
   if (list.leader === null) throw new RefusedError('no-leader', 'the cluster has no leader', look);
   const unwell = list.members.find(({ healthy }) => !healthy);
@@ -115,8 +114,10 @@ function refuseUnhealthy(list: MemberList): void {
 }
 
 /** The same seed gives the same order. */
-function shuffled(names: readonly string[], random: () => number): string[] {
-  return names
+export function orderVoters(list: MemberList, seed: string): string[] {
+  const random = seededRandom(seed);
+  return list.members
+    .flatMap(({ id, role }) => (role === 'voter' ? [nameOf(list, id)] : []))
     .map((name) => ({ name, at: random() }))
     .sort((a, b) => a.at - b.at)
     .map(({ name }) => name);

@@ -8,7 +8,7 @@ import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
 import { findWorkArea } from '../apply/work-area.ts';
-import { CASE_EVIDENCE, CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
+import { CASE_BACKUPS, CASE_COPIES, CASE_EVIDENCE, CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
 import { LOSS_TIME_FILE, MEMBERS_FILE, REHEARSAL_FILE } from '../case/case-results.ts';
 import { RUN_FILE } from './run-record.ts';
 
@@ -207,7 +207,8 @@ function namesIn(caseDir: string, problems: string[]): TreeName[] {
   try {
     if (REAL_FILES.facts(caseDir)?.kind !== 'directory') return [];
     const all = listFiles(caseDir);
-    if (!all.some((file) => file.path === RUN_FILE)) return all;
+    const isData = (name: string): boolean => [CASE_COPIES, CASE_BACKUPS].includes(name.split('/')[0] ?? '');
+    if (!all.some((file) => file.path === RUN_FILE)) return all.filter((file) => !isData(file.path));
     // The other folders of a run hold copies of the data, for which the plan has digests.
     return all.filter(({ path: name }) => name !== RUN_PAGE && ['.', CASE_EVIDENCE].includes(path.dirname(name)));
   } catch (error) {

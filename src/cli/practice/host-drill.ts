@@ -1,0 +1,159 @@
+import { randomBytes } from 'node:crypto';
+import { EXIT, InspectorError } from '../../engine/errors.ts';
+import type { LiveCluster } from '../../engine/live/cluster.ts';
+import { formatCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { finding } from '../../engine/model/finding.ts';
+import { showList } from '../../engine/model/measure-words.ts';
+import type { DrillOptions } from '../../engine/workflows/drill/run.ts';
+import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
+import type { DrillSource } from '../../engine/workflows/drill/source.ts';
+import {
+  type DrillHostOptions,
+  DrillHosts,
+  findAllServers,
+  refuseOtherHosts,
+} from '../../engine/workflows/drill/staging/drill-hosts.ts';
+import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
+import { findUnfinishedDrill, HostJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
+import { planHostDrill, refuseOnHosts } from '../../engine/workflows/drill/staging/host-plan.ts';
+import { tryKey } from '../../engine/workflows/drill/staging/staging-plan.ts';
+import { newSeed } from '../../engine/workflows/drill/traffic.ts';
+import { claimCluster } from '../../engine/workflows/upgrade/claim.ts';
+import type { Answer } from '../frame/base-command.ts';
+import { consentTo, executeFlags, PartlyDoneError } from '../frame/change-command.ts';
+import { showOnStderr } from '../frame/output-options.ts';
+import { hostDrillScreen } from '../render/drill.ts';
+import { head, paragraphs } from '../render/screen.ts';
+
+export interface HostDrillRequest {
+  readonly options: DrillHostOptions;
+  readonly history: string;
+  readonly confirm: string | undefined;
+  /** The command as it was given, without `--execute`. */
+  readonly command: ToolCommand<'drill run'>;
+  /** The preview of `recover run` for the same hosts. */
+  readonly recoverCommand: ToolCommand<'recover run'>;
+  readonly isQuiet: boolean;
+}
+
+/** The answer of a preview while an earlier drill still has to be put right. */
+export interface InterruptedDrill {
+  readonly state: 'interrupted';
+  readonly hosts: readonly string[];
+}
+
+type Work<T> = (source: DrillSource, staging: NonNullable<DrillOptions['staging']>) => Promise<T>;
+
+/** Shows what a drill would do on the hosts, and changes nothing. */
+export async function previewHostDrill(
+  source: DrillSource,
+  { options, history, confirm, command }: HostDrillRequest,
+): Promise<Answer<HostDrillPlan | InterruptedDrill>> {
+  const scenario = scenarioNamed(source.file.scenario);
+  refuseOnHosts(scenario);
+  const earlier = findUnfinishedDrill(history);
+  if (earlier !== null) {
+    refuseOtherHosts(earlier, options);
+    const message = `an earlier drill on ${showList(earlier)} is still running, or was interrupted`;
+    const fix = 'With --execute, the cluster is first brought back to full strength';
+    return {
+      data: { state: 'interrupted', hosts: earlier },
+      findings: [finding('still-down', 'error', message, { fix })],
+      findingsDecide: false,
+      exits: [EXIT.partial],
+      next: [withFlags(command, { execute: true })],
+      screen: (style) => [...head(style, 'UNFINISHED', message, ''), ...paragraphs(style, [['next', fix]])],
+    };
+  }
+  const seed = source.file.seed ?? newSeed();
+  const servers = await findAllServers(options.hosts, options.hints);
+  const { plan } = await planHostDrill(servers, scenario, { ...source.file, seed }, '<run>', options);
+  await consentTo({
+    execute: false,
+    confirm,
+    clusterId: plan.clusterId,
+    isLab: false,
+    severe: null,
+    preview: () => [],
+  });
+  return {
+    data: plan,
+    // The seed makes the drill choose the hosts that were shown.
+    next: [withFlags(command, { seed, ...executeFlags(plan.clusterId, true) })],
+    screen: (style) => hostDrillScreen(plan, true, style),
+  };
+}
+
+/**
+ * Locks the hosts, puts right what an earlier drill has left, asks for the cluster's id, and then calls `work`.
+ * @param onJournal Receives the journal before any host is changed.
+ */
+export async function onHosts<T>(
+  source: DrillSource,
+  work: Work<T>,
+  request: HostDrillRequest,
+  onJournal: (journal: HostJournal) => void,
+): Promise<T> {
+  refuseOnHosts(scenarioNamed(source.file.scenario));
+  const journal = new HostJournal(request.history);
+  try {
+    const hosts = await DrillHosts.open(request.options, journal);
+    onJournal(journal);
+    try {
+      await hosts
+        .finishEarlier((line) => showOnStderr(() => [line]))
+        .catch((error: unknown) => {
+          throw journal.changes() === null ? error : notPutRight(error, request);
+        });
+      return await planAndRun(source, hosts, work, request);
+    } finally {
+      await hosts.release();
+    }
+  } finally {
+    journal.close();
+  }
+}
+
+function notPutRight(error: unknown, { command, recoverCommand }: HostDrillRequest): unknown {
+  if (!(error instanceof InspectorError) || error.exitCode === EXIT.usage) return error;
+  return new PartlyDoneError(
+    `an earlier drill could not be put right: ${error.message}`,
+    'Fix that and run the same command again, or let recover run show what the hosts hold',
+    { cause: error, next: [withFlags(command, { execute: true }), recoverCommand] },
+  );
+}
+
+async function planAndRun<T>(
+  source: DrillSource,
+  hosts: DrillHosts,
+  work: Work<T>,
+  request: HostDrillRequest,
+): Promise<T> {
+  const { options, confirm, isQuiet } = request;
+  const { journal } = hosts;
+  const runId = `drill-${new Date().toISOString().slice(0, 10)}-${randomBytes(3).toString('hex')}`;
+  const file = { ...source.file, seed: source.file.seed ?? newSeed() };
+  const { plan, list } = await planHostDrill(hosts.servers, scenarioNamed(file.scenario), file, runId, options);
+  const { clusterId, product: kind } = plan;
+  if (!isQuiet) showOnStderr((style) => hostDrillScreen(plan, false, style));
+  const severe = `the drill ${plan.isRecovery ? 'takes this cluster down and rebuilds it' : 'stops members of this cluster'}`;
+  await consentTo({ execute: true, confirm, clusterId, isLab: false, severe, preview: () => [] });
+  const routes: LiveCluster[] = [];
+  try {
+    journal.add({ event: 'begin', runId, hosts: plan.hosts.map(({ host }) => host) });
+    await hosts.live(async (cluster) => {
+      await tryKey(cluster, plan.prefix ?? '');
+      journal.noteKeys({ kind, clusterId, runId, prefix: plan.prefix ?? '', upTo: 0 });
+      await claimCluster(cluster, runId);
+    });
+    for (const server of hosts.servers) routes.push(await options.access.open([server]));
+    const confirmed = executeFlags(clusterId, true);
+    const command = formatCommand(withFlags(request.command, { execute: true }));
+    const recoverCommand = formatCommand(withFlags(request.recoverCommand, confirmed));
+    return await work({ ...source, file }, { hosts, plan, list, routes, runId, command, recoverCommand });
+  } finally {
+    await Promise.all(routes.map((route) => route.close()));
+    // The drill normally removes its keys itself. This covers a drill that never began.
+    if (journal.changes() === null) await hosts.removeKeys();
+  }
+}

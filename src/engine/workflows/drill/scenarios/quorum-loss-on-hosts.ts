@@ -1,0 +1,120 @@
+import { NO_SERVICE } from '../../../model/drill-names.ts';
+import { showDuration, showList } from '../../../model/measure-words.ts';
+import { audit } from '../finish.ts';
+import type { ScenarioResult } from '../scenario.ts';
+import type { HostStage } from '../stage/host-stage.ts';
+import { InterruptedError } from '../stage/stage.ts';
+
+const SERVED_MS = 120_000;
+const READ_MS = 60_000;
+/** How long the clients write to the remaining members before the next one is killed. */
+const BETWEEN_KILLS_MS = 1000;
+
+interface Loss {
+  readonly dead: readonly string[];
+  readonly isLeaderFirst: boolean;
+  readonly firstAt: number;
+  readonly lostAt: number;
+}
+
+/** Kills the majority of the operator's own cluster, sets its data aside, and recovers with `recover run`. */
+export async function loseQuorumOnHosts(stage: HostStage): Promise<ScenarioResult> {
+  const { recorder, file, members } = stage;
+  const { dead, isLeaderFirst, firstAt, lostAt } = await recorder.phase('lose the majority', () => killMajority(stage));
+  const atOnce = file.kill === 'at-once';
+  const broken =
+    `The servers on ${showList(dead)}, a majority of ${members.length}, were killed with SIGKILL under load, ` +
+    `${atOnce ? 'at once' : 'one after the other'}. ` +
+    'Their services were kept from restarting, and their data was set aside as if the disks were lost.';
+  const survivors = members.filter((id) => !dead.includes(id));
+  await recorder.phase('set data aside', () => stage.setAside(dead));
+  const unseen = await findUnseenWrites(stage, survivors);
+  stage.traffic.disregard(unseen);
+
+  const beganAt = stage.nowMs();
+  const { report, page } = await stage.recover().catch((error: unknown) => putBack(stage, error, broken, beganAt));
+  const wholeAt = stage.nowMs();
+  const servedAt = await stage.acknowledgedAfter(file.reopen === 'after-grow' ? wholeAt : beganAt, SERVED_MS);
+  const [from, to] = [
+    'the majority is lost',
+    `first acknowledged write${file.reopen === 'after-grow' ? ' at full strength' : ''}`,
+  ];
+  recorder.brackets.push({ name: NO_SERVICE, fromMs: lostAt, toMs: servedAt, fromEvent: from, toEvent: to });
+  await stage.waitUntilHealthy();
+  for (const { name, ok, detail } of page.checks) recorder.check(name, ok, detail);
+  const isRehearsed = report.events.some(({ step, status }) => step === 'rehearse' && status === 'done');
+  return {
+    rto: { ms: servedAt - lostAt, from, to },
+    election: atOnce || !isLeaderFirst ? null : stage.election(firstAt, 'the leader killed', lostAt),
+    decision: page.decision,
+    beyondReach: await keepLost(stage, unseen),
+    broken,
+    done:
+      `While the clients kept trying, recover run rebuilt the cluster from ${report.source} and added the other hosts. ` +
+      `All ${members.length} voters were healthy ${showDuration(wholeAt - lostAt)} after the loss. ` +
+      'The earlier data is still on each host; the steps below say where.',
+    proven:
+      'The cluster can be rebuilt from a minority with one command, and every acknowledged write that the survivor held is still there.',
+    notTested: [
+      'The recovery began at once, so the time that people need to notice and to decide is not included.',
+      'No machine or network failed, and no new host had to be set up.',
+      ...(isRehearsed ? [] : ['The recovery was not rehearsed on a copy first.']),
+    ].join(' '),
+  };
+}
+
+async function killMajority(stage: HostStage): Promise<Loss> {
+  const leader = await stage.leader();
+  const dead = stage.victims.toSorted((a, b) => Number(b === leader) - Number(a === leader));
+  const killedAt: number[] = [];
+  for (const ids of stage.file.kill === 'at-once' ? [dead] : dead.map((id) => [id])) {
+    if (killedAt.length > 0) {
+      await stage.leader(SERVED_MS);
+      await stage.acknowledgedAfter(stage.nowMs(), SERVED_MS);
+      await stage.pause(BETWEEN_KILLS_MS);
+    }
+    killedAt.push(await stage.kill(ids));
+  }
+  const lostAt = stage.recorder.setZero(killedAt.at(-1) ?? 0, 'the majority is lost');
+  return { dead, isLeaderFirst: dead[0] === leader, firstAt: killedAt[0] ?? 0, lostAt };
+}
+
+/**
+ * The acknowledged writes (`key mark`) that no survivor has applied. They can exist only after a kill at once, since the
+ * last majority before a kill one by one needs a survivor.
+ */
+async function findUnseenWrites(stage: HostStage, survivors: readonly string[]): Promise<Set<string>> {
+  if (stage.file.kill !== 'at-once') return new Set();
+  const states = await Promise.all(survivors.map((id) => stage.ask(id)));
+  const held = Math.max(...states.map(({ revision, index }) => revision ?? index ?? Number.POSITIVE_INFINITY));
+  const unseen = stage.traffic.writes.filter(({ outcome, revision }) => outcome === 'ok' && revision > held);
+  return new Set(unseen.map(({ key, mark }) => `${key} ${mark}`));
+}
+
+/** Most of those writes were in a survivor's log all the same. Returns the ones that were not. */
+async function keepLost(stage: HostStage, unseen: ReadonlySet<string>): Promise<Set<string>> {
+  if (unseen.size === 0) return new Set();
+  const state = await stage.readAll(READ_MS);
+  return new Set([...unseen].filter((write) => state?.has(write.slice(0, write.indexOf(' '))) !== true));
+}
+
+/** Brings the original members back after a failed recovery, checks their data, and fails the drill. */
+async function putBack(stage: HostStage, error: unknown, broken: string, beganAt: number): Promise<never> {
+  if (error instanceof InterruptedError) throw error;
+  const { recorder, traffic } = stage;
+  const reason = `the recovery failed: ${(error as Error).message}`;
+  await traffic.stop();
+  const isBack = await recorder.phase('put back', () => stage.putBack());
+  const outcome = isBack
+    ? 'The original members were put back on their original data, and are healthy.'
+    : 'The original members could not be put back, so the cluster still needs attention.';
+  stage.story = { broken, done: `The drill tried recover run, and ${reason}. ${outcome}` };
+  const state = isBack ? await stage.readAll(READ_MS).catch(() => null) : null;
+  if (state !== null) {
+    const before = traffic.writes.filter(({ endedAt }) => endedAt < beganAt);
+    const { acknowledged, lost } = audit(before, state);
+    const detail = `${acknowledged - lost.length} of ${acknowledged}`;
+    recorder.check('the original members have every write from before the loss', lost.length === 0, detail);
+  }
+  throw new Error(reason, { cause: error });
+}

@@ -1,0 +1,260 @@
+import fs from 'node:fs';
+import { CheckFailedError, InspectorError, PartialError, UsageError } from '../../../errors.ts';
+import { measureData, setDataAside, undoDataChange } from '../../../hosts/data.ts';
+import type { Host } from '../../../hosts/host.ts';
+import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import type { MemberList } from '../../../live/member-list.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { RunReport, Situation } from '../../../model/run-report.ts';
+import { waitUntil } from '../../../system/wait.ts';
+import type { ClusterAccess } from '../../hosts/access.ts';
+import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
+import { findServers } from '../../hosts/usable-servers.ts';
+import { startServers } from '../../hosts/join.ts';
+import { operatorName } from '../../recover/plan/operator.ts';
+import { settleAll } from '../../recover/run/disks.ts';
+import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
+import { undoRun } from '../../recover/run/undo.ts';
+import type { HostJournal } from './host-journal.ts';
+import { removeDrillKeys } from './staging-keys.ts';
+
+const ASK_MS = 5000;
+const START_MS = 180_000;
+
+export type DrillHostOptions = Pick<
+  RunOptions,
+  'hosts' | 'hints' | 'access' | 'tool' | 'keys' | 'rehearsal' | 'unsealCommand' | 'authorityKey' | 'onWait'
+>;
+
+/** Changes the hosts of a drill. Every change is in the journal before it is made, so it can always be taken back. */
+export class DrillHosts {
+  private constructor(
+    readonly options: DrillHostOptions,
+    readonly journal: HostJournal,
+    private lock: HostLock,
+    public servers: readonly HostServer[] = [],
+  ) {}
+
+  /** Locks the hosts and finds their servers. @throws {RefusedError} `hosts-locked`. */
+  static async open(options: DrillHostOptions, journal: HostJournal): Promise<DrillHosts> {
+    const hosts = new DrillHosts(options, journal, await lockFor(options));
+    try {
+      await hosts.findServers();
+    } catch (error) {
+      await hosts.release();
+      throw error;
+    }
+    return hosts;
+  }
+
+  release(): Promise<void> {
+    return this.lock.release();
+  }
+
+  server(name: string): HostServer {
+    const found = this.servers.find(({ host }) => host.name === name);
+    if (found === undefined) throw new Error(`${name} is not a host of the drill`);
+    return found;
+  }
+
+  async live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
+    const cluster = await this.options.access.open(this.servers);
+    return work(cluster).finally(() => cluster.close());
+  }
+
+  async stop(name: string, how: 'stop' | 'kill'): Promise<void> {
+    this.journal.add({ event: 'stop', hosts: [name] });
+    await this.server(name).service[how]();
+  }
+
+  start(names: readonly string[]): Promise<void> {
+    const { access, unsealCommand, onWait: progress } = this.options;
+    const servers = names.map((name) => this.server(name));
+    return startServers(servers, { access, unsealCommand, progress, timeoutMs: START_MS });
+  }
+
+  /** Returns where the data is now. */
+  async setAside(name: string, runId: string): Promise<string | null> {
+    const { service, data } = this.server(name);
+    if (await service.isRunning())
+      throw new CheckFailedError(`something has started ${service.title} on ${name} again`, '');
+    this.journal.add({ event: 'aside', hosts: [name] });
+    return (await setDataAside(data, runId)).keptIn;
+  }
+
+  /** Recovers as `recover run` does. @throws {InspectorError} Unless the cluster ends at full strength. */
+  async recover(runId: string, onEvent: RunOptions['onEvent']): Promise<RunReport> {
+    this.journal.add({ event: 'recovering' });
+    const report = await this.run(this.journal.caseDir(runId), ['recover'], onEvent);
+    this.journal.add({ event: 'settled' });
+    return report;
+  }
+
+  /** Whether every host has a healthy voter of one cluster. */
+  async isHealthy(): Promise<boolean> {
+    if ((await this.countServing()) < this.servers.length) return false;
+    const list = await unlessFailed(listMembers(this.servers, this.options.access));
+    const voters = list?.members.filter(({ role, healthy }) => role === 'voter' && healthy) ?? [];
+    return list?.leader != null && voters.length === this.servers.length && voters.length === list.members.length;
+  }
+
+  /** Waits until the cluster is healthy, after which nothing has to be taken back. @throws {PartialError} */
+  async settle(): Promise<void> {
+    if ((await waitUntil(() => this.isHealthy(), { timeoutMs: START_MS, intervalMs: 250 })) === null)
+      throw new PartialError(`the servers run, but the cluster is not healthy after ${START_MS / 1000} s`, '');
+    this.journal.add({ event: 'settled' });
+  }
+
+  /** Brings the original members back, on their original data. Returns where newer data was set aside. */
+  async putBack(): Promise<string[]> {
+    const changes = this.journal.changes();
+    if (changes === null) return [];
+    await this.renewLock();
+    const keptIn = await this.restoreData();
+    await this.start(changes.hosts);
+    await this.settle();
+    return keptIn;
+  }
+
+  /**
+   * Finishes what a drill has left that was killed. Anything may have happened since, so what the hosts show now decides:
+   * a cluster that serves is never replaced by older data.
+   * @throws {UsageError} If that drill ran on other hosts.
+   */
+  async finishEarlier(tell: (line: string) => void): Promise<void> {
+    const hosts = this.journal.unfinished();
+    if (hosts === null) return;
+    refuseOtherHosts(hosts, this.options);
+    const changes = this.journal.changes();
+    if (changes !== null && (await this.isHealthy())) this.journal.add({ event: 'settled' });
+    else if (changes?.setAside.length === 0) {
+      tell(`An earlier drill was interrupted. Starting ${showList(changes.stopped)} ...`);
+      await this.putBack();
+    } else if (changes !== null) {
+      const caseDir = this.journal.caseDir(changes.runId);
+      if (!changes.isPuttingBack && (await this.countServing()) > 0) {
+        tell('An earlier drill was interrupted, and its cluster serves again. Adding the missing members ...');
+        await this.run(caseDir, ['healthy', 'start', 'replace']);
+      } else {
+        tell('An earlier drill was interrupted. Putting the original members back ...');
+        if (!changes.isRecovering && !changes.isPuttingBack) await this.refuseNewData(changes.setAside, caseDir);
+        await this.restoreData();
+        // The survey proves that the hosts still hold one history, before their servers meet.
+        await this.run(`${caseDir}.start`, ['healthy', 'start']);
+        fs.rmSync(`${caseDir}.start`, { recursive: true, force: true });
+      }
+      await this.settle();
+    }
+    const problem = await this.removeKeys();
+    if (problem !== null) throw new PartialError(`the keys of an earlier drill cannot be removed: ${problem}`, '');
+    tell('The cluster is at full strength, and the keys of the earlier drill are removed.');
+  }
+
+  /** Returns the reason if that fails. */
+  async removeKeys(count?: number): Promise<string | null> {
+    if (this.journal.keys() === null) return null;
+    return this.live((cluster) => removeDrillKeys(cluster, this.journal, count)).catch((error: unknown) => {
+      if (error instanceof InspectorError) return error.message;
+      throw error;
+    });
+  }
+
+  /** If the recovery cannot be undone, nothing else is: an old member must never meet the rebuilt cluster. */
+  private async restoreData(): Promise<string[]> {
+    const { runId = '', setAside = [], isRecovering = false } = this.journal.changes() ?? {};
+    if (setAside.length === 0) return [];
+    const { hosts, hints } = this.options;
+    this.journal.add({ event: 'putting-back' });
+    const caseDir = this.journal.caseDir(runId);
+    const undone = isRecovering ? (await undoRun({ caseDir, hosts, hints, isLocked: true })).hosts : [];
+    await this.findServers();
+    const own = await settleAll(
+      setAside.map(async (host) => {
+        const { service, data } = this.server(host);
+        await service.stop();
+        return { host, keptIn: [(await undoDataChange(data, runId)).keptIn ?? []].flat() };
+      }),
+    );
+    return [...undone, ...own].flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`));
+  }
+
+  /** Data on a host that the drill has emptied was put there by someone else, unless the drill was killed halfway. */
+  private async refuseNewData(names: readonly string[], caseDir: string): Promise<void> {
+    const { runId = '' } = this.journal.changes() ?? {};
+    for (const name of names) {
+      const { data, service } = this.server(name);
+      if (!(await service.isRunning())) await setDataAside(data, runId);
+      if ((await measureData(data)).files > 0)
+        throw new PartialError(`${name} has got new data since the drill in ${caseDir} set its old data aside`, '');
+    }
+  }
+
+  private async run(
+    caseDir: string,
+    expected: readonly Situation[],
+    onEvent?: RunOptions['onEvent'],
+  ): Promise<RunReport> {
+    const prepared = await prepareRun({ ...this.options, caseDir, onEvent, isLocked: true });
+    try {
+      if (prepared.conflict !== null) throw prepared.conflict;
+      const { situation, summary } = prepared.preview;
+      if (!expected.includes(situation))
+        throw new CheckFailedError(`recover run found another situation than the drill expects: ${summary}`, '');
+      const report = await prepared.execute();
+      const { healthy, wanted } = report.voters;
+      if (report.state !== 'done')
+        throw new CheckFailedError(`recover run ended with ${healthy} of ${wanted} voters`, '');
+      await this.findServers();
+      return report;
+    } finally {
+      await prepared.release();
+    }
+  }
+
+  private async countServing(): Promise<number> {
+    const states = await Promise.all(this.servers.map((server) => this.options.access.ask(server, ASK_MS)));
+    return states.filter(({ state }) => state === 'serving').length;
+  }
+
+  /** A recovery and its undo change the settings. */
+  private async findServers(): Promise<void> {
+    this.servers = await findAllServers(this.options.hosts, this.options.hints);
+  }
+
+  /** The lock ends with a dropped connection, which may be why the drill has to be taken back. */
+  private async renewLock(): Promise<void> {
+    try {
+      this.lock.check();
+    } catch {
+      await this.lock.release();
+      this.lock = await lockFor(this.options);
+    }
+  }
+}
+
+/** A drill needs every host. @throws {InspectorError} For the first one that cannot be used. */
+export async function findAllServers(hosts: readonly Host[], hints: ServerHints): Promise<readonly HostServer[]> {
+  const { servers, unusable } = await findServers(hosts, hints);
+  if (unusable[0] !== undefined) throw unusable[0].error;
+  return servers;
+}
+
+export async function listMembers(servers: readonly HostServer[], access: ClusterAccess): Promise<MemberList> {
+  const cluster = await access.open(servers);
+  return cluster.memberList({ timeoutMs: 2 * ASK_MS }).finally(() => cluster.close());
+}
+
+function lockFor({ hosts, onWait: progress }: DrillHostOptions): Promise<HostLock> {
+  return lockHosts(hosts, `${operatorName()}, drill run`, { progress });
+}
+
+/** @throws {UsageError} If an unfinished drill ran on other hosts than these. */
+export function refuseOtherHosts(earlier: readonly string[], { hosts }: Pick<DrillHostOptions, 'hosts'>): void {
+  if (earlier.length === hosts.length && hosts.every(({ name }) => earlier.includes(name))) return;
+  throw new UsageError(
+    `an earlier drill on ${showList(earlier)} was interrupted`,
+    'Run the drill on those hosts again to put them right, or use another --history',
+  );
+}

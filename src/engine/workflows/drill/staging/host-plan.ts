@@ -1,0 +1,147 @@
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { unknownServiceError } from '../../../hosts/command-service.ts';
+import { measureData } from '../../../hosts/data.ts';
+import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { commandText } from '../../../model/command.ts';
+import { counted, showList, showSize } from '../../../model/measure-words.ts';
+import type { ClusterAccess } from '../../hosts/access.ts';
+import type { HostServer } from '../../hosts/find-server.ts';
+import { checkNewIdentity } from '../../hosts/join.ts';
+import type { RunOptions } from '../../recover/run/run.ts';
+import type { DrillFile } from '../drill-file.ts';
+import { writesKeys } from '../engines.ts';
+import type { Scenario } from '../scenario.ts';
+import { catalogue } from '../scenarios/index.ts';
+import { orderVoters, planStaging, refuseUnhealthy } from './staging-plan.ts';
+import { STAGING_PREFIX } from './staging-keys.ts';
+import { listMembers } from './drill-hosts.ts';
+import type { HostDrillPlan } from './host-drill-plan.ts';
+
+const ASK_MS = 10_000;
+
+/** @throws {UsageError} When the drill needs faults that only a practice cluster has. */
+export function refuseOnHosts(scenario: Scenario): void {
+  const isSuitable = ({ stops, onHosts }: Scenario): boolean => stops !== undefined || onHosts !== undefined;
+  if (isSuitable(scenario)) return;
+  const suitable = catalogue().flatMap((other) => (isSuitable(other) ? [other.name] : []));
+  throw new UsageError(
+    `${scenario.name} does not run on your own hosts; these drills do: ${suitable.join(', ')}`,
+    'Choose one of them, or leave out --host to run this drill on a practice cluster',
+  );
+}
+
+/**
+ * Checks that the hosts are exactly the voters of one healthy cluster, and that the drill can bring it back. It changes
+ * nothing.
+ * @throws {RefusedError} `no-leader`, `not-settled`, `margin-lost`, `alarm` or `no-space`.
+ * @throws {UsageError} If hosts and members do not match, or a service cannot be controlled.
+ */
+export async function planHostDrill(
+  servers: readonly HostServer[],
+  scenario: Scenario,
+  file: DrillFile & { readonly seed: string },
+  runId: string,
+  options: Pick<RunOptions, 'access' | 'authorityKey'>,
+): Promise<{ plan: HostDrillPlan; list: MemberList }> {
+  const { product } = servers[0] as HostServer;
+  const isRecovery = scenario.stops === undefined;
+  if (isRecovery && !writesKeys(product.name))
+    throw new UsageError(
+      `${scenario.name} counts lost writes, and a drill writes nothing to ${product.title}`,
+      'Run failover or majority-stop on these hosts',
+    );
+  const found = await listMembers(servers, options.access);
+  refuseUnhealthy(found);
+  const hosts = await matchMembers(servers, found, options.access);
+  const list = {
+    ...found,
+    members: found.members.map((member) => ({
+      ...member,
+      name: hosts.find(({ id }) => id === member.id)?.row.host ?? '',
+    })),
+  };
+  for (const server of servers) await refuseUncontrolled(server);
+  const { seed, load } = file;
+  const order = orderVoters(list, seed);
+  const shared = {
+    state: 'preview',
+    scenario: scenario.name,
+    product: product.name,
+    clusterId: list.clusterId,
+    hosts: hosts.map(({ row }) => row),
+    isRecovery,
+    order,
+    prefix: writesKeys(product.name) ? `${STAGING_PREFIX}${runId}/` : null,
+    rate: load.rate,
+  } as const;
+  if (!isRecovery) {
+    const { steps } = planStaging({ kind: product.name }, list, scenario, { load, runId, seed });
+    return { list, plan: { ...shared, steps, risks: [] } };
+  }
+  if (servers.length < scenario.nodes)
+    throw new UsageError(
+      `${scenario.name} needs ${scenario.nodes} members, and this cluster has ${servers.length}`,
+      'Run quorum-loss-3, which takes the majority of any cluster away',
+    );
+  await Promise.all(servers.map(refuseFullDisk));
+  const warnings = await Promise.all(servers.map((server) => checkNewIdentity(server, options)));
+  const members = [...new Set([nameOf(list, list.leader ?? ''), ...order])].slice(0, Math.ceil(order.length / 2));
+  const risks = [...new Set(warnings.filter((text) => text !== null))];
+  return { list, plan: { ...shared, steps: [{ stops: 'majority', members }], risks } };
+}
+
+/** Finds the member of each host. A member without a host could not be stopped before the cluster is rebuilt. */
+async function matchMembers(servers: readonly HostServer[], list: MemberList, access: ClusterAccess) {
+  const states = await Promise.all(servers.map((server) => access.ask(server, ASK_MS)));
+  const nameAll = 'Name the host of every member, and no other, with --host';
+  const matched = servers.map((server, at) => {
+    const { host, data, service } = server;
+    const { state, problem, memberId, name, clusterId, version } = states[at] as (typeof states)[number];
+    if (state !== 'serving')
+      throw new RefusedError(
+        'not-settled',
+        `the server on ${host.name} does not serve (${problem ?? state})`,
+        `Check the cluster first: ${commandText('doctor')}`,
+      );
+    const member = list.members.find((each) => (memberId === null ? each.name === name : each.id === memberId));
+    if (member?.role !== 'voter' || (clusterId !== null && clusterId !== list.clusterId))
+      throw new UsageError(`the server on ${host.name} is not a voter of cluster ${list.clusterId}`, nameAll);
+    const row = {
+      host: host.name,
+      member: nameOf(list, member.id),
+      address: access.endpoint(server),
+      dataDir: data.dataDir,
+      version: version ?? member.version,
+      found: member.isLeader ? 'leader' : 'follower',
+      role: null,
+      service: service.title,
+    };
+    return { id: member.id, row };
+  });
+  const left = list.members.filter(({ id }) => matched.every((host) => host.id !== id));
+  if (left.length > 0)
+    throw new UsageError(`no host is named for ${showList(left.map(({ id }) => nameOf(list, id)))}`, nameAll);
+  if (matched.length > list.members.length)
+    throw new UsageError(`${matched.length} hosts are named for ${counted(list.members.length, 'member')}`, nameAll);
+  return matched;
+}
+
+async function refuseUncontrolled({ host, service }: HostServer): Promise<void> {
+  if (service.kind === 'unknown') throw unknownServiceError(host, service.title);
+  if (!(await service.isRunning()))
+    throw new UsageError(
+      `the server on ${host.name} answers, but ${service.title} does not run there, so the drill could not stop it`,
+      'Name the settings of the running server with --from',
+    );
+}
+
+/** Each host keeps its old data beside the new. */
+async function refuseFullDisk({ host, data }: HostServer): Promise<void> {
+  const { bytes, freeBytes } = await measureData(data);
+  if (freeBytes < bytes)
+    throw new RefusedError(
+      'no-space',
+      `${data.dataDir} on ${host.name} has ${showSize(freeBytes)} free, and a second copy of its data needs ${showSize(bytes)}`,
+      'Free some space there, for example the data that earlier drills have set aside',
+    );
+}
