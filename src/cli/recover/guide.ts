@@ -1,5 +1,6 @@
 import { DeclinedError, InspectorError } from '../../engine/errors.ts';
 import { commandText } from '../../engine/model/command.ts';
+import { asSentence } from '../../engine/model/measure-words.ts';
 import type { LiveFlagValues } from '../cluster/live-flags.ts';
 import type { HostFlagValues } from '../flags/hosts.ts';
 import { promptFor } from '../frame/change-command.ts';
@@ -36,7 +37,7 @@ export async function askForHosts(): Promise<string[]> {
 }
 
 export async function askForService(why: string): Promise<Pick<HostFlagValues, 'service-stop' | 'service-start'>> {
-  writeError(`${escapeControl(why.charAt(0).toUpperCase() + why.slice(1))}.\n`);
+  writeError(`${escapeControl(asSentence(why))}\n`);
   return {
     'service-stop': await demand('Command that stops it, as root:'),
     'service-start': await demand('Command that starts it, as root:'),

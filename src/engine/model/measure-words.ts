@@ -44,3 +44,9 @@ export function parseDuration(text: string): number {
 export function counted(count: number, single: string, many = `${single}s`): string {
   return `${count} ${count === 1 ? single : many}`;
 }
+
+/** Turns the message of an error into a sentence that can stand alone. A host's name at its start keeps its spelling. */
+export function asSentence(text: string, names: readonly string[] = []): string {
+  const start = names.some((name) => text.startsWith(name)) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+  return start.endsWith('.') ? start : `${start}.`;
+}

@@ -1,6 +1,6 @@
 import { type InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import { toleranceOf } from '../../../live/member-list.ts';
-import { counted, showList } from '../../../model/measure-words.ts';
+import { asSentence, counted, showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 import { NoSourceError } from '../plan/refusals.ts';
@@ -441,7 +441,7 @@ class Chooser {
     return {
       ...NO_COURSE,
       situation: 'conflict',
-      summary: `${reason.charAt(0).toUpperCase()}${reason.slice(1).replace(/\.$/, '')}.`,
+      summary: asSentence(reason, names(this.hosts)),
       hosts: this.hosts.map((host) => ({ host, action: 'keep', found: this.describe(host) })),
       conflict,
     };
