@@ -108,19 +108,7 @@ export function systemdService(
         { ...POLLING, timeoutMs: limits.startMs },
       );
       if (outcome === 'started') return;
-      // systemd's own lines about the unit say only that it failed.
-      const lines = ((await readLog(400, since)) ?? '').split('\n');
-      const own = lines.filter(
-        (line) =>
-          !/^(?:Start|Stopp|Failed to start )/.test(line) &&
-          (!line.startsWith(`${unit}: `) || line.includes('Failed at step')),
-      );
-      throw serviceFailure(
-        host,
-        unit,
-        'start',
-        reasonInLog(own.join('\n')) ?? reasonInLog(lines.join('\n')) ?? `it is ${state.summary}`,
-      );
+      throw serviceFailure(host, unit, 'start', reasonInLog(await readLog(400, since)) ?? `it is ${state.summary}`);
     },
   };
 }

@@ -81,6 +81,10 @@ describe('the reason in a log', () => {
     assert.equal(reasonInLog(log), 'failed to parse a.hcl: 1 error occurred: invalid config key bogus');
   });
 
+  it('is not a line of systemd, if the server has said something', () => {
+    assert.equal(reasonInLog("no such user\netcd.service: Failed with result 'exit-code'.\n"), 'no such user');
+  });
+
   it('is the fatal line, without its JSON and its stack', () => {
     const log =
       '{"level":"warn","msg":"failed to dial"}\n{"level":"fatal","msg":"no wal","error":"denied"}\n\tmain.go:1 error\nexit';

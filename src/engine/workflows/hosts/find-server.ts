@@ -91,7 +91,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
   const note = async (): Promise<void> => {
     const unit = detected.kind === 'systemd' ? detected.title : null;
     if (service.kind !== 'unknown' && ('command' in source || unit !== null))
-      await writeNote(host, kind, { notedAt: Date.now(), source, unit, user: owner ?? 'root' });
+      await writeNote(host, kind, { notedAt: Date.now(), dataDir: facts.dataDir, source, unit, user: owner ?? 'root' });
   };
   return {
     host,

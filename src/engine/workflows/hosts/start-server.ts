@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { CheckFailedError, UnreachableError } from '../../errors.ts';
+import { reasonInLog } from '../../hosts/server-log.ts';
 import type { Connection } from '../../live/connection.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import type { Issuing, SealRules } from '../../live/join-rules.ts';
@@ -37,7 +38,6 @@ const UNSEAL_ATTEMPTS = 2;
 /** A server that refuses this tool, or says that it is no member, for this long will go on doing so. */
 const REJECTED_MS = 15_000;
 const LOG_LINES = 60;
-const REASON_LENGTH = 300;
 
 /** Returns a check for a polling loop, which asks the host at most twice a second. It throws a `ServerEndedError`. */
 export function watchProcess(server: HostServer): () => Promise<void> {
@@ -48,24 +48,12 @@ export function watchProcess(server: HostServer): () => Promise<void> {
     const isRunning = await service.isRunning();
     checkedAt = performance.now();
     if (isRunning) return;
-    const reason = findReason(await service.readLog(LOG_LINES));
+    const reason = reasonInLog(await service.readLog(LOG_LINES));
     throw new ServerEndedError(
       `${product.title} on ${host.name} ended after its start${reason === null ? '' : `: ${reason}`}`,
       `${reason === null ? `Read its log on ${host.name}. ` : ''}Correct the cause, and run the command again`,
     );
   };
-}
-
-/** The line of a log that most likely says why the server ended. A stack trace or a supervisor's lines may follow it. */
-export function findReason(log: string | null): string | null {
-  const lines = (log ?? '').split('\n').filter((line) => line.trim() !== '' && !/\bsystemd\[\d+\]:/.test(line));
-  const line =
-    lines.findLast((text) => /"level":"(?:fatal|panic)"|^panic: | [CF] \| /.test(text)) ??
-    lines.slice(-10).findLast((text) => /\b(?:error|refused|failed|fatal)\b/i.test(text)) ??
-    lines.at(-1);
-  if (line === undefined) return null;
-  const fields = [...line.matchAll(/"(?:msg|error)":"((?:[^"\\]|\\.)*)"/g)].map(([, text]) => text);
-  return (fields.length > 0 ? fields.join(': ') : line.trim()).slice(0, REASON_LENGTH);
 }
 
 /**

@@ -42,7 +42,9 @@ export interface Candidates {
 
 type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user'> & {
   readonly kinds: readonly ServerKind[];
-  readonly isNote?: boolean;
+
+  /** For a note: the data directory that the server had then. */
+  readonly notedDataDir?: string;
 };
 
 /** Reads everything that may describe a server. Call it inside `files.resolve`. */
@@ -52,10 +54,12 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
   for (const lead of [...serviceLeads(survey), ...processLeads(survey), ...usualLeads(survey)]) {
     try {
       const candidate = await follow(lead, survey);
-      if (candidate !== null) found.push(candidate);
+      // A note is out of date if the settings have been given another data directory since.
+      if (candidate !== null && candidate.facts.dataDir === (lead.notedDataDir ?? candidate.facts.dataDir))
+        found.push(candidate);
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
-      if (lead.isNote === true) continue;
+      if (lead.notedDataDir !== undefined) continue;
       const kind =
         lead.kinds.length === 1
           ? lead.kinds[0]
@@ -146,10 +150,10 @@ function processLeads({ inventory, processes, kinds, files, from }: Survey): Lea
   );
   const noted = inventory.notes
     .flatMap((text) => parseNote(text) ?? [])
-    .flatMap(({ source, unit, user }): Lead[] => {
+    .flatMap(({ source, unit, user, dataDir }): Lead[] => {
       const isThere = unit !== null && inventory.findUnit(unit) !== null;
       if ('file' in source && !isThere) return [];
-      return [{ source, rank: RANK.noted, unit: isThere ? unit : null, user, kinds, isNote: true }];
+      return [{ source, rank: RANK.noted, unit: isThere ? unit : null, user, kinds, notedDataDir: dataDir }];
     });
   return [...running, ...noted];
 }
@@ -210,8 +214,9 @@ export function identify(
   const variables = [...(origin.launch?.environment.keys() ?? [])];
   return (
     SERVER_KINDS.find(({ installation }) => installation.recognises(settings)) ??
-    SERVER_KINDS.find(({ program: { variablePrefix } }) =>
-      ['DATA_DIR', 'CONFIG_FILE'].some((name) => variables.includes(`${variablePrefix}${name}`)),
+    SERVER_KINDS.find(
+      ({ program: { variablePrefix } }) =>
+        variablePrefix !== null && variables.some((name) => name.startsWith(variablePrefix)),
     ) ??
     assumed ??
     null

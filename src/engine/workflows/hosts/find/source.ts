@@ -27,6 +27,7 @@ export type SettingsSource = { readonly file: string } | { readonly command: Sta
 /** What a host remembers about a server, because some of it cannot be found out once the process is gone. */
 export interface ServerNote {
   readonly notedAt: number;
+  readonly dataDir: string;
   readonly source: SettingsSource;
   readonly unit: string | null;
   readonly user: string;
