@@ -6,7 +6,8 @@ const MAX_REASON = 300;
 const FATAL = /\b(?:fatal|panic)\b| [CF] \| |^\s*==> .*(?:error|fail|must|cannot|invalid)/i;
 const TROUBLE = /error|fail|refused|cannot|denied|invalid|not found|no such|not defined|conflict|in use/i;
 /** systemd's own lines say only that a unit failed, unless it could not even run the program. */
-const OF_SYSTEMD = /^(?:Start(?:ing|ed) |Stopp(?:ing|ed) |Failed to start |\S+\.service: (?!Failed (?:at step|to )))/;
+const OF_SYSTEMD =
+  /\bsystemd\[\d+\]:|^(?:Start(?:ing|ed) |Stopp(?:ing|ed) |Failed to start |\S+\.service: (?!Failed (?:at step|to )))/;
 
 /** Picks the line of a log that most likely says why a server ended, and shortens it. */
 export function reasonInLog(log: string | null): string | null {
@@ -29,7 +30,7 @@ export function reasonInLog(log: string | null): string | null {
 /** Reduces a line of JSON to its message and its error. */
 function withoutFraming(line: string): string {
   const record: unknown = orElse(() => JSON.parse(line) as unknown, null);
-  if (!isRecord(record)) return line.replace(/^==> /, '');
+  if (!isRecord(record)) return line;
   const parts = ['msg', 'message', '@message', 'error'].map((key) => record[key]);
   return parts.filter((part) => typeof part === 'string').join(': ') || line;
 }

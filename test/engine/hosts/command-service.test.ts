@@ -78,7 +78,7 @@ describe("a service of the operator's commands", () => {
 describe('the reason in a log', () => {
   it('includes the error that a line announces', () => {
     const log = '==> failed to parse a.hcl: 1 error occurred:\n\t* invalid config key bogus\n';
-    assert.equal(reasonInLog(log), 'failed to parse a.hcl: 1 error occurred: invalid config key bogus');
+    assert.equal(reasonInLog(log), '==> failed to parse a.hcl: 1 error occurred: invalid config key bogus');
   });
 
   it('is not a line of systemd, if the server has said something', () => {

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { reasonInLog } from '../../../../src/engine/hosts/server-log.ts';
 import { issueMember, makeAuthority, reissueMember } from '../../../../src/engine/raft/adapters/certificates.ts';
-import { findReason } from '../../../../src/engine/workflows/hosts/start-server.ts';
 import { fitChanges } from '../../../../src/engine/workflows/membership/join-settings.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
@@ -16,13 +16,13 @@ describe('joining a host', () => {
   it('finds why a server ended, before a stack trace and the lines of its supervisor', () => {
     const fatal = '{"level":"fatal","msg":"discovery failed","error":"member count is unequal","stacktrace":"main"}';
     const supervisor = 'Dec 01 10:00:00 h systemd[1]: etcd.service: Failed with result exit-code';
-    assert.equal(findReason(`starting\n${fatal}\n${supervisor}\n`), 'discovery failed: member count is unequal');
+    assert.equal(reasonInLog(`starting\n${fatal}\n${supervisor}\n`), 'discovery failed: member count is unequal');
     assert.equal(
-      findReason('panic: tocommit(9) is out of range\n\ngoroutine 1:\n'),
+      reasonInLog('panic: tocommit(9) is out of range\n\ngoroutine 1:\n'),
       'panic: tocommit(9) is out of range',
     );
-    assert.equal(findReason('==> Error starting agent: bind\nExiting\n'), '==> Error starting agent: bind');
-    assert.equal(findReason(null), null);
+    assert.equal(reasonInLog('==> Error starting agent: bind\nExiting\n'), '==> Error starting agent: bind');
+    assert.equal(reasonInLog(null), null);
   });
 
   for (const algorithm of [['rsa:2048'], ['ec', '-pkeyopt', 'ec_paramgen_curve:P-384'], ['ed25519']])
