@@ -3,13 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { EtcdCluster, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
-import {
-  adaptWords,
-  assertAsShown,
-  NOT_RUN,
-  type PageCommand,
-  readStepByStep,
-} from '../helpers/step-by-step.ts';
+import { adaptWords, assertAsShown, NOT_RUN, type PageCommand, readStepByStep } from '../helpers/step-by-step.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';

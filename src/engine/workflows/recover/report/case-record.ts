@@ -8,7 +8,14 @@ import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
 import { findWorkArea } from '../apply/work-area.ts';
-import { CASE_BACKUPS, CASE_COPIES, CASE_EVIDENCE, CASE_JOURNAL, CASE_TRANSCRIPT, type TranscriptLine } from '../case/case-files.ts';
+import {
+  CASE_BACKUPS,
+  CASE_COPIES,
+  CASE_EVIDENCE,
+  CASE_JOURNAL,
+  CASE_TRANSCRIPT,
+  type TranscriptLine,
+} from '../case/case-files.ts';
 import { LOSS_TIME_FILE, MEMBERS_FILE, REHEARSAL_FILE } from '../case/case-results.ts';
 import { RUN_FILE } from './run-record.ts';
 
