@@ -34,6 +34,7 @@ const isSimulated = (file) => file.startsWith('test/sim/');
 /** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
 const LONGEST = [
   /^test\/golden\/screens\./,
+  /^test\/hosts\/(recover-products|recover-run)\./,
   /\/long\/(campaign|drills|membership-load)\./,
   /^test\/crash\/(apply|corpus)-killed\./,
   /^test\/live\/(healthy-disks|rolling-restart|runbooks)/,

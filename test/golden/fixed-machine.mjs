@@ -35,7 +35,7 @@ function fixHost() {
   os.hostname = () => 'host';
   os.userInfo = () => ({ username: 'operator', uid: 1000, gid: 1000, shell: null, homedir: '/home/operator' });
   // There are no other processes. How many of them a user may not look into differs from run to run.
-  fs.readdirSync = (directory, ...more) => (directory === '/proc' ? [] : readdirSync(directory, ...more));
+  fs.readdirSync = (directory, ...more) => (directory === '/proc' ? ['self'] : readdirSync(directory, ...more));
 }
 
 function fixDisk() {

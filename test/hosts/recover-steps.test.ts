@@ -29,7 +29,7 @@ describe('the single steps of a recovery, from the laptop', function () {
   it('refuses while the server runs, and while the other voters do', async () => {
     const bed = theBed();
     keys = await writeKeys(bed, 'before', 3);
-    assert.match((await recover(`plan ${SOURCE}`, 4)).said, /process-running: etcd \(pid \d+\) on etcd-3/);
+    assert.match((await recover(`plan ${SOURCE}`, 4)).said, /process-running: etcd-3 \(pid \d+\) is running/);
     await bed.stopService(3);
     before = await bed.root(3, DIGESTS);
     const { data: plan } = await recover<RecoveryPlan>(`plan ${SOURCE}`);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { etcdBinaries } from '../helpers/etcd-binaries.ts';
-import { useBed } from './bed/bed.ts';
-import { etcdInstaller } from './bed/products/etcd.ts';
+import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
+import { useBed } from '../bed/bed.ts';
+import { etcdInstaller } from '../bed/products/etcd.ts';
 
 describe('a rolling upgrade through the services of the hosts', () => {
   const bed = useBed({

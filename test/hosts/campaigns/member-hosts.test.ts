@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import type { MembershipChangeReport } from '../../src/cli/cluster/membership-command.ts';
-import type { MemberList } from '../../src/engine/live/member-list.ts';
-import { useBed, waitFor } from './bed/bed.ts';
+import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
+import type { MemberList } from '../../../src/engine/live/member-list.ts';
+import { useBed, waitFor } from '../bed/bed.ts';
 
 describe('member add and member replace on hosts', function () {
   this.timeout(240_000);
