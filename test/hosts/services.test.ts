@@ -152,7 +152,14 @@ describe('a server that scripts start', () => {
     };
     assert.deepEqual(await act(bed(), 1, hints, 'start', 'find', 'stop', '{"snapshot-count": "8"}'), [
       'ok',
-      { ...server, program: ['/opt/etcd/etcd'], name: 'opts', dataDir: '/var/lib/opts', owner: null, service: 'commands etcd' },
+      {
+        ...server,
+        program: ['/opt/etcd/etcd'],
+        name: 'opts',
+        dataDir: '/var/lib/opts',
+        owner: null,
+        service: 'commands etcd',
+      },
       'ok',
       [server.foundIn],
     ]);

@@ -51,9 +51,8 @@ export async function offerProfile(flags: HostFlagValues & Omit<LiveFlagValues, 
     if (name === '') return;
     const { saveProfile } = await import('../../engine/workflows/connect/save-profile.ts');
     const file = saveProfile(name, { ...flags, 'cluster-kind': kind }, process.env);
-    writeError(
-      `${escapeControl(`Saved in ${file}. Next time: ${commandText('recover run', [], { profile: name })}`)}\n`,
-    );
+    const lines = [`Saved in ${file}`, `Next time: ${commandText('recover run', [], { profile: name })}`];
+    for (const line of lines) writeError(`  ${escapeControl(line)}\n`);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     if (!(error instanceof DeclinedError)) writeError(`No profile was saved: ${escapeControl(error.message)}\n`);

@@ -67,7 +67,12 @@ export class RunProgress {
     const before = `  ${(host ?? '').padEnd(this.hostWidth)}  ${step.padEnd(STEP_WIDTH)}  ${state.padStart(7)}  `;
     // The lines after the first are commands to be copied, so they are not wrapped.
     const [text = '', ...commands] = detail.split('\n');
-    const lines = wrapAfter(before, text, isTerminal(2) ? terminalWidth() : Infinity);
+    const width = isTerminal(2) ? terminalWidth() : Infinity;
+    const beside = wrapAfter(before, text, width);
+    // A long path does not fit beside the columns.
+    const lines = beside.every((line) => line.length <= width)
+      ? beside
+      : [before.trimEnd(), ...wrapAfter('    ', text, width)];
     this.clear();
     writeError(`${[...lines, ...commands.map((line) => `      ${escapeControl(line)}`)].join('\n')}\n`);
   }

@@ -110,7 +110,11 @@ export function planRecovery({ disks, facts, outcome }: HostsPick, options: RunO
 /** What a recovery from the source of this pick may lose. */
 export function describeLoss({ disks, outcome }: HostsPick): RunReport['loss'] {
   const { loss, source } = outcome.report;
-  const { verdict, statement } = loss;
+  const { verdict, safeTo } = loss;
+  const statement =
+    verdict === 'unknown' && loss.inDoubt === null && safeTo > 0
+      ? `Entries up to ${safeTo} are safe. Whether the lost members committed more without ${source} is unknown.`
+      : loss.statement;
   const reading = disks.find(({ host }) => host.name === source)?.reading ?? null;
   const time = reading === null || source === null ? null : describeLossTime(source, loss, reading);
   return {

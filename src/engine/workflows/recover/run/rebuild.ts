@@ -119,7 +119,9 @@ async function prepareRecovery(
     ),
   );
   const pick = pickAmong(previewed.flatMap(({ host }) => disks.filter((disk) => disk.host.name === host.name)));
-  const loss = describeLoss(pick);
+  const stopped = describeLoss(pick);
+  // Stopping a server touches its files, so the preview has the earlier time for the same log.
+  const loss = stopped.lines[0] === course.loss.lines[0] ? course.loss : stopped;
   const isWorse = loss.verdict !== course.loss.verdict && loss.verdict !== 'none';
   if (pick.outcome.report.source !== source.name || isWorse)
     throw new DriftError(
