@@ -57,7 +57,7 @@ describe('a [user@]host:path where a local path is needed', () => {
           REMOTE,
         ]);
       }
-    assert.ok(tried.size > 25, [...tried].join(', '));
+    assert.ok(tried.size > 15, [...tried].join(', '));
   });
 
   it('is refused by the arguments that are not read over ssh', () => {

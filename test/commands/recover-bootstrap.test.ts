@@ -111,9 +111,9 @@ describe('recover bootstrap', function () {
     assert.match(again.stderr, /quorum-present: n1 is the only voter, and it is intact/);
   });
 
-  it('takes a directory of this machine only', () => {
+  it('takes a directory, and not an archive', () => {
     fs.copyFileSync(path.join(CORPUS, 'etcd/acked-beyond-commit-34/n1.tar.gz'), path.join(work, 'copy.tar.gz'));
     const ran = bootstrap(['copy.tar.gz']);
-    assert.deepEqual([ran.code, /is not a data directory on this machine/.test(ran.stderr)], [2, true]);
+    assert.deepEqual([ran.code, /is not a data directory/.test(ran.stderr)], [2, true]);
   });
 });

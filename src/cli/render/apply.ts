@@ -60,7 +60,8 @@ export function* applyLines(report: ApplyReport, plan: RecoveryPlan, style: Styl
     return yield* hang(style, '  ', text);
   }
   const isThere = state === 'already-applied';
-  if (!isThere) yield* steps(style, report.steps);
+  const unseen = report.checks.filter((check) => check.name === 'in use' && check.ok === null);
+  if (!isThere) yield* [...checks(style, unseen), ...steps(style, report.steps)];
   const word = state === 'partial' ? 'INTERRUPTED' : `${isThere ? 'ALREADY ' : ''}${isInto ? 'BUILT' : 'APPLIED'}`;
   const time = isThere ? '' : ` in ${showDuration(report.durationMs)}${state === 'resumed' ? ', resumed' : ''}`;
   const deed = keepsVoters(plan) ? 'has the new addresses' : 'is a cluster of one';

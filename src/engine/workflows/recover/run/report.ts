@@ -13,7 +13,12 @@ import type { RunOptions } from './options.ts';
 import type { Survey } from './survey.ts';
 
 /** Describes a course for the operator who has to confirm it. */
-export function previewCourse(course: Course, survey: Survey, journal: RunJournal, options: RunOptions): RunReport {
+export function previewCourse(
+  course: Course,
+  survey: Survey,
+  journal: RunJournal,
+  options: RunOptions,
+): Omit<RunReport, 'startedAt'> {
   const earlier = journal.isOpen ? journal.all('confirmed').map(({ preview }) => preview) : [];
   const rows: HostRow[] = [
     ...course.hosts.map(({ host, action, found }) => ({
@@ -60,7 +65,6 @@ export function previewCourse(course: Course, survey: Survey, journal: RunJourna
     planFile: null,
     operators: [],
     events: [],
-    startedAt: new Date().toISOString(),
     servingAt: null,
     fullStrengthAt: null,
     voters: { healthy: course.healthyVoters, wanted },

@@ -66,6 +66,7 @@ class Run {
   private lock: HostLock | null = null;
   private snapshot: SnapshotFileReport | null = null;
   private isBegun = false;
+  private readonly startedAt = new Date().toISOString();
 
   constructor(private readonly options: RunOptions) {
     this.runCase = new RunCase(options.caseDir ?? chooseCase(options.hosts));
@@ -128,7 +129,12 @@ class Run {
     const renamed = hostsWith(chosen, 'recover', 'restore', 'rejoin', 'join');
     const warnings = await Promise.all(renamed.map(({ server }) => checkNewIdentity(server, options)));
     const course = { ...chosen, risks: [...chosen.risks, ...new Set(warnings.filter((text) => text !== null))] };
-    return { survey, course, pick, preview: previewCourse(course, survey, runCase.journal, options) };
+    return {
+      survey,
+      course,
+      pick,
+      preview: { ...previewCourse(course, survey, runCase.journal, options), startedAt: this.startedAt },
+    };
   }
 
   /** Makes the plan and throws it away, so that the operator learns of a refusal before confirming. */
@@ -149,8 +155,7 @@ class Run {
         preview.loss.verdict,
         preview.hosts.map(({ action }) => action),
       ]);
-    if (outline(now) === outline(first))
-      return { ...now, preview: { ...now.preview, startedAt: first.preview.startedAt } };
+    if (outline(now) === outline(first)) return now;
     throw new DriftError(
       'hosts-changed',
       `the hosts have changed since the preview. ${now.course.summary}`,
