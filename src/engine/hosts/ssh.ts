@@ -283,6 +283,8 @@ class SshClient {
       seen.reach ??= reach;
       seen.isLate = reach === null;
       child.kill('SIGKILL');
+      // The master holds the other ends until the host gives up connecting, which takes minutes if packets are dropped.
+      for (const stream of child.stdio) stream?.destroy();
     };
     let timer = setTimeout(endWith, this.startMs, null);
     const note = (line: string): void => void (seen.words = `${seen.words}${line}\n`.slice(-4096));
