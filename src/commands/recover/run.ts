@@ -163,7 +163,11 @@ and 9 if there is no data to recover from.`;
           preview: (style) => [...runLines(preview, style), '', `  Cluster id: ${preview.confirm}`],
         });
     if (consent === 'preview')
-      return { data: preview, next: hasWork ? [again] : [], screen: (style) => runLines(preview, style) };
+      return {
+        data: preview,
+        next: hasWork ? [withFlags(shown, executeFlags(preview.confirm, severe !== null))] : [],
+        screen: (style) => runLines(preview, style),
+      };
 
     if (hasWork) this.changing(again, () => prepared.soFar());
     this.steps.begin(preview);

@@ -36,6 +36,8 @@ export function watchSettling(settleMs: number): (processes: readonly HostProces
 export function serviceFailure(host: Host, title: string, verb: 'start' | 'stop', reason: string): PartialError {
   return new PartialError(
     `${title} on ${host.name} did not ${verb}: ${reason}`,
-    `Fix this on ${host.name}, then run the same command again`,
+    verb === 'stop'
+      ? `Fix this on ${host.name}, or end the server there with kill -9, which loses no acknowledged write. Then run the same command again`
+      : `Fix this on ${host.name}, then run the same command again`,
   );
 }

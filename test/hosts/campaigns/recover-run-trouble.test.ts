@@ -73,6 +73,44 @@ describe('recover run on etcd hosts that give trouble', function () {
     await assertFullStrength(bed, await previewAndExecute(bed, 'replace', ['--keep', 'etcd-3']), keys);
   });
 
+  it('names the writes that only returning hosts hold', async () => {
+    const bed = theBed();
+    await bed.stopService(3);
+    await writeKeys(bed, 'lost', 1);
+    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    const partial = await previewAndExecute(bed, 'recover');
+    await Promise.all([1, 2].map((n) => bed.powerOn(n, { services: false })));
+    const result = await recoverRun(bed, ['--execute', '--confirm', partial.data.confirm]);
+    await assertFullStrength(bed, result, keys);
+    assert.match(result.data.loss.lines.join(' '), /etcd-1 and etcd-2 may hold writes that etcd-3 lacked/);
+  });
+
+  it('does not take the consent to a replacement for that to a recovery', async () => {
+    const bed = theBed();
+    await bed.stopService(1);
+    await bed.wipe(1);
+    const preview = await recoverRun(bed);
+    assert.equal(preview.data.situation, 'replace', preview.said);
+    await Promise.all([bed.stopService(2), bed.stopService(3)]);
+    assert.equal((await recoverRun(bed, ['--replace', 'etcd-3'])).data.situation, 'conflict');
+    await bed.wipe(2);
+    const refused = await recoverRun(bed, ['--execute', '--confirm', preview.data.confirm]);
+    assert.equal(refused.code, 7, refused.said);
+    await assertFullStrength(bed, await previewAndExecute(bed, 'recover'), keys);
+  });
+
+  it('does not start a member beside a cluster that was founded again with the same ids', async () => {
+    const bed = theBed();
+    for (let round = 0; round < 4; round += 1) await assertSurvivesRestart(bed, keys);
+    await bed.stopService(3);
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+    await Promise.all([bed.startService(1), bed.startService(2)]);
+    for (let round = 0; round < 15; round += 1) await writeKeys(bed, 'new', 1);
+    const result = await recoverRun(bed, ['--execute']);
+    assert.deepEqual([result.code, result.data.situation], [4, 'conflict'], result.said);
+    assert.match(result.data.summary, /another history/);
+  });
+
   it('goes back to a snapshot when every host is to be replaced', async () => {
     const bed = theBed();
     await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'backup.db']);

@@ -4,7 +4,7 @@ import { asSentence, counted, showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 import { NoSourceError } from '../plan/refusals.ts';
-import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE } from './course.ts';
+import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
 import type { RunJournal } from './journal.ts';
 import { isLeftBehind, mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
@@ -51,10 +51,14 @@ class Chooser {
   pick: HostsPick | null = null;
   private readonly disks = new Map<SurveyedHost, HostDisk>();
   private readonly risks: string[] = [];
+  /** Writes that are given up although a cluster serves. */
+  private loss = NO_LOSS;
   private readonly hosts: readonly SurveyedHost[];
   private readonly kept: SurveyedHost | null;
   /** The hosts that join as new members whatever their data holds. */
-  private readonly discarded = new Set<SurveyedHost>();
+  private readonly discarded: Set<SurveyedHost>;
+  /** Those among them that the operator has named. */
+  private readonly replaced = new Set<SurveyedHost>();
 
   constructor(private readonly facts: Facts) {
     const { survey, options, runCase } = facts;
@@ -67,8 +71,9 @@ class Chooser {
       const isDone =
         runCase.journal.rebuild?.host === host.name ||
         runCase.journal.sinceRebuild('joined').some((line) => line.host === host.name);
-      if (!isDone) this.discarded.add(host);
+      if (!isDone) this.replaced.add(host);
     }
+    this.discarded = new Set(this.replaced);
   }
 
   private named(word: string, flag: string): SurveyedHost {
@@ -164,10 +169,10 @@ class Chooser {
     const ahead: SurveyedHost[] = [];
     for (const disk of disks.filter((disk) => old.includes(disk.host) && !isBlank(disk)))
       if (plan === null || (await mayHoldLaterWrites(disk, plan))) ahead.push(disk.host);
-    if (ahead.length > 0)
-      this.risks.push(
-        `The data on ${showList(names(ahead))} may hold writes that ${source} lacks. It is only set aside.`,
-      );
+    if (ahead.length > 0) {
+      const line = `The old data on ${showList(names(ahead))} may hold writes that ${source} lacked. They are kept only in the data that is set aside.`;
+      this.loss = { verdict: 'possible', lines: [line] };
+    }
     const serving = survey.clusters.find(
       (cluster) => cluster.hosts.some((host) => old.includes(host)) && !isUnused(cluster),
     );
@@ -285,6 +290,7 @@ class Chooser {
               ? `${state}, and no host is there to take the place of ${showList(down.map(({ id, name }) => name || id))}.`
               : `${state}.`,
       hosts: courses,
+      loss: this.loss,
       clusterId: list.clusterId,
       voters: voters.length,
       healthyVoters,
@@ -344,6 +350,7 @@ class Chooser {
         situation: isReplacing ? 'replace' : 'start',
         summary: `No leader is elected, but the data on ${showList(startable)} is intact and completes a majority.`,
         hosts: courses,
+        loss: this.loss,
         risks: this.risks,
       };
     }
@@ -354,6 +361,15 @@ class Chooser {
     if (snapshot !== null && this.kept === null && isAhead(snapshot, own.lastEntry.index, revision))
       return { ...this.restore(snapshot, `The snapshot is further on than ${source.host.name}`), voters: facts.voters };
     if (snapshot !== null) this.noteUnusedSnapshot(`${source.host.name} holds at least as much`);
+    const givenUp = this.hosts.filter((host) => this.replaced.has(host) && host.hasFiles);
+    if (givenUp.length > 0 && this.kept === null)
+      return this.conflict(
+        new RefusedError(
+          'hosts-disagree',
+          `without ${showList(names(givenUp))} there is no majority, and a recovery from ${source.host.name} may lose writes`,
+          `Leave out --replace. To recover from ${source.host.name} anyway, add --keep ${source.host.name}`,
+        ),
+      );
     const loss = describeLoss(pick);
     if (loss.verdict === 'certain' && options.overrides?.includes('certain-loss') !== true)
       return this.conflict(
@@ -464,7 +480,10 @@ function judgeDisk(disk: HostDisk, cluster: ServingCluster): 'start' | 'rejoin' 
   // A member that runs may have received entries since the cluster was asked.
   if (report.commitFloor > list.commitIndex && !(host.isRunning && isMember))
     return { problem: `${host.name} holds committed entries up to ${report.commitFloor}, which is more than` };
+  // Servers that found a cluster again get the same ids. A member cannot hold an entry of a term that is yet to come.
   const isSameGeneration = (report.generation ?? 0) === (list.generation ?? 0);
+  if (isSameGeneration && report.lastEntry.term > list.term && !host.isRunning)
+    return { problem: `${host.name} holds entries of term ${report.lastEntry.term}, and so of another history than` };
   return isMember && isSameGeneration && fault === null && host.state?.state !== 'removed' ? 'start' : 'rejoin';
 }
 

@@ -99,13 +99,22 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     const rows = [main, ...previews].flatMap((preview) => preview.hosts.filter(({ host }) => host === name));
     return rows.find(({ action }) => action !== 'missing') ?? rows.slice(0, 1);
   });
+  // Hosts that came back later may have shown more of what was lost.
+  const losses = [
+    rebuilt?.loss ?? main.loss,
+    ...previews.filter(({ source }) => source === null).map(({ loss }) => loss),
+  ];
+  const loss = {
+    verdict: losses.find(({ verdict }) => verdict !== 'none')?.verdict ?? 'none',
+    lines: [...new Set(losses.flatMap(({ lines }) => lines))],
+  };
   const from = rebuilt?.rebuild.from;
   const restarted = journal.all('clients-restarted').map(({ host }) => host);
   const owesRestart = rebuilt?.rebuild.isKubernetes === true && restarted.length === 0 && state !== 'undone';
   return {
     ...main,
     state,
-    loss: rebuilt?.loss ?? main.loss,
+    loss,
     risks: [
       ...(state === 'partial' ? last.risks : []),
       ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),

@@ -9,6 +9,8 @@ import { REAL_WORLD } from '../apply/world.ts';
 import { caseDirectories, planFiles } from '../case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from './journal.ts';
 
+const NO_LOSS_FILE = 'previewed-without-loss';
+
 /** The case directory of `recover run`. It is created, and locked, only when something has to be written to it. */
 export class RunCase {
   journal: RunJournal;
@@ -34,6 +36,21 @@ export class RunCase {
     this.lock = REAL_WORLD.lock(this.directory);
     this.reload();
     return this.directory;
+  }
+
+  /**
+   * Whether the last preview in this case promised that nothing would be lost. The word that confirms it is the same as
+   * for a rebuild, so it must not be taken as consent to one.
+   */
+  get promisesNoLoss(): boolean {
+    return fs.existsSync(path.join(this.directory, NO_LOSS_FILE));
+  }
+
+  set promisesNoLoss(isPromised: boolean) {
+    if (isPromised === this.promisesNoLoss) return;
+    const file = path.join(this.open(), NO_LOSS_FILE);
+    if (isPromised) fs.writeFileSync(file, '', { mode: 0o600 });
+    else fs.rmSync(file);
   }
 
   /** Reads what another command may have written before this one held a lock. */

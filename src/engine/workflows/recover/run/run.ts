@@ -79,10 +79,13 @@ class Run {
     const isFinal = isConfirmed || isLocked;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
     if (!isFinal) await this.checkAhead(first);
-    // The case stays free while the operator reads the preview.
-    if (!isFinal) this.runCase.close();
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
+    const isRebuild = first.course.source !== null;
+    if (isConfirmed && isRebuild && this.runCase.promisesNoLoss) throw hostsChanged(first.course);
+    if (!isFinal && hasWork) this.runCase.promisesNoLoss = !isRebuild;
+    // The case stays free while the operator reads the preview.
+    if (!isFinal) this.runCase.close();
     return {
       preview: first.preview,
       conflict: first.course.conflict,
@@ -156,11 +159,7 @@ class Run {
         preview.hosts.map(({ action }) => action),
       ]);
     if (outline(now) === outline(first)) return now;
-    throw new DriftError(
-      'hosts-changed',
-      `the hosts have changed since the preview. ${now.course.summary}`,
-      'Nothing was changed. Run the command again to see the new preview',
-    );
+    throw hostsChanged(now.course);
   }
 
   private async execute({ survey, course, pick, preview }: Assessment): Promise<RunReport> {
@@ -185,7 +184,10 @@ class Run {
       const voters = (await growCluster(steps, course)).members.filter(({ role }) => role === 'voter');
       const healthy = voters.filter((voter) => voter.healthy).length;
       const isComplete = healthy === voters.length && healthy >= preview.voters.wanted;
-      if (isComplete) journal.note({ event: 'done' });
+      if (isComplete) {
+        journal.note({ event: 'done' });
+        runCase.promisesNoLoss = false;
+      }
       const report = incidentReport(journal, isComplete ? 'done' : 'partial', healthy);
       await keepReport(report, options.tool);
       return report;
@@ -195,6 +197,14 @@ class Run {
       throw error;
     }
   }
+}
+
+function hostsChanged({ summary }: Course): DriftError {
+  return new DriftError(
+    'hosts-changed',
+    `the hosts have changed since the preview. ${summary}`,
+    'Nothing was changed. Run the command without --execute and --confirm to see the new preview',
+  );
 }
 
 /** Names what the hosts keep of this incident. The time comes first, so that a listing shows the order. */
