@@ -34,7 +34,11 @@ describe('recover run on etcd hosts that give trouble', function () {
     await bed.powerOff(1);
     const result = await previewAndExecute(bed, 'replace', [], [2, 3, 4]);
     await assertFullStrength(bed, result, keys, [2, 3, 4]);
-    await assertSurvivesRestart(bed, keys, [2, 3, 4]);
+    // etcd may hang in a graceful stop while it has unsent data for a host that lost its power.
+    await Promise.all([2, 3, 4].map((n) => bed.powerOff(n)));
+    await Promise.all([2, 3, 4].map((n) => bed.powerOn(n)));
+    await bed.waitHealthy([2, 3, 4]);
+    assert.deepEqual(await bed.readAll(4), keys);
   });
 
   it('starts a stopped host whose majority runs on hosts that were not named', async () => {
