@@ -155,8 +155,13 @@ describe('live: two clusters that look alike', function () {
           cwd: root,
           members: 'own',
         }).stderr;
-      assert.match(screen('doctor'), /different clusters\n(?: {4}\w+ at http.*\n {6}members? .*\n){2} {2}Decide/);
-      assert.match(screen('member', 'list'), /different clusters\n(?: {4}\w+ at http.*\n){2} {2}Name/);
+      const rows = String.raw` {4}ENDPOINT .*\n(?: {4}http.*\n){4}`;
+      const withContents = String.raw`(?: {4}\w+ at http.*\n {6}members? .*\n){2}`;
+      assert.match(screen('doctor'), new RegExp(`different clusters\n${withContents}${rows} {2}Decide`));
+      assert.match(
+        screen('member', 'list'),
+        new RegExp(String.raw`different clusters\n(?: {4}\w+ at http.*\n){2}${rows} {2}Name`),
+      );
 
       const [port] = await freePorts(1);
       const words = ['--endpoint', [...empty.endpoints, `http://127.0.0.1:${port}`].join(',')];
