@@ -52,7 +52,7 @@ and 9 if there is no data to recover from.`;
     ...joinFlags,
     snapshot: choices.text('<file>', 'Snapshot to restore if no host holds as much'),
     keep: choices.text('<host>', 'If the hosts disagree, keep the cluster of this host and set all other data aside'),
-    replace: choices.texts('<host>', 'Set the data of these hosts aside and add them afresh, whatever it holds'),
+    replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
     'target-members': choices.count(1, 'Number of voters at full strength (default: as many as before)'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
     binary: choices.text('<file>', 'Server program for the rehearsal (default: ETCD_BINARY and its like, then PATH)'),

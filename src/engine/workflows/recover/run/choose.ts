@@ -283,7 +283,7 @@ class Chooser {
         replaced.length > 0 ? 'replace' : started.length > 0 ? 'start' : down.length > 0 ? 'replace' : 'healthy',
       summary:
         replaced.length > 0
-          ? `${state}, and ${showList(names(replaced))} must join it afresh.`
+          ? `${state}, and ${showList(names(replaced))} must be added to it.`
           : started.length > 0
             ? `${state}, and the data on ${showList(names(started))} is intact.`
             : down.length > 0
