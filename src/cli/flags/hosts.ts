@@ -4,6 +4,8 @@ import { productNamed } from '../../engine/products/index.ts';
 import type { ClusterAccess } from '../../engine/workflows/hosts/access.ts';
 import type { ServerHints } from '../../engine/workflows/hosts/find-server.ts';
 import { hostFlags, type LiveFlagValues, operatorCredentials, profileOf } from '../cluster/live-flags.ts';
+import { escapeControl } from '../frame/escape.ts';
+import { writeError } from '../frame/output.ts';
 import { splitCommas, type Values } from './common.ts';
 
 export { hostFlags };
@@ -16,6 +18,10 @@ export interface OpenedHosts {
   readonly access: ClusterAccess;
   /** Ends the connections to all hosts. */
   close(): Promise<void>;
+}
+
+export function warnOfKill(notice: string): void {
+  writeError(`WARNING  ${escapeControl(notice)}\n`);
 }
 
 /**
@@ -51,6 +57,7 @@ export async function openHosts(
       serviceStop: flags['service-stop'] ?? profile?.['service-stop'],
       serviceStart: flags['service-start'] ?? profile?.['service-start'],
       kind: kind === undefined ? undefined : productNamed(kind).name,
+      onKill: warnOfKill,
     },
     access: accessThroughHosts(operatorCredentials(flags, profile, env)),
     close: async () => {

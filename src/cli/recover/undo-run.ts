@@ -14,6 +14,7 @@ import {
   undoRun,
 } from '../../engine/workflows/recover/run/undo.ts';
 import type { Answer } from '../frame/base-command.ts';
+import { warnOfKill } from '../flags/hosts.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
 import { runUndoLines } from '../render/run.ts';
 
@@ -78,7 +79,7 @@ export async function undoRunAnswer(
       'service-start': serviceStart,
       'cluster-kind': kind,
     });
-    return answer(await undoRun({ caseDir, hosts, hints }), [survey]);
+    return answer(await undoRun({ caseDir, hosts, hints: { ...hints, onKill: warnOfKill } }), [survey]);
   } finally {
     await Promise.allSettled(hosts.map((host) => host.close()));
   }

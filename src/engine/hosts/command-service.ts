@@ -106,25 +106,38 @@ export function commandService(
       : `--service-${verb} exited ${code}`;
   };
 
-  const stopByCommand = async (command: string, isCrash: boolean): Promise<void> => {
+  /** Returns whether there was a process. */
+  const killServer = async (): Promise<boolean> => {
+    const pids = (await findProcesses()).map(({ pid }) => pid);
+    await killProcesses(host, pids);
+    return pids.length > 0;
+  };
+
+  const stopByCommand = async (command: string, isCrash: boolean, onKill?: (notice: string) => void): Promise<void> => {
     if (!(await detected.isRunning())) return;
-    if (isCrash)
-      await killProcesses(
-        host,
-        (await findProcesses()).map(({ pid }) => pid),
-      );
+    if (isCrash) await killServer();
+    const graceEndsAt = performance.now() + limits.graceMs;
+    let wasKilled = false;
     let goneAt: number | null = null;
     const failure = await runUntil('stop', command, async (hasEnded) => {
+      // A server can hang in its shutdown, and its data survives a crash. If the command has ended, however, it may be
+      // the wrong one, and a supervisor would start a killed server again.
+      if (!hasEnded && !wasKilled && performance.now() > graceEndsAt && (await killServer())) {
+        wasKilled = true;
+        onKill?.(`${program} on ${host.name} had not stopped after ${limits.graceMs / 1000} s, and was killed`);
+      }
       goneAt = (await detected.isRunning()) ? null : (goneAt ?? performance.now());
-      // The command may still have to clean up, which must not overlap with the next start.
-      return goneAt !== null && (hasEnded || performance.now() - goneAt > limits.afterCommandMs);
+      // The command may still have to clean up, which must not overlap with the next start. After a kill, only its end
+      // shows that it was waiting for the server.
+      return goneAt !== null && (hasEnded || (!wasKilled && performance.now() - goneAt > limits.afterCommandMs));
     });
     if (failure === null) {
       await sleep(limits.settleMs);
       if (!(await detected.isRunning())) return;
     }
     const [left] = await findProcesses();
-    const state = left === undefined ? `${detected.title} is still active` : `it runs as process ${left.pid}`;
+    const withoutProcess = wasKilled ? 'the server was killed' : `${detected.title} is still active`;
+    const state = left === undefined ? withoutProcess : `it runs as process ${left.pid}`;
     const said = reasonInLog(await readOutput('stop', 50));
     const reason = `${failure ?? 'something started it again'}, and ${state}${said === null ? '' : `: ${said}`}`;
     throw serviceFailure(host, program, 'stop', reason);
@@ -151,7 +164,7 @@ export function commandService(
     kind: detected.kind === 'unknown' && (stop === undefined || start === undefined) ? 'unknown' : 'commands',
     title: program,
     isRunning: () => detected.isRunning(),
-    stop: () => (stop === undefined ? detected.stop() : stopByCommand(stop, false)),
+    stop: (onKill) => (stop === undefined ? detected.stop(onKill) : stopByCommand(stop, false, onKill)),
     kill: () => (stop === undefined ? detected.kill() : stopByCommand(stop, true)),
     start: () => (start === undefined ? detected.start() : startByCommand(start)),
     readLog: async (lines) => (await detected.readLog(lines)) ?? readOutput('start', lines),

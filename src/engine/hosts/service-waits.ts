@@ -6,6 +6,8 @@ import type { HostProcess } from './processes.ts';
 export interface ServiceLimits {
   /** Until the process is gone. systemd kills a server after 90 s by default. */
   readonly stopMs: number;
+  /** Until a server for which the operator's stop command still waits is killed. */
+  readonly graceMs: number;
   /** Until the process exists. */
   readonly startMs: number;
   /** For the effect of a command that has ended. */
@@ -16,6 +18,7 @@ export interface ServiceLimits {
 
 export const SERVICE_LIMITS: ServiceLimits = {
   stopMs: 120_000,
+  graceMs: 90_000,
   startMs: 90_000,
   afterCommandMs: 20_000,
   settleMs: 500,

@@ -7,9 +7,10 @@ export interface Service {
   isRunning(): Promise<boolean>;
   /**
    * Resolves once the process is gone and its supervisor will not start it again.
+   * @param onKill Is given a sentence if the server hangs in its shutdown and the tool kills it.
    * @throws {InspectorError} If it does not stop, or if the kind is `unknown`.
    */
-  stop(): Promise<void>;
+  stop(onKill?: (notice: string) => void): Promise<void>;
   /** The same, but the process gets SIGKILL, as in a crash. */
   kill(): Promise<void>;
   /**

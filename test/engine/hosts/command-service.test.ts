@@ -6,7 +6,8 @@ import { reasonInLog } from '../../../src/engine/hosts/server-log.ts';
 import type { Service } from '../../../src/engine/hosts/service.ts';
 import { type ConfiguredHost, configuredHosts } from '../../helpers/configured-host.ts';
 
-const LIMITS = { stopMs: 30_000, startMs: 30_000, afterCommandMs: 1000, settleMs: 100 };
+const LIMITS = { stopMs: 30_000, graceMs: 20_000, startMs: 30_000, afterCommandMs: 1000, settleMs: 100 };
+const IMPATIENT = { ...LIMITS, graceMs: 200 };
 /** Stands in for a server. It ends by itself after a minute. */
 const SERVER = '#!/bin/sh\necho $$ >@/pid\nfor second in $(seq 60); do sleep 1; done\n';
 const STOP = 'kill $(cat @/pid)';
@@ -29,10 +30,10 @@ describe("a service of the operator's commands", () => {
     ),
   );
 
-  function service(start: string | undefined, stop: string): Service {
+  function service(start: string | undefined, stop: string, limits = LIMITS): Service {
     const detected = unknownService(host.host, 'stand-in', findProcesses);
     const commands = { start: start?.replaceAll('@/', `${host.root}/`), stop: stop.replaceAll('@/', `${host.root}/`) };
-    return commandService(host.host, { program: 'stand-in', detected, ...commands }, findProcesses, LIMITS);
+    return commandService(host.host, { program: 'stand-in', detected, ...commands }, findProcesses, limits);
   }
 
   for (const [is, start] of Object.entries({
@@ -61,6 +62,22 @@ describe("a service of the operator's commands", () => {
     const own = service('@/stand-in', 'true');
     await own.start();
     await assert.rejects(own.stop(), /on db-1 did not stop: --service-stop exited 0, and it runs as process \d+$/);
+  });
+
+  it('kills a server for which the stop command waits too long, and says so', async () => {
+    const stop = 'mkfifo @/gate; read -r _ <@/gate';
+    const own = service('@/stand-in; until [ -p @/gate ]; do sleep 0.1; done; echo >@/gate', stop, IMPATIENT);
+    await own.start();
+    const notices: string[] = [];
+    await own.stop((notice) => notices.push(notice));
+    assert.deepEqual(notices, ['stand-in on db-1 had not stopped after 0.2 s, and was killed']);
+    assert.equal(await own.isRunning(), false);
+  });
+
+  it('fails if the stop command still hangs after the kill', async () => {
+    const own = service('@/stand-in', 'sleep 20', { ...IMPATIENT, stopMs: 4000 });
+    await own.start();
+    await assert.rejects(own.stop(), /--service-stop has not ended in 4 s, and the server was killed$/);
   });
 
   it('runs the stop command after a kill, and ignores that it fails', async () => {

@@ -37,6 +37,8 @@ export interface ServerHints {
   readonly serviceStop?: string | undefined;
   readonly serviceStart?: string | undefined;
   readonly kind?: ClusterKind | undefined;
+  /** Tells the operator that a server hung in its shutdown and was killed. */
+  readonly onKill?: (notice: string) => void;
 }
 
 /** The server that is installed on a host, whether it runs or not. All paths are paths on the host. */
@@ -114,7 +116,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
       isRunning: () => service.isRunning(),
       start: () => service.start(),
       readLog: (lines) => service.readLog(lines),
-      stop: () => note().then(() => service.stop()),
+      stop: (onKill = hints.onKill) => note().then(() => service.stop(onKill)),
       kill: () => note().then(() => service.kill()),
     },
     source,

@@ -67,8 +67,9 @@ export class Steps {
   /** A server that is not running is stopped too, because its supervisor may be about to start it. */
   stop(host: SurveyedHost): Promise<void> {
     return this.take('stop', host, async () => {
-      await host.server.service.stop();
-      return host.server.service.title;
+      let detail = host.server.service.title;
+      await host.server.service.stop((notice) => (detail = notice));
+      return detail;
     });
   }
 
