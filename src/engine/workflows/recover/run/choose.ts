@@ -7,6 +7,7 @@ import { NoSourceError } from '../plan/refusals.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
 import type { RunJournal } from './journal.ts';
+import { describeAmount, hasLog, hasSeveralClusters, isAhead, isUnused, judgeDisk } from './judge.ts';
 import { isLeftBehind, mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
@@ -68,10 +69,11 @@ class Chooser {
       const host = this.named(name, '--replace');
       if (host === this.kept) throw new UsageError(`--keep and --replace both name ${name}`, 'Choose one of them');
       // When a command is repeated, a host that it has already replaced stays as it is.
+      const isRepeated = runCase.journal.all('confirmed').some(({ replace }) => replace?.includes(name) ?? true);
       const isDone =
         runCase.journal.rebuild?.host === host.name ||
         runCase.journal.sinceRebuild('joined').some((line) => line.host === host.name);
-      if (!isDone) this.replaced.add(host);
+      if (!isRepeated || !isDone) this.replaced.add(host);
     }
     this.discarded = new Set(this.replaced);
   }
@@ -462,51 +464,4 @@ class Chooser {
       conflict,
     };
   }
-}
-
-/** Decides what a stopped or leaderless host does about a cluster that serves. `problem` ends before that cluster's name. */
-function judgeDisk(disk: HostDisk, cluster: ServingCluster): 'start' | 'rejoin' | { problem: string } {
-  const { list } = cluster;
-  const { host, fault } = disk;
-  const { report } = disk.evidence;
-  if (report.health === 'unreadable' || report.lastEntry.index === 0) return 'rejoin';
-  const ids = new Set(list.members.map(({ id }) => id));
-  const isRelated =
-    (report.clusterId === null || report.clusterId === list.clusterId) &&
-    (report.clusterId !== null || (report.confState?.members ?? []).some(({ id }) => ids.has(id)));
-  if (isBlank(disk) && (!isRelated || !isUnused(cluster))) return 'rejoin';
-  if (!isRelated) return { problem: `${host.name} holds data of another cluster than` };
-  const isMember = report.memberId === null ? findMember(list, host) !== undefined : ids.has(report.memberId);
-  // A member that runs may have received entries since the cluster was asked.
-  if (report.commitFloor > list.commitIndex && !(host.isRunning && isMember))
-    return { problem: `${host.name} holds committed entries up to ${report.commitFloor}, which is more than` };
-  // Servers that found a cluster again get the same ids. A member cannot hold an entry of a term that is yet to come.
-  const isSameGeneration = (report.generation ?? 0) === (list.generation ?? 0);
-  if (isSameGeneration && report.lastEntry.term > list.term && !host.isRunning)
-    return { problem: `${host.name} holds entries of term ${report.lastEntry.term}, and so of another history than` };
-  return isMember && isSameGeneration && fault === null && host.state?.state !== 'removed' ? 'start' : 'rejoin';
-}
-
-/** The pick takes the cluster that most disks belong to. Here a person decides, since the others would be set aside. */
-function hasSeveralClusters({ outcome: { isMixed, clusters, findings } }: HostsPick): boolean {
-  return (isMixed && clusters.length > 1) || findings.some(({ rule }) => rule === 'foreign-cluster');
-}
-
-function hasLog({ evidence }: HostDisk): boolean {
-  return evidence.report.lastEntry.index > 0;
-}
-
-/** Whether no client has ever written to a cluster. It is false if the product cannot tell. */
-function isUnused({ contents, hasOnlyDefaults = false }: ServingCluster): boolean {
-  return hasOnlyDefaults || (contents !== null && contents.revision <= 1);
-}
-
-/** Compares by revision if both have one, because a restore begins a new log and keeps the revision. */
-function isAhead(snapshot: SnapshotFileReport, index: number, revision: number | null | undefined): boolean {
-  const own = snapshot.state?.revision ?? null;
-  return own !== null && revision != null ? own > revision : (snapshot.index ?? 0) > index;
-}
-
-function describeAmount(index: number, revision: number | null | undefined): string {
-  return revision == null ? `entry ${index}` : `revision ${revision}`;
 }

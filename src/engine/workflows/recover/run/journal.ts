@@ -36,6 +36,8 @@ export type JournalEntry =
       readonly preview: RunReport;
       readonly targets: readonly string[];
       readonly hints: ServerHints;
+      /** The words that were given to `--replace`. */
+      readonly replace?: readonly string[];
       /** The hosts on which the server was running. */
       readonly running: readonly string[];
     }

@@ -83,12 +83,16 @@ export function findRunCases(): RunJournal[] {
  * after a host, because the cluster id is known only after data has been copied into it.
  */
 export function chooseCase(hosts: readonly Host[]): string {
-  const names = hosts.map(({ name }) => name).sort();
+  const names = hosts.map(({ name }) => name);
   const last = findRunCases().find((journal) =>
     journal.all('confirmed').some(({ preview }) => preview.hosts.some(({ host }) => names.includes(host))),
   );
-  if (last?.isOpen === true) return last.caseDir;
-  const stem = `case-${names[0]?.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`;
+  return last?.isOpen === true ? last.caseDir : unusedCase(hosts);
+}
+
+export function unusedCase(hosts: readonly Host[]): string {
+  const [first] = hosts.map(({ name }) => name).sort();
+  const stem = `case-${first?.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`;
   for (let number = 1; ; number += 1) {
     const directory = number === 1 ? stem : `${stem}.${number}`;
     if (!fs.existsSync(path.join(directory, RUN_JOURNAL)) && planFiles(directory).length === 0) return directory;

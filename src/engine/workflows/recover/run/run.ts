@@ -1,6 +1,6 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { DriftError, type InspectorError, PartialError } from '../../../errors.ts';
+import { DriftError, type InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { unknownServiceError } from '../../../hosts/command-service.ts';
 import type { Host, HostError } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
@@ -12,11 +12,12 @@ import { verifyForRestore } from '../restore/restore.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { type HostsPick, planRecovery } from './disks.ts';
+import { describeOldRun, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster, restoreFor } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
-import { chooseCase, RunCase, undoRunCommand } from './run-case.ts';
+import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, surveyHosts } from './survey.ts';
 
@@ -62,7 +63,8 @@ export async function prepareRun(options: RunOptions): Promise<PreparedRun> {
 }
 
 class Run {
-  private readonly runCase: RunCase;
+  private runCase: RunCase;
+  private readonly notices: string[] = [];
   private lock: HostLock | null = null;
   private snapshot: SnapshotFileReport | null = null;
   private isBegun = false;
@@ -121,23 +123,48 @@ class Run {
   }
 
   private async assess(missing: readonly HostError[]): Promise<Assessment> {
-    const { options, runCase, snapshot } = this;
+    const { options, runCase } = this;
     if (runCase.journal.isOpen && runCase.journal.all('undoing').length > 0)
       throw new PartialError(`the undo of the run in ${runCase.directory} was interrupted`, 'Finish it first', {
         next: [undoRunCommand(runCase.directory)],
       });
     const survey = await surveyHosts(options, missing);
-    const { course: chosen, pick } = await chooseCourse({ survey, runCase, options, snapshot });
+    const { course: chosen, pick } = await this.choose(survey);
+    const { journal } = this.runCase;
     refuseUnknownServices(chosen);
     const renamed = hostsWith(chosen, 'recover', 'restore', 'rejoin', 'join');
     const warnings = await Promise.all(renamed.map(({ server }) => checkNewIdentity(server, options)));
-    const course = { ...chosen, risks: [...chosen.risks, ...new Set(warnings.filter((text) => text !== null))] };
+    const notices = [...this.notices, ...describeOldRun(journal, new Date())];
+    const risks = [...notices, ...chosen.risks, ...new Set(warnings.filter((text) => text !== null))];
+    const course = { ...chosen, risks };
     return {
       survey,
       course,
       pick,
-      preview: { ...previewCourse(course, survey, runCase.journal, options), startedAt: this.startedAt },
+      preview: { ...previewCourse(course, survey, journal, options), startedAt: this.startedAt },
     };
+  }
+
+  private async choose(survey: Survey): ReturnType<typeof chooseCourse> {
+    const { options, snapshot } = this;
+    this.leaveCase(await whyRebuildIsGone(this.runCase.journal, survey));
+    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, snapshot });
+    return this.leaveCase(whyClusterIsAnother(this.runCase.journal, chosen.course)) ? this.choose(survey) : chosen;
+  }
+
+  /** Begins a new case if there is a reason to. The old one stays as it is, because a disk may only be unmounted. */
+  private leaveCase(reason: string | null): boolean {
+    if (reason === null) return false;
+    const problem = `unfinished run in ${this.runCase.directory} cannot be continued, because ${reason}`;
+    if (this.options.caseDir !== undefined)
+      throw new UsageError(
+        `the ${problem}`,
+        'Check that the data disks are mounted. For a new incident, name a new directory with --case',
+      );
+    this.notices.push(`The ${problem}. This is a new run. If a data disk is only unmounted, mount it first.`);
+    this.runCase.close();
+    this.runCase = new RunCase(unusedCase(this.options.hosts));
+    return true;
   }
 
   /** Makes the plan and throws it away, so that the operator learns of a refusal before confirming. */
@@ -174,6 +201,7 @@ class Run {
       preview,
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
+      replace: options.replace ?? [],
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
     });
     this.isBegun = true;
