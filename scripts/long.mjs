@@ -58,6 +58,11 @@ const runs = [
     env: { RAFT_INSPECTOR_CHAOS_RUNS: '5', RAFT_INSPECTOR_JUDGE_TIME: '1' },
   },
   {
+    title: 'lab: members added, replaced and lost under load',
+    files: ['test/lab/long/membership-load.test.ts'],
+    env: { RAFT_INSPECTOR_LONG: '1' },
+  },
+  {
     title: 'drills: each loss of a majority 20 times, every other scenario once',
     files: ['test/lab/long/drills.test.ts'],
     env: { RAFT_INSPECTOR_DRILLS: '20', RAFT_INSPECTOR_DRILL_SCENARIOS: 'all', RAFT_INSPECTOR_JUDGE_TIME: '1' },

@@ -35,7 +35,7 @@ const isSimulated = (file) => file.startsWith('test/sim/');
 const LONGEST = [
   /^test\/golden\/screens\./,
   /^test\/hosts\/(recover-products|recover-run)\./,
-  /\/long\/(campaign|drills|membership-load)\./,
+  /\/long\/(campaign|drills)\./,
   /^test\/crash\/(apply|corpus)-killed\./,
   /^test\/live\/(healthy-disks|rolling-restart|runbooks)/,
 ];

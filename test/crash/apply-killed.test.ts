@@ -51,7 +51,7 @@ describeWithMounts('crash consistency, a mount point and SIGKILL', import.meta.f
 function killEverywhere(suite: Suite, mounts: Mounts | null): void {
   suite.timeout(LONG ? 3_600_000 : 180_000);
   const isMountPoint = mounts !== null;
-  const stride = LONG ? 1 : isMountPoint ? 35 : 20;
+  const stride = LONG ? 1 : isMountPoint ? 70 : 35;
   const workOf = (dataDir: string): string => (isMountPoint ? path.join(dataDir, '.raft-inspector') : `${dataDir}.ri`);
   let scratch: string;
   let children: KilledChildren;

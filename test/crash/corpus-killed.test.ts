@@ -58,7 +58,8 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     children.remove();
   });
 
-  for (const sample of CASES) {
+  // A short run gives each case one of the two layouts.
+  for (const sample of CASES.filter((_, at) => LONG || at % 2 === Number(isMountPoint))) {
     it(`apply and undo of ${sample.name} ${sample.words.join(' ')}`, async () => {
       const root = temporaryDirectory('case-', scratch);
       const dataDir = path.join(root, 'data');

@@ -8,7 +8,7 @@ import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 /** How often each loss of a majority is drilled; the long script says 20. */
 const RUNS = Number(process.env['RAFT_INSPECTOR_DRILLS'] ?? 1);
 /** The others, one after the other, or `all` that need no list of faults; without a word a few stand for them. */
-const ASKED = process.env['RAFT_INSPECTOR_DRILL_SCENARIOS'] ?? 'leader-kill-inflight,backup-only,conf-change-kill';
+const ASKED = process.env['RAFT_INSPECTOR_DRILL_SCENARIOS'] ?? 'leader-kill-inflight,backup-only';
 const OTHERS =
   ASKED === 'all'
     ? catalogue()
@@ -22,16 +22,15 @@ describe(`lab: drills on real processes, each loss of a majority ${RUNS} time${R
   before(() => drills.start());
   after(() => drills.end());
 
-  for (const nodes of [3, 5] as const) {
-    // Three members once: the quick sample does that.
-    if (nodes === 3 && RUNS === 1) continue;
+  // In a short run, test/lab/drills.test.ts covers the loss of a majority.
+  for (const nodes of RUNS === 1 ? [] : ([3, 5] as const)) {
     it(`${nodes} members lose their majority and come back`, async () => {
       for (let at = 0; at < RUNS; at += 1) checkQuorumLoss(await drills.run(`quorum-loss-${nodes}`), nodes);
       assert.deepEqual(drills.left(), [], 'nothing is left behind');
     });
   }
 
-  for (const machine of ASKED === 'all' ? ['jobs', 'config', 'registry'] : ['registry'])
+  for (const machine of ASKED === 'all' ? ['jobs', 'config', 'registry'] : [])
     it(`members of ${machine} lose their majority and come back`, async () =>
       checkQuorumLoss(await drills.run('quorum-loss-3', { machine }), 3));
 

@@ -5,7 +5,7 @@ import { cli, TestLab, until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
 import { Load } from '../../helpers/load.ts';
 
-const KILLS = Number(process.env['RAFT_INSPECTOR_KILLS'] ?? 10);
+const KILLS = Number(process.env['RAFT_INSPECTOR_KILLS'] ?? 4);
 /** Every so many kills, all members at once. */
 const ALL_EVERY = 5;
 const SEED = Number(process.env['RAFT_INSPECTOR_KILL_SEED'] ?? Date.now() % 2 ** 31);
