@@ -2,17 +2,14 @@
 // Usage: client.mjs fill BYTES ENDPOINT... | watch SURVIVOR ENDPOINT... | count ENDPOINT...
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
+import http2 from 'node:http2';
 import https from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const VALUE_BYTES = 7000;
 const read = (name) => fs.readFileSync(`/etc/etcd/${name}`);
-const agent = new https.Agent({
-  ca: read('ca.crt'),
-  cert: read('member.crt'),
-  key: read('member.key'),
-  keepAlive: true,
-});
+const tls = { ca: read('ca.crt'), cert: read('member.crt'), key: read('member.key') };
+const agent = new https.Agent({ ...tls, keepAlive: true });
 const base64 = (text) => Buffer.from(text).toString('base64');
 
 function call(endpoint, route, body = {}, timeoutMs = 60_000) {
@@ -25,6 +22,33 @@ function call(endpoint, route, body = {}, timeoutMs = 60_000) {
       );
     });
     request.on('error', reject).end(JSON.stringify(body));
+  });
+}
+
+/** A field of a protobuf message, of less than 16 KiB. */
+function field(number, bytes) {
+  const { length } = bytes;
+  return [Buffer.of((number << 3) | 2, ...(length < 128 ? [length] : [(length & 127) | 128, length >> 7])), bytes];
+}
+
+/** Writes through gRPC, because etcd's JSON gateway is too slow to fill a large database. */
+function put(session, key, value) {
+  const frame = Buffer.concat([Buffer.alloc(5), ...field(1, Buffer.from(key)), ...field(2, value)]);
+  frame.writeUInt32BE(frame.length - 5, 1);
+  const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Put', 'content-type': 'application/grpc' };
+  return new Promise((resolve, reject) => {
+    let answer = {};
+    const take = (more) => (answer = { ...answer, ...more });
+    const stream = session.request(headers).on('response', take).on('trailers', take).on('error', reject);
+    stream
+      .on('close', () => resolve(answer))
+      .resume()
+      .end(frame);
+  }).then(async (answer) => {
+    if (answer['grpc-status'] === '0') return;
+    if (!/too many requests|timed out|leader/.test(answer['grpc-message'])) throw new Error(answer['grpc-message']);
+    await pause(100);
+    await put(session, key, value);
   });
 }
 
@@ -43,14 +67,20 @@ async function firstSuccess(attempt) {
 
 const actions = {
   async fill(bytes, ...endpoints) {
-    let keys = 0;
-    const put = () => {
-      const pair = { key: base64(`data/${keys++}`), value: base64(randomBytes(VALUE_BYTES)) };
-      return call(endpoints[keys % endpoints.length], 'kv/put', pair);
-    };
+    const session = http2.connect(endpoints[0], tls);
     const size = async () => Number((await call(endpoints[0], 'maintenance/status')).dbSize);
-    do await Promise.all(Array.from({ length: 64 }, put));
-    while ((await size()) < Number(bytes));
+    let keys = 0;
+    // Each batch fills a part of what is missing, so that the last one does not overshoot.
+    for (let missing = Number(bytes); missing > 0; missing = Number(bytes) - (await size())) {
+      const end = keys + Math.ceil(missing / (4 * VALUE_BYTES)) + 64;
+      const write = async () => {
+        while (keys < end) await put(session, `data/${keys++}`, randomBytes(VALUE_BYTES));
+      };
+      await Promise.all(Array.from({ length: 256 }, write));
+      // etcd commits its database every 100 ms.
+      await pause(150);
+    }
+    session.close();
     return keys;
   },
 

@@ -1,5 +1,5 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:recovery -- [--megabytes 20] [--rounds 3] [--steps]
+// Usage: npm run bench:recovery -- [--megabytes 20] [--rounds 3] [--steps] [--only survey,script,run,unrehearsed]
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -14,17 +14,25 @@ import { installTool } from '../../hosts/bed/system.ts';
 const LOST = [1, 2];
 const SURVIVOR = 3;
 const CLIENT = 4;
+const PARTS = ['survey', 'script', 'run', 'unrehearsed'];
 
 const { values: options } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '20' },
     rounds: { type: 'string', default: '3' },
     steps: { type: 'boolean', default: false },
+    only: { type: 'string', default: PARTS.join() },
   },
 });
 const [megabytes, rounds] = [Number(options.megabytes), Number(options.rounds)];
 if (!(megabytes > 0 && megabytes <= 1800 && Number.isInteger(rounds) && rounds > 0)) {
   console.error("--megabytes takes a number up to 1800, which is within etcd's quota, and --rounds a whole number.");
+  process.exit(2);
+}
+
+const parts = options.only.split(',');
+if (!parts.every((part) => PARTS.includes(part))) {
+  console.error(`--only takes some of ${PARTS.join()}.`);
   process.exit(2);
 }
 
@@ -43,6 +51,16 @@ const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
   'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
 };
 
+const PART_OF: Record<string, string> = {
+  script: 'script',
+  'recover run': 'run',
+  'with --skip-rehearsal': 'unrehearsed',
+};
+
+function say(text: string): void {
+  console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);
+}
+
 function startClient(bed: Bed, ...words: string[]): Running {
   const endpoints = bed.members.map((n) => bed.endpoint(n));
   return bed.spawn(CLIENT, 'root', ['node', path.join(import.meta.dirname, 'client.mjs'), ...words, ...endpoints]);
@@ -55,8 +73,10 @@ async function answerOf<T>(running: Running): Promise<T> {
 /** Fills a new cluster, and takes two of its hosts away. */
 async function loseMajority(bed: Bed): Promise<{ keys: number; clusterId: string }> {
   await bed.reset();
+  say('filling a new cluster');
   const keys = await answerOf<number>(startClient(bed, 'fill', String(megabytes * 1e6)));
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
+  say(`it holds ${keys} keys`);
   const status = (): Promise<string> =>
     bed.client(['etcdctl', '--endpoints', bed.endpoint(SURVIVOR), 'endpoint', 'status', '-w', 'fields']);
   const clusterId = BigInt(/"ClusterID" : (\d+)/.exec(await status())![1]!).toString(16);
@@ -149,19 +169,23 @@ function showTables(surveys: readonly Figures[], recoveries: ReadonlyMap<string,
   const row = (...cells: string[]): void => console.log(`| ${cells.join(' | ')} |`);
   const machine = `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}`;
   console.log(`\nA database of ${megabytes} MB, medians of ${rounds} rounds, ${machine}\n`);
-  row('with two hosts off the network', 's');
-  row('---', '---:');
-  for (const name of Object.keys(surveys[0]!)) row(`\`${name}\``, median(surveys, name).toFixed(1));
+  if (surveys[0] !== undefined) {
+    row('with two hosts off the network', 's');
+    row('---', '---:');
+    for (const name of Object.keys(surveys[0])) row(`\`${name}\``, median(surveys, name).toFixed(1));
+    console.log();
+  }
 
-  const script = recoveries.get('script')!;
-  console.log();
+  const [first] = [...recoveries.values()].flat();
+  if (first === undefined) return;
+  const script = recoveries.get('script');
   row('', ...recoveries.keys());
   row('---', ...[...recoveries.keys()].map(() => '---:'));
-  for (const name of Object.keys(script[0]!)) {
+  for (const name of Object.keys(first)) {
     const cell = (all: readonly Figures[]): string => {
-      const ratio = median(all, name) / median(script, name);
-      const isCompared = all !== script && name.endsWith(', s');
-      return `${median(all, name).toFixed(1)}${isCompared ? ` (${ratio.toFixed(2)} times)` : ''}`;
+      const figure = median(all, name);
+      if (script === undefined || all === script || !name.endsWith(', s')) return figure.toFixed(1);
+      return `${figure.toFixed(1)} (${(figure / median(script, name)).toFixed(2)} times)`;
     };
     row(name, ...[...recoveries.values()].map(cell));
   }
@@ -180,14 +204,22 @@ const bed = await startBed({
 });
 try {
   const surveys: Figures[] = [];
-  const recoveries = new Map(Object.keys(WAYS).map((way) => [way, [] as Figures[]]));
-  for (let round = 1; round <= rounds; round++)
-    for (const [way, all] of recoveries) {
-      console.error(`Round ${round}: ${way}`);
-      const cluster = await loseMajority(bed);
-      if (way === 'script') surveys.push(await measureSurvey(bed));
-      all.push(await measureRecovery(bed, way, cluster));
+  const ways = Object.keys(WAYS).filter((way) => parts.includes(PART_OF[way]!));
+  const recoveries = new Map(ways.map((way) => [way, [] as Figures[]]));
+  for (let round = 1; round <= rounds; round++) {
+    // The survey changes nothing, so the first recovery gets the same cluster.
+    let cluster: Awaited<ReturnType<typeof loseMajority>> | null = await loseMajority(bed);
+    if (parts.includes('survey')) {
+      say(`round ${round}: survey`);
+      surveys.push(await measureSurvey(bed));
     }
+    for (const [way, all] of recoveries) {
+      cluster ??= await loseMajority(bed);
+      say(`round ${round}: ${way}`);
+      all.push(await measureRecovery(bed, way, cluster));
+      cluster = null;
+    }
+  }
   showTables(surveys, recoveries);
 } finally {
   await bed.stop();
