@@ -114,6 +114,28 @@ describe('the data on a host', function () {
       assert.ok(Math.abs(there! - here!) < 2);
     });
 
+    it('fetches a large file once, and again only a block that was damaged on the way or has changed', async () => {
+      const log = Buffer.concat([crypto.randomBytes(18 * MIB), Buffer.alloc(22 * MIB + 5)]);
+      writeFiles(dataDir, { 'member/wal/0.wal': log });
+      const meter = metered(localHost());
+      let isDamaged = false;
+      const run: Host['run'] = (script, args, options) => {
+        if (options?.output === undefined || isDamaged) return meter.host.run(script, args, options);
+        isDamaged = true;
+        // The log is read with a wrong byte, and is whole again afterwards.
+        writeFiles(dataDir, { 'member/wal/0.wal': Buffer.from(log).fill(~log[MIB]! & 255, MIB, MIB + 1) });
+        return meter.host.run(script, args, options).finally(() => writeFiles(dataDir, { 'member/wal/0.wal': log }));
+      };
+      const update = async (): Promise<number> => {
+        await updateMirror(await listData(dataOn(dataDir, { host: { ...meter.host, run } })), at('copy'));
+        assert.ok(fs.readFileSync(at('copy/member/wal/0.wal')).equals(log));
+        return meter.take().fetched;
+      };
+      assert.equal(await update(), 18 * MIB + MIB + 'old dbold snap'.length);
+      writeFiles(dataDir, { 'member/wal/0.wal': log.fill(1, 9 * MIB, 9 * MIB + 9).fill(1, 40 * MIB) });
+      assert.equal(await update(), MIB + 5);
+    });
+
     it('repairs a copy that was damaged here, and leaves a linked backup as it is', async () => {
       await mirror(dataOn(dataDir));
       fs.linkSync(at('copy/member/snap/db'), at('backup'));

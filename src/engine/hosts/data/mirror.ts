@@ -26,7 +26,8 @@ const recordSchema = z.object({
 });
 
 const MAX_RECORD_BYTES = 16 * 1024 ** 2;
-const ZEROS = Buffer.alloc(BLOCK_BYTES);
+const SPAN_BYTES = 8 * BLOCK_BYTES;
+const ZEROS = Buffer.alloc(SPAN_BYTES);
 
 function readRecord(copy: string): z.infer<typeof recordSchema> | null {
   const text = orElse(() => readSmallFile(ops, `${copy}.json`, MAX_RECORD_BYTES)?.toString('utf8'), undefined);
@@ -40,9 +41,9 @@ export function mirroredShape(copy: string): Pick<HostData, 'walDir' | 'only' | 
 }
 
 /**
- * Makes a directory of this machine equal to a member's data. Only the blocks that differ are fetched, and each is
- * checked against a digest from the host. The copy of a running server is not final, and may mix two moments. Returns the listing that the
- * copy corresponds to.
+ * Makes a directory of this machine equal to a member's data. Only the blocks that differ are fetched, and they
+ * are checked against digests from the host. The copy of a running server is not final: it may mix two moments, and is
+ * checked by the next update. Returns the listing that the copy corresponds to.
  * @throws {UnreadableError} If files keep changing although no process has them open, or cannot be read.
  */
 export async function updateMirror(first: Listing, copy: string, progress?: FileProgress): Promise<Listing> {
@@ -107,19 +108,62 @@ function matchNames({ directories }: Listing, files: readonly HostEntry[], copy:
     if (kind === 'directory') fs.mkdirSync(path.join(copy, below), { recursive: true, mode: 0o700 });
 }
 
+/** A part of a file that begins with the block `index`. */
 interface Block {
   readonly file: HostEntry;
   readonly index: number;
   readonly bytes: number;
 }
 
-/** A block that differs here, with its digest on the host if that was computed. */
+/** A part that differs here, with its digest on the host if that was computed. */
 type Wanted = Block & { readonly digest: string | null };
 
-function blocksOf(file: HostEntry): Block[] {
-  return Array.from({ length: Math.ceil(file.bytes / BLOCK_BYTES) }, (_, index) => {
-    return { file, index, bytes: Math.min(BLOCK_BYTES, file.bytes - index * BLOCK_BYTES) };
+type Digest = (content: Buffer) => string;
+
+function wholeOf(file: HostEntry): Block {
+  return { file, index: 0, bytes: file.bytes };
+}
+
+function split({ file, index, bytes }: Block, size: number): Block[] {
+  return Array.from({ length: Math.ceil(bytes / size) }, (_, at) => {
+    return { file, index: index + (at * size) / BLOCK_BYTES, bytes: Math.min(size, bytes - at * size) };
   });
+}
+
+async function compare(listing: Listing, parts: readonly Block[], copy: string, digest: Digest): Promise<Wanted[]> {
+  if (parts.length === 0) return [];
+  const [there, here] = await Promise.all([hashOnHost(listing, parts), hashHere(parts, copy, digest)]);
+  return parts.map((part, at) => ({ ...part, digest: there[at] ?? '' })).filter((part, at) => part.digest !== here[at]);
+}
+
+/**
+ * Finds the blocks that differ. Each digest costs the host two processes, so spans are compared first. Also returns the
+ * spans that are fetched without a look at their blocks.
+ */
+async function findDiffering(listing: Listing, files: readonly HostEntry[], copy: string, digest: Digest) {
+  const isNew = ({ path: below, bytes, allocatedBytes }: HostEntry): boolean =>
+    allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
+  // A database that is in use and has no copy yet is needed whole, and is verified once the server has stopped.
+  const whole = files.filter((file) => listing.user !== null && isMainFile(file.path) && isNew(file));
+  const hashed = files.filter((file) => !whole.includes(file)).flatMap((file) => split(wholeOf(file), SPAN_BYTES));
+  const spans = await compare(listing, hashed, copy, digest);
+  // The zeros of a preallocated file begin in the last span that holds anything.
+  const isFull = (span: Block, next: Block | undefined): boolean =>
+    next?.file === span.file && next.index === span.index + SPAN_BYTES / BLOCK_BYTES && isNew(span.file);
+  const full = new Set(spans.filter((span, at) => isFull(span, spans[at + 1])));
+  const mixed = spans.filter((span) => !full.has(span) && span.bytes > BLOCK_BYTES);
+  const unhashed = [...whole.map(wholeOf), ...full].flatMap((part) => split(part, BLOCK_BYTES));
+  const differing: Wanted[] = [
+    ...spans.filter((span) => span.bytes <= BLOCK_BYTES),
+    ...unhashed.map((block) => ({ ...block, digest: null })),
+    ...(await compare(
+      listing,
+      mixed.flatMap((span) => split(span, BLOCK_BYTES)),
+      copy,
+      digest,
+    )),
+  ];
+  return { differing, full: [...full] };
 }
 
 /** Returns the files that changed between hashing and reading. */
@@ -129,17 +173,8 @@ async function fetchFiles(
   copy: string,
   progress: FileProgress | undefined,
 ): Promise<Set<HostEntry>> {
-  // A database that is in use and has no copy yet is needed whole, and is verified once the server has stopped.
-  const isNeededWhole = ({ path: below, bytes, allocatedBytes }: HostEntry): boolean =>
-    listing.user !== null && isMainFile(below) && allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
-  const [whole, hashed] = [files.filter(isNeededWhole), files.filter((file) => !isNeededWhole(file))];
-  const blocks = hashed.flatMap(blocksOf);
   const digest = digester(listing);
-  const [there, here] = await Promise.all([hashOnHost(listing, hashed, blocks.length), hashHere(hashed, copy, digest)]);
-  const differing = blocks
-    .map((block, at): Wanted => ({ ...block, digest: there[at] ?? '' }))
-    .filter((block, at) => block.digest !== here[at])
-    .concat(whole.flatMap(blocksOf).map((block) => ({ ...block, digest: null })));
+  const { differing, full } = await findDiffering(listing, files, copy, digest);
   const isZero = (block: Wanted): boolean => block.digest === digest(ZEROS.subarray(0, block.bytes));
   const wanted = differing.filter((block) => !isZero(block));
   const total = wanted.reduce((sum, block) => sum + block.bytes, 0);
@@ -154,6 +189,10 @@ async function fetchFiles(
     writeBlock(copy, block, content);
     progress?.((done += block.bytes), total, block.file.path);
   });
+  if (listing.user === null) {
+    const fetched = await hashHere(full, copy, digest);
+    for (const [at, span] of full.entries()) if (span.digest !== fetched[at]) changing.add(span.file);
+  }
   for (const file of files) {
     const local = path.join(copy, file.path);
     // A time in the future would look like a write during the survey.
@@ -165,7 +204,7 @@ async function fetchFiles(
 }
 
 /** Preallocated files consist mostly of zeros, whose digest is computed only once. */
-function digester({ hasher }: Listing): (content: Buffer) => string {
+function digester({ hasher }: Listing): Digest {
   const ofZeros = new Map<number, string>();
   return (content) => {
     if (!content.equals(ZEROS.subarray(0, content.length))) return crypto.hash(hasher.algorithm, content);
@@ -174,29 +213,24 @@ function digester({ hasher }: Listing): (content: Buffer) => string {
   };
 }
 
-async function hashOnHost({ data, hasher }: Listing, files: readonly HostEntry[], count: number): Promise<string[]> {
-  const input = files.map((file) => Buffer.from(`${Math.ceil(file.bytes / BLOCK_BYTES)}\t${file.source}\n`));
-  const result = await data.host.run(HASH_BLOCKS, [hasher.program], { input, maxBytes: 140 * (count + 1) });
+async function hashOnHost({ data, hasher }: Listing, parts: readonly Block[]): Promise<string[]> {
+  const lines = parts.map(({ file, index, bytes }) => `${index}\t${Math.ceil(bytes / BLOCK_BYTES)}\t${file.source}\n`);
+  const options = { input: [Buffer.from(lines.join(''))], maxBytes: 140 * (parts.length + 1) };
+  const result = await data.host.run(HASH_BLOCKS, [hasher.program], options);
   const digests = result.stdout.match(/^[0-9a-f]{64,128}(?= )/gm) ?? [];
-  if (result.code !== 0 || digests.length !== count) throw scriptError(data, result, 'read');
+  if (result.code !== 0 || digests.length !== parts.length) throw scriptError(data, result, 'read');
   return digests;
 }
 
 /** What is missing here counts as zeros, which is what extending a file gives. */
-async function hashHere(
-  files: readonly HostEntry[],
-  copy: string,
-  digest: (content: Buffer) => string,
-): Promise<string[]> {
+async function hashHere(parts: readonly Block[], copy: string, digest: Digest): Promise<string[]> {
   const digests: string[] = [];
-  const buffer = Buffer.allocUnsafe(BLOCK_BYTES);
-  for (const file of files) {
+  const buffer = Buffer.allocUnsafe(parts.reduce((most, { bytes }) => Math.max(most, bytes), 0));
+  for (const { file, index, bytes } of parts) {
     const local = path.join(copy, file.path);
     await using handle = ops.facts(local) === null ? null : await fs.promises.open(local);
-    for (const { index, bytes } of blocksOf(file)) {
-      const read = (await handle?.read(buffer, 0, bytes, index * BLOCK_BYTES))?.bytesRead ?? 0;
-      digests.push(digest(buffer.fill(0, read, bytes).subarray(0, bytes)));
-    }
+    const read = (await handle?.read(buffer, 0, bytes, index * BLOCK_BYTES))?.bytesRead ?? 0;
+    digests.push(digest(read === 0 ? ZEROS.subarray(0, bytes) : buffer.fill(0, read, bytes).subarray(0, bytes)));
   }
   return digests;
 }

@@ -185,14 +185,10 @@ printf 'now\t%s\nmounts\n' "$(date +%s)"
 cut -d ' ' -f 5 /proc/self/mountinfo
 `;
 
-/** Prints the digest of each block. The argument is the hash program. Each line of input has a count and a file. */
+/** Prints digests. The argument is the hash program. Each line of input has the first block, a count and a file. */
 export const HASH_BLOCKS = String.raw`${COMMON}
-while IFS=$T read -r count file; do
-  block=0
-  while [ $block -lt "$count" ]; do
-    dd if="$file" bs=${BLOCK_BYTES} skip=$block count=1 2>/dev/null | "$1" || exit 1
-    block=$((block + 1))
-  done
+while IFS=$T read -r first count file; do
+  dd if="$file" bs=${BLOCK_BYTES} skip="$first" count="$count" 2>/dev/null | "$1" || exit 1
 done
 `;
 
