@@ -27,7 +27,18 @@ interface UnitState {
   readonly hasJob: boolean;
   /** Such as `failed (exit-code, status 1)`. */
   readonly summary: string;
-  readonly processes: readonly HostProcess[];
+}
+
+function parseUnit(shown: string): UnitState {
+  const value = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1] ?? '';
+  const hasJob = !['', '0'].includes(value('Job'));
+  const result = value('Result') === 'success' ? '' : ` (${value('Result')}, status ${value('ExecMainStatus')})`;
+  return {
+    isActive: hasJob || !['inactive', 'failed'].includes(value('ActiveState')),
+    awaitsRestart: value('SubState').startsWith('auto-restart'),
+    hasJob,
+    summary: `${value('ActiveState')}${result}`,
+  };
 }
 
 /** @param unit The full name, such as `etcd.service`. */
@@ -37,21 +48,11 @@ export function systemdService(
   findProcesses: FindProcesses,
   limits = SERVICE_LIMITS,
 ): Service {
-  const readState = async (): Promise<UnitState> => {
-    const [shown, processes] = await Promise.all([
-      runTask(host, `ask systemd about ${unit}`, SHOW, [unit]),
-      findProcesses(),
-    ]);
-    const value = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1] ?? '';
-    const hasJob = !['', '0'].includes(value('Job'));
-    const result = value('Result') === 'success' ? '' : ` (${value('Result')}, status ${value('ExecMainStatus')})`;
-    return {
-      isActive: hasJob || !['inactive', 'failed'].includes(value('ActiveState')),
-      awaitsRestart: value('SubState').startsWith('auto-restart'),
-      hasJob,
-      summary: `${value('ActiveState')}${result}`,
-      processes,
-    };
+  const readUnit = async (): Promise<UnitState> =>
+    parseUnit(await runTask(host, `ask systemd about ${unit}`, SHOW, [unit]));
+  const readState = async (): Promise<UnitState & { processes: readonly HostProcess[] }> => {
+    const [state, processes] = await Promise.all([readUnit(), findProcesses()]);
+    return { ...state, processes };
   };
   const readLog = async (lines: number, since = ''): Promise<string | null> => {
     const { code, stdout } = await host.run(LOG, [unit, String(lines), since], { maxBytes: 16 * 1024 ** 2 });
@@ -66,12 +67,10 @@ export function systemdService(
       return isActive || processes.length > 0;
     },
     async stop() {
-      await runTask(host, `stop ${unit}`, STOP, [unit]);
-      const stopped = await waitUntil(async () => !(await readState()).isActive, {
-        ...POLLING,
-        timeoutMs: limits.stopMs,
-      });
-      if (stopped === null) throw serviceFailure(host, unit, 'stop', `it is still ${(await readState()).summary}`);
+      let state = parseUnit(await runTask(host, `stop ${unit}`, `${STOP} && ${SHOW}`, [unit]));
+      const hasStopped = async (): Promise<boolean> => !state.isActive || !(state = await readUnit()).isActive;
+      if ((await waitUntil(hasStopped, { ...POLLING, timeoutMs: limits.stopMs })) === null)
+        throw serviceFailure(host, unit, 'stop', `it is still ${state.summary}`);
       // A server in a container can outlive the command that systemd watches.
       const isGone = async (): Promise<boolean> => (await findProcesses()).length === 0;
       if (await waitUntil(isGone, { ...POLLING, timeoutMs: limits.afterCommandMs })) return;
