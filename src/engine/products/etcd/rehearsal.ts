@@ -11,6 +11,8 @@ import { findEtcd, startEtcd } from './server.ts';
 const GIB = 1024 ** 3;
 /** etcd's own default. */
 const DEFAULT_QUOTA_BYTES = 2 * GIB;
+/** A cluster of one has nobody to wait for. */
+const QUICK_ELECTION = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 const START_MS = 60_000;
 /** Allows a slow disk to read all the data several times. */
 const BYTES_PER_MS = 5000;
@@ -45,7 +47,11 @@ export async function prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable
         binary: found.binary,
         dataDir,
         name: plan.cluster.members.find((member) => member.id === plan.outcome.memberId)?.name ?? 'default',
-        extra: [...(hasSeparateWal ? ['--wal-dir', walDir] : []), ...quotaFlags(dataDir, plan.quotaBytes)],
+        extra: [
+          ...QUICK_ELECTION,
+          ...(hasSeparateWal ? ['--wal-dir', walDir] : []),
+          ...quotaFlags(dataDir, plan.quotaBytes),
+        ],
         readyMs: copy.startMs ?? startTimeoutMs(directory),
         user,
       });

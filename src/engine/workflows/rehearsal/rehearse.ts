@@ -14,7 +14,7 @@ import { copyFile, setMetadata } from '../../system/copy.ts';
 import type { FileOps } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { listTree } from '../../system/tree.ts';
-import { applyPlan } from '../recover/apply/apply.ts';
+import { applyPlan, prepareApply } from '../recover/apply/apply.ts';
 import { findPlanWorkArea } from '../recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { memberOps } from '../recover/plan/data-directory.ts';
@@ -24,6 +24,8 @@ import { NO_STATE, type Verification, verifyRecovery } from './verify.ts';
 export interface RehearseOptions extends RehearsalServerOptions {
   /** The source's data directory on this machine, which is only read. Defaults to the one in the plan. */
   readonly dataDir?: string | undefined;
+  /** Holds the result of the plan, already built and checked. The server then starts on a copy of that directory. */
+  readonly result?: string | undefined;
   /** The copy is made in a temporary directory below this one. Defaults to the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly overrides?: readonly string[] | undefined;
@@ -97,9 +99,10 @@ class Rehearsal {
   async run(): Promise<RehearsalReport> {
     const { plan, source, options } = this;
     const directory = path.join(this.root, 'data');
-    if (!(await this.phase('copy', () => copyTree(source, directory, memberOps(plan, source), options.progress))))
+    const from = options.result ?? source;
+    if (!(await this.phase('copy', () => copyTree(from, directory, memberOps(plan, from), options.progress))))
       return this.report('fail', 'the copy could not be made');
-    if (!(await this.phase('apply', () => this.apply(directory))))
+    if (!(await this.phase('apply', () => (options.result === undefined ? this.apply(directory) : this.checkRules()))))
       return this.report('fail', 'the plan could not be applied to the copy');
     const prepared = await prepareServer({ ...options, plan, directory, scratch: this.root });
     if ('why' in prepared) return this.report('unverifiable', `${prepared.why}. Only the offline check was made`);
@@ -117,6 +120,15 @@ class Rehearsal {
     const failed = steps.find((step) => step.status === 'failed');
     if (failed !== undefined) throw new PhaseFailed(`${failed.id}: ${failed.detail}`);
     return steps.map((step) => step.id).join(', ');
+  }
+
+  /** Makes the checks that come before an apply, and builds nothing. */
+  private async checkRules(): Promise<string> {
+    const { overrides = [], progress } = this.options;
+    const options = { dataDir: this.source, into: path.join(this.root, 'result'), caseDir: null, overrides, progress };
+    const [refusal] = (await prepareApply(this.plan, options, OFFLINE_WORLD)).errors;
+    if (refusal !== undefined) throw refusal;
+    return 'build, check';
   }
 
   private async startAndVerify(prepared: Rehearsable): Promise<[verdict: RehearsalReport['verdict'], detail: string]> {

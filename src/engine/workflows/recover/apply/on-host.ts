@@ -18,7 +18,7 @@ import { makeDirectories, removeTree, renameDurably } from '../../../system/dura
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { differences, digestOfFiles, listTree, type TreeFile } from '../../../system/tree.ts';
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
-import { buildResult, checkResult, filesNow, syncTree } from './build.ts';
+import { buildResult, checkResult, filesNow, hasExactFiles, syncTree } from './build.ts';
 import type { ApplyStepId, JournalEvent } from './journal.ts';
 import { type OnStep, reportedStep, systemFailure } from './run-steps.ts';
 import { tryLink } from './staged.ts';
@@ -81,6 +81,35 @@ export function refresh(listing: Listing, mirror: string, progress: Progress | u
   );
 }
 
+/** The result of a plan, built and checked on this machine. */
+export interface BuiltResult {
+  readonly directory: string;
+  readonly files: readonly TreeFile[];
+  /** What the check has found. */
+  readonly checked: string;
+}
+
+/** Where the result of a plan is built. `applyOnHost` removes it. */
+export function resultOf(data: HostData, caseDir: string): string {
+  return `${mirrorOf(data, caseDir)}.new`;
+}
+
+/** Builds the result from the copy in the case, so that the files that are rehearsed are the ones that are sent. */
+export async function buildAhead(
+  plan: RecoveryPlan,
+  data: HostData,
+  { caseDir, progress }: Pick<HostApplyOptions, 'caseDir' | 'progress'>,
+): Promise<BuiltResult> {
+  const [job, directory] = [mirrorJob(plan, mirrorOf(data, caseDir), progress), resultOf(data, caseDir)];
+  try {
+    await checkMirror(job, data);
+    const files = await buildResult(job, directory, 'links');
+    return { directory, files, checked: await checkResult(job, directory, files) };
+  } catch (cause) {
+    throw cause instanceof InspectorError ? cause : systemFailure(cause, 'before');
+  }
+}
+
 export interface HostApplyOptions {
   readonly caseDir: string;
   readonly changeId: string;
@@ -88,6 +117,8 @@ export interface HostApplyOptions {
   /** The rules that were overridden, for the record. */
   readonly overrides?: readonly string[];
   readonly onStep?: OnStep | undefined;
+  /** What `buildAhead` has returned for this plan. It is built again if its files have changed since. */
+  readonly built?: BuiltResult | undefined;
   /** Runs when the new files are ready on the host. If it throws, the data stays as it is. */
   readonly beforeSwap?: () => Promise<unknown>;
 }
@@ -127,9 +158,9 @@ export async function applyOnHost(
     await linkTree(mirror, backup);
     return `${counted(job.plan.files.length, 'file')}, sha256 equal`;
   });
-  const built = `${mirror}.new`;
+  const built = resultOf(data, caseDir);
   try {
-    const result = digestOfFiles(await run.build(job, built));
+    const result = digestOfFiles(await run.build(job, built, options.built));
     // What is outside the plan's scope stays where it is.
     const scoped = plan.scope === undefined ? listing : withinScope(listing, plan.scope);
     let kept: string | null = null;
@@ -275,13 +306,14 @@ export class HostRun {
   }
 
   /** Builds the result in a directory of this machine, and checks it there. */
-  async build(job: RecoveryJob, into: string): Promise<TreeFile[]> {
-    let result: TreeFile[] = [];
+  async build(job: RecoveryJob, into: string, ahead?: BuiltResult): Promise<readonly TreeFile[]> {
+    const ready = ahead !== undefined && (await hasExactFiles(into, ahead.files, job.ops)) ? ahead : null;
+    let result: readonly TreeFile[] = [];
     await this.step('build', async () => {
-      result = await buildResult(job, into, 'links');
+      result = ready?.files ?? (await buildResult(job, into, 'links'));
       return `${job.plan.changes.filter(({ kind }) => kind !== 'remove').length} of ${result.length} files differ`;
     });
-    await this.step('check', () => checkResult(job, into, result));
+    await this.step('check', async () => ready?.checked ?? checkResult(job, into, result));
     return result;
   }
 }

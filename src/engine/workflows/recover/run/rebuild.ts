@@ -12,9 +12,9 @@ import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
-import { rehearse } from '../../rehearsal/rehearse.ts';
+import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
 import { verifyRecovery } from '../../rehearsal/verify.ts';
-import { applyOnHost, isOutdated } from '../apply/on-host.ts';
+import { applyOnHost, buildAhead, type BuiltResult, isOutdated, resultOf } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
@@ -51,7 +51,14 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   const planned = hosts.filter(({ name }) => outdated?.evidence.some(({ label }) => label === name));
   let rebuild: Rebuild | null = outdated === null ? (begun ?? restored) : null;
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
-  rebuild ??= await prepareRecovery(steps, course, source, pick?.disks ?? planned.map((host) => ({ host })));
+  let built: BuiltResult | undefined;
+  if (rebuild === null)
+    ({ rebuild, built } = await prepareRecovery(
+      steps,
+      course,
+      source,
+      pick?.disks ?? planned.map((host) => ({ host })),
+    ));
   const { from, changeId, memberId } = rebuild;
   const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
@@ -63,7 +70,7 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
       const { keptIn } =
         plan === null
           ? await installData(data, changeId, path.join(caseDir, 'restored' in from ? from.restored : ''))
-          : await applyOnHost(plan, data, { caseDir, changeId, progress: steps.options.progress });
+          : await applyOnHost(plan, data, { caseDir, changeId, built, progress: steps.options.progress });
       await prepareFirstMember(source.server, changeId, { memberId, authorityKey: steps.options.authorityKey });
       return keptIn === null ? `${data.dataDir} was empty` : `the original files are in ${keptIn}`;
     });
@@ -106,7 +113,7 @@ async function prepareRecovery(
   course: Course,
   source: SurveyedHost,
   previewed: readonly Pick<HostDisk, 'host'>[],
-): Promise<Rebuild> {
+): Promise<{ rebuild: Rebuild; built: BuiltResult | undefined }> {
   const { runCase, options, journal } = steps;
   const disks: HostDisk[] = [];
   await settleAll(
@@ -142,7 +149,17 @@ async function prepareRecovery(
     pick.disks.map(({ evidence }) => evidence),
   );
   const copy = pick.disks.find(({ host }) => host.name === source.name)?.place?.directory;
-  await steps.take('rehearse', null, () => rehearseOnCopy(plan, copy, steps));
+  let built: BuiltResult | undefined;
+  await steps.take('rehearse', null, async () => {
+    if (options.rehearsal === undefined) return { skipped: 'it was turned off' };
+    try {
+      built = await buildAhead(plan, source.server.data, { caseDir: runCase.directory, progress: options.progress });
+      return await rehearseOnCopy(plan, { ...options.rehearsal, dataDir: copy, result: built.directory }, steps);
+    } catch (error) {
+      removeTree(REAL_FILES, resultOf(source.server.data, runCase.directory));
+      throw error;
+    }
+  });
   writeNewFile(file, planText(plan));
   const rebuild = {
     host: source.name,
@@ -153,7 +170,7 @@ async function prepareRecovery(
     isKubernetes: plan.kubernetes !== undefined,
   };
   journal.note({ event: 'rebuild', rebuild, loss });
-  return rebuild;
+  return { rebuild, built };
 }
 
 /** @throws {RefusedError} `others-alive`, `others-unidentified`. */
@@ -165,16 +182,9 @@ async function checkOthers(plan: RecoveryPlan, source: SurveyedHost, steps: Step
   await checkOthersAreDown({ ...job, world }, stage);
 }
 
-async function rehearseOnCopy(plan: RecoveryPlan, dataDir: string | undefined, { options, runCase }: Steps) {
-  if (options.rehearsal === undefined) return { skipped: 'it was turned off' };
+async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { options, runCase }: Steps) {
   const { overrides, progress } = options;
-  const report = await rehearse(plan, {
-    ...options.rehearsal,
-    dataDir,
-    scratch: runCase.directory,
-    overrides,
-    progress,
-  });
+  const report = await rehearse(plan, { ...given, scratch: runCase.directory, overrides, progress });
   keepResult(await loadReaders(), runCase.directory, REHEARSAL_FILE, report);
   if (report.verdict === 'fail')
     throw new CheckFailedError(

@@ -4,7 +4,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { type HostData, undoDataChange } from '../../../../../src/engine/hosts/data.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
-import { applyOnHost, backupOf, openHostData } from '../../../../../src/engine/workflows/recover/apply/on-host.ts';
+import {
+  applyOnHost,
+  backupOf,
+  buildAhead,
+  openHostData,
+} from '../../../../../src/engine/workflows/recover/apply/on-host.ts';
 import { recordedEvents } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
@@ -67,6 +72,25 @@ describe('a plan for the data on a host', function () {
       assert.deepEqual(readFiles(backupOf(plan, data, caseDir)), copied);
       await undoDataChange(data, 'a');
       assert.deepEqual(readFiles(dataDir), before);
+    });
+
+  for (const isDamaged of [false, true])
+    it(`${isDamaged ? 'builds again' : 'sends'} a result that was built ahead${isDamaged ? ' and has changed' : ''}`, async () => {
+      execFileSync('cp', ['-a', '--sparse=always', ETCD(), dataDir]);
+      const data = dataOn(dataDir);
+      const [plan] = await planFor(data);
+      const built = await buildAhead(plan, data, { caseDir });
+      const changed = plan.changes[0]!.path;
+      const expected = readFiles(built.directory)[changed];
+      if (isDamaged) fs.appendFileSync(path.join(built.directory, changed), 'x');
+      const { steps } = await applyOnHost(plan, data, {
+        caseDir,
+        changeId: 'a',
+        built: { ...built, checked: 'ahead' },
+      });
+      assert.equal(readFiles(dataDir)[changed], expected);
+      assert.equal(steps.find(({ id }) => id === 'check')?.detail, isDamaged ? built.checked : 'ahead');
+      assert.ok(!fs.existsSync(built.directory));
     });
 
   it('is refused after the data has changed', async () => {
