@@ -32,9 +32,20 @@ export interface HostsPick {
   readonly outcome: PickOutcome;
 }
 
+const readEarly = new WeakMap<SurveyedHost, Promise<HostDisk>>();
+
+/** Reads a disk that is sure to be needed, before the survey has ended. `readDisks` returns the result or the error. */
+export async function readAhead(host: SurveyedHost, runCase: RunCase, options: RunOptions): Promise<void> {
+  // The disks of hosts that are replaced, or that an earlier run has begun to change, may not be needed.
+  if (!host.hasFiles || (options.replace ?? []).length > 0 || runCase.journal.lines.length > 0) return;
+  const disk = readDisk(host, runCase, options);
+  readEarly.set(host, disk);
+  await disk;
+}
+
 /** Copies the data of these hosts into the case, all at once, and reads it. */
 export function readDisks(hosts: readonly SurveyedHost[], runCase: RunCase, options: RunOptions): Promise<HostDisk[]> {
-  return settleAll(hosts.map((host) => readDisk(host, runCase, options)));
+  return settleAll(hosts.map((host) => readEarly.get(host) ?? readDisk(host, runCase, options)));
 }
 
 /** Like `Promise.all`, but it fails only when everything has ended, so that no work on a host goes on unnoticed. */

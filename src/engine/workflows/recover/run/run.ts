@@ -11,7 +11,7 @@ import { operatorName } from '../plan/operator.ts';
 import { verifyForRestore } from '../restore/restore.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
-import { type HostsPick, planRecovery } from './disks.ts';
+import { type HostsPick, planRecovery, readAhead } from './disks.ts';
 import { describeOldRun, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
@@ -128,7 +128,7 @@ class Run {
       throw new PartialError(`the undo of the run in ${runCase.directory} was interrupted`, 'Finish it first', {
         next: [undoRunCommand(runCase.directory)],
       });
-    const survey = await surveyHosts(options, missing);
+    const survey = await surveyHosts(options, missing, (host) => readAhead(host, runCase, options));
     const { course: chosen, pick } = await this.choose(survey);
     const { journal } = this.runCase;
     refuseUnknownServices(chosen);

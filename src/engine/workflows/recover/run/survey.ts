@@ -10,6 +10,8 @@ import { configuredIdentity } from '../../hosts/join.ts';
 import type { RunOptions } from './options.ts';
 
 const ASK_MS = 3000;
+/** A host that is this far behind another is probably off the network, and takes seconds to time out. */
+const PATIENCE_MS = 500;
 
 /** A host that could be reached, and the state of its server. */
 export interface SurveyedHost {
@@ -62,10 +64,25 @@ export async function onReachable<T>(
 /**
  * Looks at every host and asks its server, and changes nothing.
  * @param missing Hosts that are already known not to answer.
+ * @param meanwhile Is given each host whose server does not serve, if other hosts keep the survey waiting.
  */
-export async function surveyHosts(options: RunOptions, missing: readonly HostError[] = []): Promise<Survey> {
+export async function surveyHosts(
+  options: RunOptions,
+  missing: readonly HostError[] = [],
+  meanwhile?: (host: SurveyedHost) => Promise<unknown>,
+): Promise<Survey> {
   const wanted = options.hosts.filter(({ name }) => !missing.some(({ host }) => host === name));
-  const asked = await onReachable(wanted, (host) => surveyHost(host, options));
+  const timers: NodeJS.Timeout[] = [];
+  const begun: Promise<unknown>[] = [];
+  const asked = await onReachable(wanted, async (host) => {
+    const found = await surveyHost(host, options);
+    if (meanwhile !== undefined && found.view === null)
+      timers.push(setTimeout(() => begun.push(Promise.allSettled([meanwhile(found)])), PATIENCE_MS));
+    return found;
+  }).finally(() => {
+    for (const timer of timers) clearTimeout(timer);
+    return Promise.all(begun);
+  });
   const hosts = asked.found;
   const allMissing = [...missing, ...asked.missing];
   const [first] = allMissing;
