@@ -103,18 +103,19 @@ async function measureSurvey(bed: Bed): Promise<Figures> {
 }
 
 /** The resident memory of the laptop's processes in MB, apart for the etcd that a rehearsal starts. */
-function laptopMemory(bed: Bed): { tool: number; server: number } {
+function laptopMemory(bed: Bed): { tool: number; server: number; heap: number } {
   const proc = bed.path(LAPTOP, '/proc');
   const commandOf = (pid = ''): string => readOrEmpty(`${proc}/${pid}/cmdline`);
-  const sums = { tool: 0, server: 0 };
+  const sums = { tool: 0, server: 0, heap: 0 };
   for (const pid of fs.readdirSync(proc).filter((name) => /^\d+$/.test(name))) {
     const [command, status] = [commandOf(pid), readOrEmpty(`${proc}/${pid}/status`)];
     if (/^Uid:\t0\t/m.test(status)) continue;
     // Between fork and exec, a child shows the memory of its parent once more.
     const parent = /PPid:\s*(\d+)/.exec(status)?.[1];
     if (command === '' || command === commandOf(parent)) continue;
-    sums[status.startsWith('Name:\tetcd\n') ? 'server' : 'tool'] +=
-      Number(/VmRSS:\s*(\d+)/.exec(status)?.[1] ?? 0) * 1.024e-3;
+    const size = (name: string): number => Number(new RegExp(`${name}:\\s*(\\d+)`).exec(status)?.[1] ?? 0) * 1.024e-3;
+    if (status.startsWith('Name:\tetcd\n')) Object.assign(sums, { server: size('VmRSS'), heap: size('RssAnon') });
+    else sums.tool += size('VmRSS');
   }
   return sums;
 }
@@ -125,10 +126,10 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   const watcher = startClient(bed, 'watch', bed.endpoint(SURVIVOR));
   await watcher.waitForOutput(/watching/);
 
-  const peak = { tool: 0, server: 0 };
+  const peak = { tool: 0, server: 0, heap: 0 };
   const sampler = setInterval(() => {
-    const { tool, server } = laptopMemory(bed);
-    Object.assign(peak, { tool: Math.max(peak.tool, tool), server: Math.max(peak.server, server) });
+    const now = laptopMemory(bed);
+    for (const name of ['tool', 'server', 'heap'] as const) peak[name] = Math.max(peak[name], now[name]);
   }, 50);
   const before = bed.traffic(LAPTOP);
   const began = Date.now();
@@ -147,6 +148,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
     'end of the command, s': (ended - began) / 1000,
     'peak memory of the laptop, MB': peak.tool,
     "peak memory of the rehearsal's etcd, MB": peak.server,
+    'the same without mapped files, MB': peak.heap,
     "the survivor's files, MB": dataBytes / 1e6,
     'received by the laptop, MB': (after.received - before.received) / 1e6,
     'sent by the laptop, MB': (after.sent - before.sent) / 1e6,

@@ -120,10 +120,6 @@ type Wanted = Block & { readonly digest: string | null };
 
 type Digest = (content: Buffer) => string;
 
-function wholeOf(file: HostEntry): Block {
-  return { file, index: 0, bytes: file.bytes };
-}
-
 function split({ file, index, bytes }: Block, size: number): Block[] {
   return Array.from({ length: Math.ceil(bytes / size) }, (_, at) => {
     return { file, index: index + (at * size) / BLOCK_BYTES, bytes: Math.min(size, bytes - at * size) };
@@ -141,18 +137,22 @@ async function compare(listing: Listing, parts: readonly Block[], copy: string, 
  * spans that are fetched without a look at their blocks.
  */
 async function findDiffering(listing: Listing, files: readonly HostEntry[], copy: string, digest: Digest) {
+  // In a file that consists mostly of holes, any span may hold more zeros than data.
   const isNew = ({ path: below, bytes, allocatedBytes }: HostEntry): boolean =>
-    allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
-  // A database that is in use and has no copy yet is needed whole, and is verified once the server has stopped.
-  const whole = files.filter((file) => listing.user !== null && isMainFile(file.path) && isNew(file));
-  const hashed = files.filter((file) => !whole.includes(file)).flatMap((file) => split(wholeOf(file), SPAN_BYTES));
+    2 * allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
+  // A database that is in use and has no copy yet is needed up to the hole at its end, and is verified once the server
+  // has stopped.
+  const isNeeded = ({ file, index, bytes }: Block): boolean =>
+    listing.user !== null && isMainFile(file.path) && index * BLOCK_BYTES + bytes <= file.allocatedBytes && isNew(file);
+  const all = files.flatMap((file) => split({ file, index: 0, bytes: file.bytes }, SPAN_BYTES));
+  const [needed, hashed] = [all.filter(isNeeded), all.filter((span) => !isNeeded(span))];
   const spans = await compare(listing, hashed, copy, digest);
   // The zeros of a preallocated file begin in the last span that holds anything.
   const isFull = (span: Block, next: Block | undefined): boolean =>
     next?.file === span.file && next.index === span.index + SPAN_BYTES / BLOCK_BYTES && isNew(span.file);
   const full = new Set(spans.filter((span, at) => isFull(span, spans[at + 1])));
   const mixed = spans.filter((span) => !full.has(span) && span.bytes > BLOCK_BYTES);
-  const unhashed = [...whole.map(wholeOf), ...full].flatMap((part) => split(part, BLOCK_BYTES));
+  const unhashed = [...needed, ...full].flatMap((part) => split(part, BLOCK_BYTES));
   const differing: Wanted[] = [
     ...spans.filter((span) => span.bytes <= BLOCK_BYTES),
     ...unhashed.map((block) => ({ ...block, digest: null })),
