@@ -14,12 +14,14 @@ import { recordedEvents } from '../../../../../src/engine/workflows/recover/appl
 import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import { ROOT } from '../../../../helpers/cli.ts';
+import { rehearse } from '../../../../../src/engine/workflows/rehearsal/rehearse.ts';
+import { BUILT_PROGRAM, ensureBuilt, ROOT } from '../../../../helpers/cli.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { dataOn, metered, readFiles, writeFiles } from '../../../../helpers/host-data.ts';
 import { localHost } from '../../../../helpers/local-host.ts';
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 
 const CONSUL = { facts: { ids: { 'db-1': '5a898d6a-a0f4-4e29-8865-e01ca3b1129a' } } };
 const ETCD = (): string => unpackMember('etcd/quorum-loss-34', 'n1');
@@ -72,6 +74,29 @@ describe('a plan for the data on a host', function () {
       assert.deepEqual(readFiles(backupOf(plan, data, caseDir)), copied);
       await undoDataChange(data, 'a');
       assert.deepEqual(readFiles(dataDir), before);
+    });
+
+  for (const [name, [from, over, only = null]] of Object.entries(FAMILIES))
+    it(`rehearses a result that was built ahead, and leaves it as it is: ${name}`, async () => {
+      ensureBuilt();
+      execFileSync('cp', ['-a', '--sparse=always', from(), dataDir]);
+      const data = dataOn(dataDir, { host: localHost('db-1'), only });
+      const [plan, mirror] = await planFor(data, over);
+      const { directory: result } = await buildAhead(plan, data, { caseDir });
+      const before = treeFingerprint(result, 'bytes');
+      // Only the embedded engine needs no other program.
+      const options = {
+        dataDir: mirror,
+        result,
+        scratch: caseDir,
+        program: BUILT_PROGRAM,
+        binary: path.join(root, 'none'),
+      };
+      const report = await rehearse(plan, options);
+      assert.equal(report.verdict, plan.store === 'native' ? 'pass' : 'unverifiable', report.detail);
+      assert.deepEqual(treeFingerprint(result, 'bytes'), before);
+      fs.appendFileSync(path.join(mirror, plan.files[0]!.path), 'x');
+      await assert.rejects(rehearse(plan, options), { rule: 'drift' });
     });
 
   for (const isDamaged of [false, true])
