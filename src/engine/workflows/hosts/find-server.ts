@@ -55,6 +55,8 @@ export interface HostServer {
   readonly program: readonly string[] | null;
   readonly data: HostData;
   readonly service: Service;
+  /** Its systemd unit, if that is not started at boot. */
+  readonly disabledUnit?: string;
   /** What its settings can be read from again, if that is more than `foundIn`. */
   readonly source?: SettingsSource;
 }
@@ -95,6 +97,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
     if (service.kind !== 'unknown' && ('command' in source || unit !== null))
       await writeNote(host, kind, { notedAt: Date.now(), dataDir: facts.dataDir, source, unit, user: owner ?? 'root' });
   };
+  const isDisabled = service.kind === 'systemd' && survey.inventory.findUnit(service.title)?.isEnabled === false;
   return {
     host,
     product: productNamed(kind.profile.kind),
@@ -119,6 +122,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
       stop: (onKill = hints.onKill) => note().then(() => service.stop(onKill)),
       kill: () => note().then(() => service.kill()),
     },
+    ...(isDisabled && { disabledUnit: service.title }),
     source,
   };
 }

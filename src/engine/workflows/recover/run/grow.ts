@@ -120,7 +120,12 @@ async function rejoin(steps: Steps, host: SurveyedHost, members: readonly Survey
       if (!(error instanceof HostError)) journal.note({ event: 'join-failed', host: host.name });
       throw error;
     });
-    return `voter ${memberId}${changedFiles.length === 0 ? '' : `; changed ${showList(changedFiles)}`}`;
+    const { disabledUnit } = host.server;
+    return [
+      `voter ${memberId}`,
+      ...(changedFiles.length === 0 ? [] : [`changed ${showList(changedFiles)}`]),
+      ...(disabledUnit === undefined ? [] : [`${disabledUnit} is not enabled, so it does not start after a reboot`]),
+    ].join('; ');
   });
   journal.note({ event: 'joined', host: host.name });
 }
