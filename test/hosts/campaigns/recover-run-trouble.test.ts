@@ -37,8 +37,20 @@ describe('recover run on etcd hosts that give trouble', function () {
     // etcd may hang in a graceful stop while it has unsent data for a host that lost its power.
     await Promise.all([2, 3, 4].map((n) => bed.powerOff(n)));
     await Promise.all([2, 3, 4].map((n) => bed.powerOn(n)));
+    // The service of a spare host is not started at boot.
+    await bed.startService(4);
     await bed.waitHealthy([2, 3, 4]);
     assert.deepEqual(await bed.readAll(4), keys);
+  });
+
+  it('kills a server that hangs in its shutdown, and says so', async () => {
+    const bed = theBed();
+    const execute = await loseTwo();
+    // The stop script sends no signal, so it waits as it does for a server that hangs.
+    await bed.root(3, `sed -i '/^  kill "$pid"$/d' "$(command -v etcd-service)"`);
+    const result = await recoverRun(bed, execute);
+    await assertFullStrength(bed, result, keys);
+    assert.match(JSON.stringify(result.data), /etcd on etcd-3 had not stopped after 90 s, and was killed/);
   });
 
   it('starts a stopped host whose majority runs on hosts that were not named', async () => {
