@@ -23,7 +23,7 @@ export class EtcdTrio {
   private constructor(
     readonly root: string,
     readonly ports: readonly { client: number; peer: number }[],
-    private readonly extra: readonly string[],
+    readonly extra: readonly string[],
     readonly names: readonly string[] = NAMES,
   ) {}
 
@@ -34,10 +34,13 @@ export class EtcdTrio {
   }
 
   /** Clients and peers have to show a certificate of the cluster's authority. */
-  static async startSecured(minor: Minor): Promise<EtcdTrio> {
-    const certificates = await ClusterCertificates.make('etcd');
+  static async startSecured(
+    minor: Minor,
+    options: { certificates?: ClusterCertificates; names?: string[]; extra?: readonly string[] } = {},
+  ): Promise<EtcdTrio> {
+    const { certificates = await ClusterCertificates.make('etcd'), names = NAMES, extra = [] } = options;
     const [server, client] = [await certificates.member('server'), await certificates.client('operator')];
-    const trio = await EtcdTrio.make([]);
+    const trio = await EtcdTrio.make([], names);
     const file = (name: string, text: string): string => {
       fs.writeFileSync(path.join(trio.root, name), text, { mode: 0o600 });
       return path.join(trio.root, name);
@@ -54,7 +57,7 @@ export class EtcdTrio {
       ...[`--${prefix}client-cert-auth`, `--${prefix}trusted-ca-file`, ca],
       ...[`--${prefix}cert-file`, cert, `--${prefix}key-file`, key],
     ];
-    const secured = new EtcdTrio(trio.root, trio.ports, [...flagsOf(''), ...flagsOf('peer-')]);
+    const secured = new EtcdTrio(trio.root, trio.ports, [...flagsOf(''), ...flagsOf('peer-'), ...extra], names);
     secured.tls = client;
     await Promise.all(secured.names.map((name) => secured.run(name, minor)));
     return secured;

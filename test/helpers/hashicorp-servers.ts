@@ -40,6 +40,25 @@ interface Ports {
   readonly serf: number;
 }
 
+/** What differs from three servers with the product's default settings. */
+export interface ServerOptions {
+  /** The number of servers that form the cluster. */
+  readonly size?: number;
+  /** The authority, where several clusters share one. */
+  readonly certificates?: ClusterCertificates;
+  /** Failures are noticed and servers are trusted within seconds, and autopilot removes no server. */
+  readonly isQuick?: boolean;
+}
+
+/** The last two settings keep a server healthy on a busy machine, and leave a dead one to the operator. */
+const QUICK_AUTOPILOT = `autopilot {
+  server_stabilization_time = "1s"
+  last_contact_threshold = "3s"
+  cleanup_dead_servers = false
+}`;
+const QUICK_VAULT =
+  'performance_multiplier = 1\nautopilot_reconcile_interval = "1s"\nautopilot_update_interval = "1s"\n';
+
 const READY_MS = 60_000;
 const POLL_MS = 200;
 
@@ -58,12 +77,13 @@ export class HashicorpServers {
     private readonly binary: string,
     private readonly ports: readonly Ports[],
     token: string | null,
+    private readonly options: ServerOptions,
   ) {
     this.token = token;
   }
 
   /**
-   * @param token Of the operator of a Consul that lets nobody else in.
+   * @param token Of the operator of a Consul or Nomad that lets nobody else in. Nomad needs a UUID.
    * @param spare Servers that have a place and are not started yet.
    * @param transport With `tls`, clients and servers have to show a certificate of the cluster's authority.
    */
@@ -73,19 +93,22 @@ export class HashicorpServers {
     token: string | null = null,
     spare = 0,
     transport: 'plain' | 'tls' = 'plain',
+    options: ServerOptions = {},
   ): Promise<HashicorpServers> {
-    const free = await freePorts(9 + 3 * spare);
-    const ports = Array.from({ length: 3 + spare }, (_, at) => {
+    const { size = 3 } = options;
+    const free = await freePorts(3 * (size + spare));
+    const ports = Array.from({ length: size + spare }, (_, at) => {
       const [http = 0, server = 0, serf = 0] = free.slice(3 * at);
       return { http, server, serf };
     });
-    const servers = new HashicorpServers(product, binary, ports, token);
+    const servers = new HashicorpServers(product, binary, ports, token, options);
     try {
       if (transport === 'tls') await servers.writeCertificates();
-      for (const at of [0, 1, 2]) await servers.run(at);
+      for (const at of servers.founders) await servers.run(at);
       if (product === 'vault') await servers.openVault();
-      await servers.until('a leader', async () => (await servers.voters()) === 3);
-      await servers.until('three healthy servers', async () => (await servers.healthy()) === 3);
+      if (product === 'nomad' && token !== null) await servers.bootstrapAcl(token);
+      await servers.until('a leader', async () => (await servers.voters()) === size);
+      await servers.until('healthy servers', async () => (await servers.healthy()) === size);
     } catch (error) {
       await servers.end();
       throw error;
@@ -110,6 +133,16 @@ export class HashicorpServers {
   /** The data directory of a server. */
   directory(at: number): string {
     return path.join(this.root, `s${at + 1}`);
+  }
+
+  server(at: number): ChildServer | undefined {
+    return this.running.get(at);
+  }
+
+  /** Replaces the certificate of one server. It reads the files again when it starts, and on SIGHUP. */
+  writeCertificate(at: number, { certificate, key }: { certificate: string; key: string }): void {
+    fs.writeFileSync(this.file(`s${at + 1}.crt`), certificate);
+    fs.writeFileSync(this.file(`s${at + 1}.key`), key, { mode: 0o600 });
   }
 
   /** As a service manager does, in another version where one is given. A Vault is unsealed again. */
@@ -167,7 +200,20 @@ export class HashicorpServers {
     const reply = await this.fetch(`${this.endpoints[at] ?? ''}${route}`, request);
     // 429 is how autopilot says that a server is unhealthy.
     if (!reply.ok && reply.status !== 429) throw new Error(`${route}: ${reply.status} ${await reply.text()}`);
-    return (await reply.json()) as Record<string, unknown>;
+    const text = await reply.text();
+    return (text === '' ? {} : JSON.parse(text)) as Record<string, unknown>;
+  }
+
+  private get founders(): number[] {
+    return Array.from({ length: this.options.size ?? 3 }, (_, at) => at);
+  }
+
+  private async bootstrapAcl(secret: string): Promise<void> {
+    const request = { method: 'POST', body: JSON.stringify({ BootstrapSecret: secret }) };
+    await this.until('first token', async () => {
+      const reply = await this.fetch(`${this.endpoints[0] ?? ''}/v1/acl/bootstrap`, request);
+      return reply.ok || (await reply.text()).includes('already done');
+    });
   }
 
   private file(name: string): string {
@@ -175,19 +221,22 @@ export class HashicorpServers {
   }
 
   private async writeCertificates(): Promise<void> {
-    const certificates = await ClusterCertificates.make(this.product);
+    const certificates = this.options.certificates ?? (await ClusterCertificates.make(this.product));
     const [server, client] = [await certificates.member('server'), await certificates.client('operator')];
     fs.writeFileSync(this.file('ca.crt'), server.ca);
     for (const [name, { certificate, key }] of Object.entries({ server, client })) {
       fs.writeFileSync(this.file(`${name}.crt`), certificate);
       fs.writeFileSync(this.file(`${name}.key`), key, { mode: 0o600 });
     }
+    for (const at of this.ports.keys()) this.writeCertificate(at, server);
     this.tls = client;
   }
 
   /** Settings that name the authority, the certificate and the key, and `more`; empty without TLS. */
-  private tlsSettings(names: readonly [ca: string, cert: string, key: string], ...more: string[]): string {
-    const files = ['ca.crt', 'server.crt', 'server.key'].map((name, at) => `${names[at]} = "${this.file(name)}"`);
+  private tlsSettings(at: number, names: readonly [ca: string, cert: string, key: string], ...more: string[]): string {
+    const files = ['ca.crt', `s${at + 1}.crt`, `s${at + 1}.key`].map(
+      (name, nth) => `${names[nth]} = "${this.file(name)}"`,
+    );
     return this.tls === null ? '' : `${[...files, ...more].join('\n')}\n`;
   }
 
@@ -208,7 +257,14 @@ export class HashicorpServers {
     fs.mkdirSync(data, { recursive: true });
     if (this.product === 'consul')
       return [
-        ...['agent', '-server', '-bootstrap-expect=3', `-data-dir=${data}`, `-node=${name}`, '-bind=127.0.0.1'],
+        ...[
+          'agent',
+          '-server',
+          `-bootstrap-expect=${this.founders.length}`,
+          `-data-dir=${data}`,
+          `-node=${name}`,
+          '-bind=127.0.0.1',
+        ],
         ...[
           '-client=127.0.0.1',
           `-http-port=${this.tls === null ? http : -1}`,
@@ -217,11 +273,14 @@ export class HashicorpServers {
         ],
         ...['-serf-wan-port=-1', '-dns-port=-1', '-grpc-port=-1', '-hcl=performance { raft_multiplier = 1 }'],
         '-hcl=disable_update_check = true',
+        ...(this.options.isQuick
+          ? [`-hcl=${QUICK_AUTOPILOT}`, '-hcl=gossip_lan { probe_interval = "500ms" probe_timeout = "300ms" }']
+          : []),
         ...(this.tls === null
           ? []
           : [
               `-hcl=ports { https = ${http} }`,
-              `-hcl=${this.tlsSettings(['ca_file', 'cert_file', 'key_file'], 'verify_incoming = true', 'verify_outgoing = true')}`,
+              `-hcl=${this.tlsSettings(at, ['ca_file', 'cert_file', 'key_file'], 'verify_incoming = true', 'verify_outgoing = true')}`,
             ]),
         ...this.ports.map((other) => `-retry-join=127.0.0.1:${other.serf}`),
         ...(this.token === null
@@ -243,17 +302,21 @@ export class HashicorpServers {
       'bind_addr = "127.0.0.1"',
       `name = "s${at + 1}"`,
       'disable_update_check = true',
-      `tls {\n${this.tlsSettings(['ca_file', 'cert_file', 'key_file'], 'http = true', 'rpc = true', 'verify_https_client = true')}}`,
+      `tls {\n${this.tlsSettings(at, ['ca_file', 'cert_file', 'key_file'], 'http = true', 'rpc = true', 'verify_https_client = true')}}`,
       `ports {\n  http = ${http}\n  rpc = ${server}\n  serf = ${serf}\n}`,
       'advertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}',
-      `server {\n  enabled = true\n  bootstrap_expect = 3\n  server_join {\n    retry_join = [${join}]\n  }\n}`,
+      `server {\n  enabled = true\n  bootstrap_expect = ${this.founders.length}\n  server_join {\n    retry_join = [${join}]\n  }\n}`,
+      'consul {\n  auto_advertise = false\n  server_auto_join = false\n  client_auto_join = false\n}',
+      ...(this.token === null ? [] : ['acl {\n  enabled = true\n}']),
+      ...(this.options.isQuick ? [QUICK_AUTOPILOT] : []),
     ].join('\n');
   }
 
   private vaultFile(at: number, data: string): string {
     const { http, server } = this.ports[at] as Ports;
-    const asClient = this.tlsSettings(['leader_ca_cert_file', 'leader_client_cert_file', 'leader_client_key_file']);
+    const asClient = this.tlsSettings(at, ['leader_ca_cert_file', 'leader_client_cert_file', 'leader_client_key_file']);
     const asServer = this.tlsSettings(
+      at,
       ['tls_client_ca_file', 'tls_cert_file', 'tls_key_file'],
       'tls_require_and_verify_client_cert = true',
     );
@@ -261,7 +324,7 @@ export class HashicorpServers {
       .filter((_, other) => other !== at)
       .map((url) => `  retry_join {\n    leader_api_addr = "${url}"\n${asClient}  }`);
     return [
-      `storage "raft" {\n  path = "${data}"\n  node_id = "s${at + 1}"\n${join.join('\n')}\n}`,
+      `storage "raft" {\n  path = "${data}"\n  node_id = "s${at + 1}"\n${this.options.isQuick ? QUICK_VAULT : ''}${join.join('\n')}\n}`,
       `listener "tcp" {\n  address = "127.0.0.1:${http}"\n  cluster_address = "127.0.0.1:${server}"\n  ${asServer || 'tls_disable = true'}\n}`,
       `api_addr = "${this.endpoints[at] ?? ''}"`,
       `cluster_addr = "https://127.0.0.1:${server}"`,
@@ -274,10 +337,16 @@ export class HashicorpServers {
     const made = await this.call(0, '/v1/sys/init', { secret_shares: 1, secret_threshold: 1 });
     this.token = made['root_token'] as string;
     [this.unsealKey = ''] = made['keys'] as string[];
-    for (const at of [0, 1, 2]) await this.unseal(at);
+    await this.unseal(0);
+    if (this.options.isQuick) {
+      const settings = { server_stabilization_time: '1s', last_contact_threshold: '3s' };
+      const configure = () => this.call(0, '/v1/sys/storage/raft/autopilot/configuration', settings);
+      await this.until('active node', () => configure().then(Boolean, () => false));
+    }
+    for (const at of this.founders.slice(1)) await this.unseal(at);
   }
 
-  private async unseal(at: number): Promise<void> {
+  async unseal(at: number): Promise<void> {
     await this.until(`server ${at + 1} unsealed`, async () => {
       try {
         return (await this.call(at, '/v1/sys/unseal', { key: this.unsealKey }))['sealed'] === false;

@@ -16,7 +16,6 @@ interface InitialMember {
 
 /** Three members of the embedded engine, each a process of the build that is wanted, with certificates. */
 export class NativeTrio {
-  readonly names = ['n1', 'n2', 'n3'];
   private readonly running = new Map<string, ChildServer>();
 
   private constructor(
@@ -24,6 +23,7 @@ export class NativeTrio {
     readonly endpoints: readonly string[],
     readonly tls: TlsMaterial,
     readonly certificates: ClusterCertificates,
+    readonly names: string[],
   ) {}
 
   /** @param bin `bin/run.js` of a build. `asSeen`: what a member's own configuration says of the initial members. */
@@ -34,6 +34,8 @@ export class NativeTrio {
       machine = 'kv',
       http = [],
       settings = () => ({}),
+      names = ['n1', 'n2', 'n3'],
+      authority,
     }: {
       asSeen?: (members: InitialMember[], by: string) => InitialMember[];
       machine?: string;
@@ -41,12 +43,15 @@ export class NativeTrio {
       http?: readonly string[];
       /** More keys for the configuration of each member. */
       settings?: (at: number) => object;
+      names?: string[];
+      /** For several clusters that share one. */
+      authority?: ClusterCertificates;
     } = {},
   ): Promise<NativeTrio> {
     const root = temporaryDirectory('raft-inspector-native-');
-    const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-    const certificates = await ClusterCertificates.make('shop');
-    const trio = new NativeTrio(root, endpoints, await certificates.client('operator'), certificates);
+    const endpoints = (await freePorts(names.length)).map((port) => `127.0.0.1:${port}`);
+    const certificates = authority ?? (await ClusterCertificates.make('shop'));
+    const trio = new NativeTrio(root, endpoints, await certificates.client('operator'), certificates, names);
     trio.write('client', trio.tls);
     const members = trio.names.map((id, at) => ({ id, name: id, address: endpoints[at] ?? '' }));
     for (const [at, id] of trio.names.entries()) {
