@@ -8,7 +8,8 @@ import { waitUntil } from '../../system/wait.ts';
 const OUTPUT_TAIL_BYTES = 16 * 1024;
 const STOP_MS = 10_000;
 const READY_INTERVAL_MS = 50;
-const VERSION_MS = 5000;
+/** Vault's program has 400 MB, which a cold disk takes long to read. */
+const VERSION_MS = 30_000;
 const LOG_HINT = "See the end of the server's log, above";
 
 /** This tool itself, which is also the server of the embedded engine. */
@@ -44,6 +45,22 @@ export function programMissing(name: string, binary: string | undefined): string
     ? `${name} was not found on PATH: name the program with --binary`
     : `${binary} cannot be run here: name another program with --binary`;
 }
+
+/** Returns the environment of this process without the variables whose names match. */
+export function withoutVariables(names: RegExp): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !names.test(name)));
+}
+
+/**
+ * Starts the process of a server, either directly or cut off from the network.
+ * @param options.ports The loopback ports at which this process has to reach the server.
+ */
+export type Launch = (
+  name: string,
+  file: string,
+  args: readonly string[],
+  options: { readonly env: NodeJS.ProcessEnv; readonly ports: readonly number[] },
+) => Promise<ChildServer>;
 
 /** The servers that this process started and that are still running. None of them may outlive it. */
 const running = new Set<ChildProcess>();
@@ -91,6 +108,8 @@ export class ChildServer {
   ): ChildServer {
     return new ChildServer(spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], ...options }), name);
   }
+
+  static readonly launch: Launch = async (name, file, args, { env }) => ChildServer.start(name, file, args, { env });
 
   get pid(): number {
     return this.child.pid ?? -1;

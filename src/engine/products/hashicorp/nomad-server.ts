@@ -1,0 +1,69 @@
+import fs from 'node:fs';
+import {
+  ChildServer,
+  findProgram,
+  type FoundProgram,
+  type Launch,
+  type StartedServer,
+  withoutVariables,
+} from '../../live/servers/child-server.ts';
+import type { DrillMember } from '../../live/servers/driver.ts';
+import { HttpClient } from '../../system/http.ts';
+
+const READY_MS = 60_000;
+const STATUS_MS = 2000;
+
+export interface NomadOptions extends Pick<FoundProgram, 'binary'>, DrillMember {
+  /** Where the configuration is written. Defaults to a file beside the data directory. */
+  readonly configFile?: string | undefined;
+  /** Additional command-line arguments. */
+  readonly extra?: readonly string[] | undefined;
+  /** Additional lines of the `server` block. */
+  readonly serverSettings?: readonly string[] | undefined;
+  /** False for the servers of a new cluster, which have no leader until a majority of them runs. */
+  readonly awaitLeader: boolean;
+  readonly readyMs?: number | undefined;
+  readonly launch?: Launch | undefined;
+}
+
+/** Looks for `binary`, then for `NOMAD_BINARY`, then on PATH. */
+export function findNomad(binary?: string, env = process.env): Promise<FoundProgram | null> {
+  return findProgram(binary ?? (env['NOMAD_BINARY'] || 'nomad'), ['version'], /Nomad v?(\d+\.\d+\.\d+\S*)/, env);
+}
+
+/**
+ * Starts a Nomad server on loopback, without TLS and without a client, so it runs no job.
+ * @throws {UnreachableError} When it does not start. The message includes the end of its log.
+ */
+export async function startNomad(options: NomadOptions): Promise<StartedServer> {
+  const { dataDir, ports, configFile = `${dataDir}.hcl`, launch = ChildServer.launch } = options;
+  const url = `http://127.0.0.1:${ports.client}`;
+  const lines = [
+    `name = ${JSON.stringify(options.name)}`,
+    `data_dir = ${JSON.stringify(dataDir)}`,
+    'bind_addr = "127.0.0.1"',
+    'log_level = "warn"',
+    'disable_update_check = true',
+    `ports { http = ${ports.client} rpc = ${ports.peer} serf = ${ports.gossip} }`,
+    'advertise { http = "127.0.0.1" rpc = "127.0.0.1" serf = "127.0.0.1" }',
+    // By default, Nomad registers with the Consul agent of this machine, and joins the servers that it finds there.
+    'consul { auto_advertise = false server_auto_join = false client_auto_join = false }',
+    'server {',
+    'enabled = true',
+    ...(options.serverSettings ?? []),
+    '}',
+  ];
+  fs.writeFileSync(configFile, `${lines.join('\n')}\n`, { mode: 0o600 });
+  const child = await launch('nomad', options.binary, ['agent', `-config=${configFile}`, ...(options.extra ?? [])], {
+    // An Enterprise server needs its licence.
+    env: withoutVariables(/^(?:NOMAD_(?!LICENSE)|CONSUL_|VAULT_)/),
+    ports: [ports.client],
+  });
+  // Without a leader, Nomad holds the request for the leader for seconds, but lists its regions at once.
+  const [route, expected] = options.awaitLeader ? ['/v1/status/leader', /^".+"/] : ['/v1/regions', /^\[/];
+  await child.ready(async () => {
+    const answer = await new HttpClient().ask(`${url}${route}`, { timeoutMs: STATUS_MS }).catch(() => null);
+    return answer?.status === 200 && expected.test(answer.body);
+  }, options.readyMs ?? READY_MS);
+  return Object.assign(child, { endpoints: [url] });
+}
