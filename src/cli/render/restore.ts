@@ -28,6 +28,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
       'revision',
       report.bumpedRevision === undefined ? null : `bumped to ${report.bumpedRevision}, so that watchers start over`,
     ],
+    ['needs', (snapshot.needs ?? []).map(({ detail }) => detail)],
     ['member', `${name}, alone${cluster}${generation}${at}`],
   ]);
   yield* checks(style, report.checks);
@@ -49,7 +50,7 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   ];
   yield* manualLines(
     'After you have started it:',
-    afterwards.map((text) => ({ text: `${text}.` })),
+    [...(report.afterStart ?? []), ...afterwards.map((text) => ({ text: `${text}.` }))],
     style,
   );
   // The command gets its own line and is never wrapped, so that it can be copied.

@@ -90,6 +90,12 @@ export function* verifyScreen(reports: readonly SnapshotFileReport[], notes: rea
   if (reports.length > 0)
     yield* judgedLines(style, reports, '', [name], { header: 'FORMAT', cell: (row) => row.format, drop: 1 });
   for (const report of reports) yield* problemLines(report, style);
+  // The backups of one cluster usually need the same keys, so these are named once.
+  for (const detail of new Set(reports.flatMap(({ needs = [] }) => needs.map((need) => need.detail)))) {
+    const files = reports.filter(({ needs }) => needs?.some((need) => need.detail === detail));
+    const more = files.length === 1 ? '' : ` and ${files.length - 1} more`;
+    yield* hang(style, `  ${path.basename(files[0]?.path ?? '')}${more}  `, `needs: ${detail}`);
+  }
   for (const note of notes) yield* hang(style, '  ', note);
 }
 
@@ -116,6 +122,7 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
       ['Voters', confState && `${confState.voters.join(' ') || '-'}${learners}`],
       ['Revision', state && `${state.revision ?? '-'}, ${state.keys ?? '-'} live keys, ${hash}`],
       ['Status', state?.statusHash ? `hash ${state.statusHash}, ${state.totalKeys ?? '-'} total keys` : null],
+      ['Needs', (report.needs ?? []).map(({ detail }) => detail)],
     ]);
     if (parts.length > 0)
       yield* table(style, shortList(style, parts, SHOWN_PARTS), [

@@ -22,8 +22,9 @@ import { command, type Command, withFlags } from '../../engine/model/command.ts'
 
 export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
   static override summary = 'Restore a snapshot into a new data directory';
-  static override description = `The result is a one-member cluster with new ids. The command accepts snapshots from the
-embedded engine, etcdctl snapshot save and consul snapshot save, which may be compressed with gzip or zip.
+  static override description = `The result is a one-member cluster with new ids. The command accepts snapshots of etcd,
+Consul, Nomad, Vault and the embedded engine, which may be compressed with gzip or zip. It needs no server and no key:
+a restored Vault is opened with its original unseal keys, or by its original auto-unseal.
 
 Without --execute, this command only previews the change. The file is verified first. The directory is built next to the
 target, read back and then moved into place, so it is either complete or absent.
@@ -37,6 +38,7 @@ hosts.`;
     '<%= config.bin %> <%= command.id %> backup.snap --into ./n1-g2 --execute',
     '<%= config.bin %> <%= command.id %> backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> consul.snap --into /opt/consul --id 6f2b4f1e-... --address 10.0.0.11:8300',
+    '<%= config.bin %> <%= command.id %> vault.snap --into /opt/vault/data --id vault-1 --address 10.0.0.11:8201',
   ];
   static override args = {
     snapshot: Args.string({ required: true, description: 'Snapshot file: path or [user@]host:path' }),
@@ -48,7 +50,7 @@ hosts.`;
       summary: 'Directory to create, or an empty one to fill, such as a mount point',
     }),
     name: textFlag('<name>', 'etcd: name of the member (default: "default")'),
-    id: textFlag('<id>', "Consul: the server's id; embedded engine: the new member's id"),
+    id: textFlag('<id>', 'Id of the restored member: a UUID for Consul and Nomad, the node_id for Vault'),
     address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd; may be repeated'),
     'bump-revision': countFlag(0, BUMP_SUMMARY),
     ...encryptionFlags,

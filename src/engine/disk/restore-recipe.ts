@@ -1,6 +1,6 @@
 import type { CheckLine } from '../model/check-line.ts';
 import type { KubernetesFacts } from '../model/kubernetes.ts';
-import type { HostAdvice } from '../model/old-members.ts';
+import type { HostAdvice, ManualStep } from '../model/old-members.ts';
 import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
 
@@ -12,7 +12,7 @@ export interface RestoreRequest {
   readonly into: string;
   /** etcd: the member's name; default `default`, as etcd's own. */
   readonly name: string | undefined;
-  /** Consul: the server's id; native: the member's id. */
+  /** Consul, Nomad and Vault: the server's id; native: the member's id. */
   readonly id: string | undefined;
   /** etcd: its peer URLs; else `host:port`. */
   readonly addresses: readonly string[];
@@ -60,6 +60,8 @@ export interface Recipe<Built = unknown> {
   readonly hostAdvice: HostAdvice;
   start: string;
   readonly notes?: string[];
+  /** What has to be done after the start before it serves. */
+  readonly afterStart?: ManualStep[];
   readonly regrowth?: Regrowth;
   readonly facts?: RestoreFacts;
   build(directory: string): Promise<Built>;

@@ -1,6 +1,25 @@
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { CheckLine } from './check-line.ts';
 
+/** Something that a snapshot does not hold, and without which its content cannot be used. */
+export interface SnapshotNeed {
+  /**
+   * Vault needs `unseal-keys`, or the key service of its `auto-unseal`. Nomad may need a `key-service`, or the `keystore`
+   * of a server. Kubernetes needs each `encryption-key` of its API servers.
+   */
+  kind: 'unseal-keys' | 'auto-unseal' | 'key-service' | 'keystore' | 'encryption-key';
+  /** The type of the seal or of the encryption, such as `shamir`, `awskms` or `aescbc`. */
+  provider?: string;
+  /** The name of an encryption key, and the number of live values that are encrypted with it. */
+  name?: string;
+  values?: number;
+  /** How many unseal keys exist, and how many are required. With `auto-unseal`, these count the recovery keys. */
+  shares?: number;
+  threshold?: number;
+  /** Completes "The snapshot needs ". */
+  detail: string;
+}
+
 /** The result of verifying a snapshot file or directory (`snapshot verify --json`). */
 export interface SnapshotFileReport {
   path: string;
@@ -24,6 +43,8 @@ export interface SnapshotFileReport {
     statusHash?: string;
     totalKeys?: number;
   } | null;
+  /** Absent if the snapshot is not known to need anything else. */
+  needs?: SnapshotNeed[];
   /** Null if the format has no version. */
   formatVersion: number | string | null;
   /** When the snapshot was taken, in RFC 3339, according to its content or its name. Null if neither says so. */

@@ -8,6 +8,7 @@ import {
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
 import { hostAdviceFor } from './recover/host-advice.ts';
+import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
   {
@@ -55,8 +56,8 @@ export const storeRecovery: StoreRecovery = {
   findMemberFiles,
   checkFence: () => Promise.resolve(),
   async restoreRecipe(snapshot, request, from) {
-    if (snapshot.format !== 'consul-archive' && snapshot.format !== 'file-snapshot') return null;
-    return (await import('./recover/restore.ts')).consulRecipe(snapshot, request, from);
+    if (!Object.hasOwn(snapshots.formats, snapshot.format)) return null;
+    return (await import('./recover/restore.ts')).hashicorpRecipe(snapshot, request, from);
   },
 };
 

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import { FREELIST_FLAG, LEAF_FLAG, PAGE_HEADER_BYTES } from '../page.ts';
-import { INLINE_SHARE, pageImage, type PageRow, PageWriter, rowBytes, writeTree } from './fresh-pages.ts';
+import { INLINE_SHARE, pageImage, type PageRow, PageWriter, rowBytes, TreeWriter, writeTree } from './fresh-pages.ts';
 import { RefusedError } from '../../../errors.ts';
 import { BoltFile } from '../file.ts';
 import { FileSource } from '../../../system/file-source.ts';
@@ -59,6 +59,41 @@ export function writeFreshBolt(
 }
 
 /**
+ * Like `writeFreshBolt` without a freelist, with one further bucket whose items arrive asynchronously.
+ * @param streamed `fill` calls `put` in the order of the keys, and may reuse the bytes afterwards.
+ * @throws {RangeError} Like `writeFreshBolt`.
+ */
+export async function streamFreshBolt(
+  file: string,
+  buckets: readonly FreshBucket[],
+  streamed: { name: string; fill(put: (key: Uint8Array, value: Uint8Array) => void): Promise<void> },
+): Promise<void> {
+  const fd = fs.openSync(file, 'wx', 0o600);
+  try {
+    const writer = new PageWriter(fd, USUAL_PAGE_BYTES);
+    const tree = new TreeWriter(writer);
+    let before: Uint8Array | null = null;
+    await streamed.fill((key, value) => {
+      const row = copyRow(toRow(key, value, before));
+      tree.add(0, row);
+      before = row.key;
+    });
+    const header = Buffer.alloc(BUCKET_HEADER_BYTES);
+    header.writeBigUInt64LE(BigInt(tree.finish()), 0);
+    const rows = [
+      ...buckets.map((bucket) => [bucket.name, bucketValue(writer, bucket)] as const),
+      [streamed.name, header] as const,
+    ]
+      .map(([name, value]) => ({ key: Buffer.from(name), value, child: 0, isBucket: true }))
+      .sort((a, b) => Buffer.compare(a.key, b.key));
+    writer.finish(writeTree(writer, rows), null, 1);
+    fs.fsyncSync(fd);
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/**
  * Writes a bucket and returns its value: a u64 root page, a u64 sequence of 0, and the inline page if the root is 0.
  */
 function bucketValue(writer: PageWriter, { items }: FreshBucket): Buffer {
@@ -90,14 +125,18 @@ function copyRow(row: PageRow): PageRow {
 function* toRows(items: Iterable<BoltPair>): Generator<PageRow> {
   let before: Buffer | null = null;
   for (const [key, value] of items) {
-    if (key.length === 0 || key.length > MAX_KEY_BYTES || value.length > MAX_VALUE_BYTES) {
-      throw new RangeError(`bbolt takes no item with a key of ${key.length} and a value of ${value.length} bytes`);
-    }
-    if (before !== null && Buffer.compare(before, key) >= 0)
-      throw new RangeError('keys for a bbolt bucket do not ascend');
+    const row = toRow(key, value, before);
     before = Buffer.from(key);
-    yield { key, value, child: 0, isBucket: false };
+    yield row;
   }
+}
+
+function toRow(key: Uint8Array, value: Uint8Array, before: Uint8Array | null): PageRow {
+  if (key.length === 0 || key.length > MAX_KEY_BYTES || value.length > MAX_VALUE_BYTES)
+    throw new RangeError(`bbolt takes no item with a key of ${key.length} and a value of ${value.length} bytes`);
+  if (before !== null && Buffer.compare(before, key) >= 0)
+    throw new RangeError('keys for a bbolt bucket do not ascend');
+  return { key, value, child: 0, isBucket: false };
 }
 
 /** Transforms the stored items of one bucket into the new ones. Both are sorted by key. */

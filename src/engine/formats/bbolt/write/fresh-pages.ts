@@ -142,7 +142,8 @@ export function writeTree(writer: PageWriter, rows: Iterable<PageRow>): number {
   return tree.finish();
 }
 
-class TreeWriter {
+/** Builds a tree from rows that are added at depth 0 in the order of their keys. */
+export class TreeWriter {
   private readonly levels: { rows: PageRow[]; bytes: number; pages: number }[] = [];
 
   constructor(private readonly writer: PageWriter) {}

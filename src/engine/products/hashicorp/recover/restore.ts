@@ -1,161 +1,193 @@
 import fs from 'node:fs';
-import { isIP } from 'node:net';
 import path from 'node:path';
 import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
-import { UsageError, UnreadableError } from '../../../errors.ts';
+import { UsageError } from '../../../errors.ts';
+import { DISCARD } from '../../../formats/archives/entry.ts';
+import { readGzip, readUncompressed } from '../../../formats/archives/gzip.ts';
+import { readTar } from '../../../formats/archives/tar.ts';
+import { type BoltPair, streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
+import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition } from '../../../raft/core/types.ts';
 import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
+import { PROGRAM_NAMES } from '../disk/program.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
+import { DATA_BUCKET } from '../disk/vault-pages.ts';
+import { encodeVaultConfiguration, encodeVaultPosition } from '../disk/vault-state.ts';
+import type { HashicorpKind } from '../live/api.ts';
+import { CONSUL_HEADER, NOMAD_HEADER } from '../snapshot/state-content.ts';
+import { StorageEntryReader } from '../snapshot/vault-entries.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
-import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
-import { runSync } from '../../../system/process.ts';
+import { snapshotId, streamSnapshot } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
-import { CONSUL_HEADER } from '../snapshot/state-content.ts';
-import { computeCrc } from '../disk/file-snapshots.ts';
+import { RESTORE_ADVICE } from './restore-advice.ts';
 
-/** The one server of the restored cluster. */
-export interface ConsulIdentity {
-  readonly id: string;
-  /** `host:port` of its Raft port. */
-  readonly address: string;
+const ARCHIVES: Readonly<Record<string, HashicorpKind>> = {
+  'consul-archive': 'consul',
+  'nomad-archive': 'nomad',
+  'vault-archive': 'vault',
+};
+
+/** What a data directory is built from. */
+interface Job {
+  readonly snapshot: SnapshotFileReport;
+  /** The one server of the restored cluster. */
+  readonly server: RaftServer;
+  readonly position: LogPosition;
+  readonly now: Date;
+  /** Passes the content of the snapshot's state.bin to `write`. */
+  readonly readState: (write: (chunk: Buffer) => void) => Promise<void>;
 }
 
-/** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
-function consulStart(address: string, into: string): string {
-  const colon = address.lastIndexOf(':');
-  const [host, port] = [address.slice(0, colon), address.slice(colon + 1)];
-  const bind = isIP(host.replace(/^\[|\]$/g, '')) === 0 ? '' : ` -bind ${shellQuote(host)}`;
-  return `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === '8300' ? '' : ` -server-port ${port}`}`;
-}
+/**
+ * Each directory holds the state with one server as its configuration, an empty log in the snapshot's term, and the
+ * server's id. The server elects itself when it starts.
+ * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): without a log, the snapshot's configuration applies
+ */
+const BUILDERS: Readonly<Record<HashicorpKind, (job: Job, into: string) => Promise<void>>> = {
+  consul: buildWithFileSnapshot,
+  async nomad(job, into) {
+    await buildWithFileSnapshot(job, path.join(into, 'server'));
+    // The raft protocol, in which servers are known by their ids.
+    writeText(path.join(into, 'server/raft/version'), '3', 0o644);
+  },
+  vault: buildVault,
+};
 
-/** Returns null if the snapshot is not Consul's. */
-export function consulRecipe(
+/**
+ * Decides how a snapshot of Consul, Nomad or Vault is restored. Returns null if it is of another program.
+ * @param from Where the archive or the snapshot directory can be read.
+ * @throws {UsageError} For an id or an address with which the server would not start, or would wait forever.
+ */
+export function hashicorpRecipe(
   snapshot: SnapshotFileReport,
-  { into, id, addresses, now }: RestoreRequest,
+  request: RestoreRequest,
   from: string,
-): Recipe<RestoredConsul> | null {
-  if (snapshot.format !== 'consul-archive' && !isConsulSnapshot(from)) return null;
-  const server = consulIdentity(id, addresses[0]);
+): Recipe<void> | null {
+  const product = snapshot.format === 'file-snapshot' ? productOfDirectory(snapshot, from) : ARCHIVES[snapshot.format];
+  if (product === undefined) return null;
+  const { term, index } = snapshot;
+  if (index === null || term === null) throw badSnapshotError(snapshot, 'does not say which entry it ends with');
+  if (snapshot.parts.length === 0 && product !== 'consul')
+    throw badSnapshotError(snapshot, `holds a state that is not in the format of ${PROGRAM_NAMES[product]}`);
+  const server = restoredServer(product, request);
+  const job: Job = {
+    snapshot,
+    server,
+    position: { term, index },
+    now: request.now,
+    readState: (write) => readState(from, write, request.progress),
+  };
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
-    hostAdvice: hostAdviceFor('consul'),
-    start: consulStart(server.address, into),
-    notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
-    build: async (directory) => buildConsul(from, snapshot, server, directory, now),
-    check: checkConsul,
+    hostAdvice: hostAdviceFor(product),
+    ...RESTORE_ADVICE[product].start(server, request.into, snapshot),
+    build: (directory) => BUILDERS[product](job, directory),
+    check: (directory) => checkRestored(directory, product, job),
   };
 }
 
-/** Recognises Consul's snapshot directories by the content of their state, wherever they are stored. */
-function isConsulSnapshot(directory: string): boolean {
+/** Recognises a server's snapshot directory by the content of its state, wherever it is stored. */
+function productOfDirectory({ parts }: SnapshotFileReport, directory: string): HashicorpKind | undefined {
   const state = path.join(directory, 'state.bin');
-  if (!isFile(state)) return false;
+  if (!isFile(state)) return undefined;
   using source = FileSource.open(state);
-  return source.read(0, CONSUL_HEADER.length).equals(CONSUL_HEADER);
+  const head = source.read(0, CONSUL_HEADER.length);
+  if (head.equals(CONSUL_HEADER)) return 'consul';
+  return head[0] === NOMAD_HEADER && parts.some(({ type }) => type === 'Index') ? 'nomad' : undefined;
 }
 
-/**
- * Normalises the id as Consul does: it converts it to lower case, and exits if it is not a UUID.
- * @throws {UsageError} When Consul would not start, or would wait forever.
- */
-function consulIdentity(id: string | undefined, address: string | undefined): ConsulIdentity {
-  const hint = 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300';
+/** Consul and Nomad convert the id to lower case, and exit if it is not a UUID. Vault takes any text. */
+function restoredServer(product: HashicorpKind, { id, addresses }: RestoreRequest): RaftServer {
+  const hint = RESTORE_ADVICE[product].identityHint;
+  const [address] = addresses;
   if (id === undefined || address === undefined)
     throw new UsageError('the id and the address of the restored server are required', hint);
-  if (!isUuid(id))
-    throw new UsageError(`Consul does not start with the id ${JSON.stringify(id)}: it is not a UUID`, hint);
+  const refusal = `${PROGRAM_NAMES[product]} does not start with the id ${JSON.stringify(id)}`;
+  if (product !== 'vault' && !isUuid(id)) throw new UsageError(`${refusal}: it is not a UUID`, hint);
+  if (!/^[\x21-\x7e]{1,256}$/.test(id))
+    throw new UsageError(`the id ${JSON.stringify(id)} must be 1 to 256 printable characters without spaces`, hint);
   const problem = addressProblem(address);
   if (problem !== null) throw new UsageError(`the address ${JSON.stringify(address)} cannot be used: ${problem}`, hint);
-  return { id: id.toLowerCase(), address };
+  return { suffrage: 0, id: product === 'vault' ? id : id.toLowerCase(), address };
 }
 
-export interface RestoredConsul {
-  readonly server: ConsulIdentity;
-  readonly position: LogPosition;
+async function readState(from: string, write: (chunk: Buffer) => void, progress: Progress | undefined): Promise<void> {
+  const isArchive = !isDirectory(from);
+  using source = FileSource.open(isArchive ? from : path.join(from, 'state.bin'), path.basename(from));
+  const { chunks, position } = isArchive && source.read(0, 1)[0] === 0x1f ? readGzip(source) : readUncompressed(source);
+  const state = {
+    write(chunk: Buffer): void {
+      write(chunk);
+      progress?.(position(), source.size, source.name);
+    },
+    end(): void {},
+  };
+  if (isArchive) await readTar(chunks, source.name, position, ({ name }) => (name === 'state.bin' ? state : DISCARD));
+  else for await (const chunk of chunks) state.write(chunk);
 }
 
-/**
- * Builds a Consul data directory from an archive of `consul snapshot save` or from a snapshot directory. It holds the
- * snapshot with one server as its configuration, an empty log in the snapshot's term, and the node id. The server
- * elects itself when it starts.
- * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): without a log, the snapshot's configuration applies
- */
-function buildConsul(
-  file: string,
-  report: SnapshotFileReport,
-  server: ConsulIdentity,
-  into: string,
-  now: Date,
-): RestoredConsul {
-  if (report.index === null || report.term === null)
-    throw badSnapshotError(report, 'does not say which entry it ends with');
-  const position: LogPosition = { term: report.term, index: report.index };
-  const raft = path.join(into, 'raft');
-  fs.mkdirSync(path.join(raft, 'snapshots'), { recursive: true, mode: 0o755 });
-  const state = path.join(into, 'state.bin');
-  if (isDirectory(file)) fs.copyFileSync(path.join(file, 'state.bin'), state, fs.constants.COPYFILE_EXCL);
-  else unpackState(file, state, report.path);
-  const servers: RaftServer[] = [{ suffrage: 0, id: server.id, address: server.address }];
-  writeSnapshot(path.join(raft, 'snapshots', snapshotId(position, now.getTime())), position, servers, {
-    file: state,
-    name: file,
-    crc: readCrc(state),
-  });
-  fs.rmSync(state);
-  rewriteBoltStore(null, path.join(raft, 'raft.db'), 'raft.db', {
-    keepTo: 0,
-    coveredTo: 0,
-    append: null,
-    currentTerm: position.term,
-  });
+async function buildWithFileSnapshot(job: Job, into: string): Promise<void> {
+  const directory = path.join(into, 'raft', 'snapshots', snapshotId(job.position, job.now.getTime()));
+  await streamSnapshot(directory, job.position, [job.server], job.readState);
+  writeLogAndId(job, into);
+}
+
+/** vault.db takes the place of Vault's snapshots. Its values stay encrypted, so writing it needs no key. */
+async function buildVault(job: Job, into: string): Promise<void> {
+  const { snapshot, server, position } = job;
+  fs.mkdirSync(path.join(into, 'raft', 'snapshots'), { recursive: true, mode: 0o700 });
+  const config: BoltPair[] = [
+    [Buffer.from('latest_config'), encodeVaultConfiguration(position.index, [server])],
+    [Buffer.from('latest_indexes'), encodeVaultPosition(position)],
+  ];
+  const fill = async (put: (key: Uint8Array, value: Uint8Array) => void): Promise<void> => {
+    const reader = new StorageEntryReader(put);
+    await job.readState((chunk) => reader.write(chunk));
+    reader.end();
+    if (reader.problem !== null) throw badSnapshotError(snapshot, reader.problem.message);
+  };
+  const file = path.join(into, 'vault.db');
+  await streamFreshBolt(file, [{ name: 'config', items: config }], { name: DATA_BUCKET, fill }).catch(
+    (error: unknown) => {
+      throw error instanceof RangeError ? badSnapshotError(snapshot, `is not Vault's: ${error.message}`) : error;
+    },
+  );
+  writeLogAndId(job, into);
+}
+
+function writeLogAndId({ position, server }: Job, into: string): void {
+  const empty = { keepTo: 0, coveredTo: 0, append: null, currentTerm: position.term };
+  rewriteBoltStore(null, path.join(into, 'raft', 'raft.db'), 'raft.db', empty);
   writeText(path.join(into, 'node-id'), server.id, 0o600);
-  return { server, position };
 }
 
-/** Reads the directory back. @throws {CheckFailedError} If it differs from what was intended. */
-function checkConsul(directory: string, restored: RestoredConsul): CheckLine[] {
+/** Reads the directory back, as the server would. */
+function checkRestored(directory: string, product: HashicorpKind, { server, position }: Job): CheckLine[] {
   const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
   const [snapshot] = report.snapshots;
   const voters = report.confState?.voters;
-  const isAlone = voters?.length === 1 && voters[0] === restored.server.id;
-  const hasSnapshot = snapshot?.status === 'verified' && snapshot.index === restored.position.index;
+  const isAlone = voters?.length === 1 && voters[0] === server.id;
   const health = wrong[0]?.message ?? `reads back: ${report.health}`;
+  const keys = report.state?.keys ?? 0;
   return [
     checkLine('health', report.health === 'ok' && wrong.length === 0, health),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
-    checkLine('snapshot', hasSnapshot, `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`),
+    product === 'vault'
+      ? checkLine(
+          'state',
+          keys > 0 && report.appliedIndex === position.index,
+          `${keys} keys at entry ${report.appliedIndex}`,
+        )
+      : checkLine(
+          'snapshot',
+          snapshot?.status === 'verified' && snapshot.index === position.index,
+          `snapshot ${snapshot?.term}/${snapshot?.index}, ${snapshot?.status}`,
+        ),
   ];
-}
-
-/** The archive has been verified completely, so it holds a regular file of that name. */
-function unpackState(file: string, into: string, shown: string): void {
-  const fd = fs.openSync(into, 'wx', 0o600);
-  try {
-    const done = runSync('tar', ['--extract', '--gzip', '--to-stdout', '--file', file, 'state.bin'], {
-      output: fd,
-      env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' },
-    });
-    if (done.startError !== null)
-      throw new UnreadableError(shown, `tar cannot be run: ${done.startError.message}`, 'Install tar');
-    if (done.code !== 0)
-      throw new UnreadableError(
-        shown,
-        `tar cannot unpack it: ${done.stderr.split('\n')[0] ?? ''}`,
-        'Check that there is enough free space to unpack it',
-      );
-  } finally {
-    fs.closeSync(fd);
-  }
-}
-
-function readCrc(file: string): string {
-  using source = FileSource.open(file);
-  return computeCrc(source).toString('base64');
 }

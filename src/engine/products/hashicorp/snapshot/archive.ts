@@ -73,6 +73,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
   const report = { ...blankReport(path, format, source.size), ...(meta && metaFields(meta)) };
   report.parts = contents.state?.parts ?? [];
+  if (contents.state?.needs?.length) report.needs = contents.state.needs;
   report.formatVersion = contentVersion(contents.state, meta);
   // Vault has no time in the id of a snapshot.
   const written = contents.writtenMs === null ? null : new Date(contents.writtenMs).toISOString();

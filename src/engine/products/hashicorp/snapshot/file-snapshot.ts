@@ -36,6 +36,7 @@ export function verifyFileSnapshot(directory: string, name: string, options: Ver
     index: index === undefined ? null : Number(index),
     ...(meta && metaFields(meta)),
     parts: state?.content.parts ?? [],
+    ...(state?.content.needs?.length ? { needs: state.content.needs } : {}),
     formatVersion: contentVersion(state?.content ?? null, meta),
     takenAt: timeInName(meta?.ID ?? id) ?? timeInName(id),
   };

@@ -1,3 +1,5 @@
+import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
+
 /** The result of a trial restore. `ok` is null if it could not be tried. */
 export interface TrialResult {
   ok: boolean | null;
@@ -24,6 +26,8 @@ export interface StateContent {
   formatVersion: number | string | null;
   /** Why and at which byte the state is invalid. Null if it can be read to its end. */
   problem: { byteOffset: number; message: string } | null;
+  /** The keys without which the content cannot be used. */
+  needs?: SnapshotNeed[];
   /** Only where a trial restore was asked for. */
   trial?: TrialResult;
 }

@@ -1,5 +1,6 @@
 import { decode } from '@msgpack/msgpack';
 import { MAX_TRIAL_BYTES, type RecordTrial } from './trial-restore.ts';
+import { KEY_RECORDS, NomadKeys } from './nomad-keys.ts';
 import type { Part, PartCounter, StateContent } from './part-counter.ts';
 import { CONSUL_TYPES } from '../disk/commands.ts';
 
@@ -24,7 +25,9 @@ export class RecordCounter implements PartCounter {
   private recordStart = 0;
   private problem: StateContent['problem'] = null;
 
-  /** The present record, kept only for a trial restore. */
+  private readonly keys = new NomadKeys();
+  private isKey = false;
+  /** The present record, kept only for a trial restore or if it describes a key. */
   private body: Uint8Array[] = [];
 
   constructor(
@@ -39,6 +42,7 @@ export class RecordCounter implements PartCounter {
     while (at < chunk.length && this.problem === null) {
       if (this.phase === 'type') {
         this.type = chunk[at++] as number;
+        this.isKey = this.product === 'nomad' && KEY_RECORDS.has(NOMAD[this.type] ?? '');
         this.phase = 'body';
         this.skipper.begin();
         continue;
@@ -49,7 +53,7 @@ export class RecordCounter implements PartCounter {
         break;
       }
       if (this.phase === 'header') this.keepHeader(chunk.subarray(at, next));
-      else if (this.trial !== null) this.keepBody(chunk.subarray(at, next));
+      else if (this.trial !== null || this.isKey) this.keepBody(chunk.subarray(at, next));
       at = next;
       if (this.skipper.done) this.finish(this.offset + at);
     }
@@ -69,6 +73,7 @@ export class RecordCounter implements PartCounter {
       lastIndex: this.lastIndex(),
       formatVersion: null,
       problem: this.problem,
+      needs: this.keys.needs(),
     };
     return this.trial === null ? content : { ...content, trial: this.trial.end(content) };
   }
@@ -79,7 +84,9 @@ export class RecordCounter implements PartCounter {
       sum.count++;
       sum.bytes += end - this.recordStart;
       this.byType.set(this.type, sum);
+      if (this.isKey) this.keys.read(Buffer.concat(this.body));
       if (this.trial !== null) this.tryRecord(this.trial, end - this.recordStart);
+      this.body = [];
       this.recordStart = end;
     }
     this.phase = 'type';
@@ -95,7 +102,6 @@ export class RecordCounter implements PartCounter {
     const name = recordTypeName(this.product, this.type);
     if (bytes > MAX_TRIAL_BYTES) trial.tooLarge(name, bytes);
     else trial.record(name, Buffer.concat(this.body));
-    this.body = [];
   }
 
   private keepHeader(bytes: Uint8Array): void {

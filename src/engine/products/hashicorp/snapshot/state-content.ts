@@ -1,13 +1,15 @@
 import { JsonCounter } from './json-counter.ts';
 import { RecordCounter } from './record-counter.ts';
 import type { RecordSink, ContentDepth } from '../../../disk/snapshots/reader.ts';
-import { StorageEntryCounter } from './vault-origin.ts';
+import { StorageEntryCounter } from './vault-entries.ts';
 import { JsonTrial, RecordTrial } from './trial-restore.ts';
 import type { StateContent, PartCounter } from './part-counter.ts';
 
 const OPAQUE: StateContent = { kind: 'opaque', parts: [], lastIndex: null, formatVersion: null, problem: null };
 /** Consul's state always begins with a msgpack map that holds the index of its last write. */
 export const CONSUL_HEADER = Buffer.from('\x81\xa9LastIndex', 'latin1');
+/** Nomad's header is an empty msgpack map. */
+export const NOMAD_HEADER = 0x80;
 const DECIDING_BYTES = 16;
 
 /** Counts a state.bin of Consul, Nomad, Vault or JSON, chosen by its first bytes. Anything else is opaque. */
@@ -45,7 +47,7 @@ function counterFor(head: Buffer, depth: ContentDepth, records?: RecordSink): Pa
   const restores = depth === 'restore';
   if (head.subarray(0, CONSUL_HEADER.length).equals(CONSUL_HEADER))
     return new RecordCounter('consul', restores ? new RecordTrial(records) : null);
-  if (head[0] === 0x80) return new RecordCounter('nomad', restores ? new RecordTrial(records) : null);
+  if (head[0] === NOMAD_HEADER) return new RecordCounter('nomad', restores ? new RecordTrial(records) : null);
   if (head.toString('latin1').trimStart().startsWith('{'))
     return new JsonCounter(restores ? new JsonTrial(records) : null);
   return new StorageEntryCounter(records);

@@ -33,6 +33,38 @@ export function writeSnapshot(
   const { bytes, crc } = copyState(state.file, state.name, path.join(directory, 'state.bin'));
   if (crc !== state.crc)
     throw new CorruptDataError(state.name, 0, `the CRC of the state is ${crc}, its meta.json says ${state.crc}`);
+  writeMeta(directory, last, servers, { bytes, crc });
+}
+
+/** Like `writeSnapshot`, for a state that `read` passes on in chunks. The caller syncs state.bin. */
+export async function streamSnapshot(
+  directory: string,
+  last: LogPosition,
+  servers: readonly RaftServer[],
+  read: (write: (chunk: Buffer) => void) => Promise<void>,
+): Promise<void> {
+  fs.mkdirSync(directory, { recursive: true, mode: 0o755 });
+  const fd = fs.openSync(path.join(directory, 'state.bin'), 'wx', 0o600);
+  const crc = new Crc64();
+  let bytes = 0;
+  try {
+    await read((chunk) => {
+      fs.writeFileSync(fd, chunk);
+      crc.update(chunk);
+      bytes += chunk.length;
+    });
+  } finally {
+    fs.closeSync(fd);
+  }
+  writeMeta(directory, last, servers, { bytes, crc: crc.digest().toString('base64') });
+}
+
+function writeMeta(
+  directory: string,
+  last: LogPosition,
+  servers: readonly RaftServer[],
+  { bytes, crc }: { bytes: number; crc: string },
+): void {
   const meta = {
     Version: 1,
     ID: path.basename(directory),

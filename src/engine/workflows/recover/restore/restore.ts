@@ -9,6 +9,7 @@ import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { kubernetesFindings } from '../../../model/kubernetes.ts';
 import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { openInsideArchive } from '../../../places/archive.ts';
 import { scratchRoom } from '../../../places/unpack-room.ts';
 import { STORES } from '../../../products/index.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
@@ -167,6 +168,8 @@ export interface RestoreReport extends RestoreFacts {
   start: string;
   /** What the operator has to know before starting it. */
   notes: string[];
+  /** What has to be done after the start before it serves. Absent if it serves at once. */
+  afterStart?: ManualStep[];
   /** What to do on every other host of the old cluster before it is started. */
   otherHosts: ManualStep[];
   regrowth: Regrowth;
@@ -203,6 +206,7 @@ export async function restoreSnapshot(
     member: recipe.member,
     start: recipe.start,
     notes: recipe.notes ?? [],
+    ...(recipe.afterStart?.length ? { afterStart: recipe.afterStart } : {}),
     otherHosts: retireSteps(recipe.hostAdvice, 'before-restore'),
     regrowth: recipe.regrowth ?? { others: [], endpoint: null },
     ...recipe.facts,
@@ -226,13 +230,27 @@ export async function restoreSnapshot(
   return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
 
-/** Makes the snapshot readable. It unpacks a packed file, and finds the only snapshot in a directory. */
+/** Makes the snapshot readable. It unpacks a packed file or the archive that the path leads through, and finds the only snapshot in a directory. */
 async function openSnapshot(
   file: string,
   snapshot: SnapshotFileReport,
 ): Promise<Pick<PlainSnapshot, 'path'> & Disposable> {
-  const found = isDirectory(file) ? snapshot.path : file;
-  return isDirectory(found) ? { path: found, [Symbol.dispose]() {} } : openPlainSnapshot(found);
+  const inside = await openInsideArchive(file);
+  try {
+    const given = inside?.path ?? file;
+    const found = isDirectory(given) ? path.join(given, path.relative(file, snapshot.path)) : given;
+    const plain = isDirectory(found) ? null : await openPlainSnapshot(found);
+    return {
+      path: plain?.path ?? found,
+      [Symbol.dispose]() {
+        plain?.[Symbol.dispose]();
+        inside?.[Symbol.dispose]();
+      },
+    };
+  } catch (error) {
+    inside?.[Symbol.dispose]();
+    throw error;
+  }
 }
 
 /** @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`. */
@@ -281,7 +299,7 @@ async function findRecipe(snapshot: SnapshotFileReport, request: RestoreRequest,
   throw new RefusedError(
     'no-restore',
     `a snapshot of format ${snapshot.format} cannot be restored as a data directory`,
-    'Start an empty server of its kind and use its own restore: nomad operator snapshot ' +
-      'restore, vault operator raft snapshot restore',
+    `Use the restore command of the program that wrote it. If it is a part of a member's data directory, ` +
+      `recover from that directory: ${commandText('recover pick')}`,
   );
 }

@@ -1,0 +1,111 @@
+import { isIP } from 'node:net';
+import type { Recipe } from '../../../disk/restore-recipe.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { RaftServer } from '../disk/configuration.ts';
+import type { HashicorpKind } from '../live/api.ts';
+
+type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
+
+interface RestoreAdvice {
+  /** How to give `--id` and `--address`. */
+  readonly identityHint: string;
+  start(server: RaftServer, into: string, snapshot: SnapshotFileReport): StartAdvice;
+}
+
+export const RESTORE_ADVICE: Readonly<Record<HashicorpKind, RestoreAdvice>> = {
+  consul: {
+    identityHint: 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300',
+    start: consulAdvice,
+  },
+  nomad: {
+    identityHint: 'Give any UUID and the RPC address that it advertises: --id "$(uuidgen)" --address 10.0.0.11:4647',
+    start: nomadAdvice,
+  },
+  vault: {
+    identityHint: 'Give its node_id, and the host and port of its cluster_addr: --id vault-1 --address 10.0.0.11:8201',
+    start: vaultAdvice,
+  },
+};
+
+/** `ip` is null for a host name, which a server can advertise but not always listen on. */
+function splitAddress(address: string): { host: string; ip: string | null; port: number } {
+  const colon = address.lastIndexOf(':');
+  const host = address.slice(0, colon);
+  const bare = host.replace(/^\[|\]$/g, '');
+  return { host, ip: isIP(bare) === 0 ? null : bare, port: Number(address.slice(colon + 1)) };
+}
+
+/** Gives a server the settings for which it has no flag, without leaving a file behind. */
+function withSettings(lines: readonly string[], command: string): string {
+  return `printf '%s\\n' ${lines.map(shellQuote).join(' ')} | ${command} -config /dev/stdin`;
+}
+
+/** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
+function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
+  const { host, ip, port } = splitAddress(address);
+  const bind = ip === null ? '' : ` -bind ${shellQuote(host)}`;
+  return {
+    start: `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === 8300 ? '' : ` -server-port ${port}`}`,
+    notes: ['Start it without -bootstrap-expect above 1; its other settings as before'],
+  };
+}
+
+function nomadAdvice({ address }: RaftServer, into: string, { parts, needs = [] }: SnapshotFileReport): StartAdvice {
+  const { host, ip, port } = splitAddress(address);
+  const settings = [
+    `ports { http = ${port - 1} rpc = ${port} serf = ${port + 1} }`,
+    'addresses { http = "127.0.0.1" }',
+    `advertise { http = "127.0.0.1" rpc = "${address}" serf = "${host}:${port + 1}" }`,
+    'consul { auto_advertise = false server_auto_join = false }',
+    // Without this setting, anybody could read what the tokens protect.
+    ...(parts.some(({ type }) => type === 'ACLToken') ? ['acl { enabled = true }'] : []),
+  ];
+  const bind = ip === null ? '' : ` -bind ${shellQuote(ip)}`;
+  const hasService = needs.some(({ kind }) => kind === 'key-service');
+  const start = withSettings(settings, `nomad agent -server -data-dir ${shellQuote(into)}${bind}`);
+  return {
+    start: hasService ? `${start} -config keyring.hcl` : start,
+    notes: [
+      `Its usual configuration must advertise ${address} for RPC. Keep its region, TLS and ACL settings; the tokens ` +
+        'from the time of the snapshot are valid',
+      ...(needs.some(({ kind }) => kind === 'keystore')
+        ? [`Before you start it, copy the keystore of an old server to ${into}/server/keystore`]
+        : []),
+      'Clients that reach it stop the allocations that were started after the snapshot',
+      `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +
+        (hasService ? '. Put the original keyring block into keyring.hcl first' : ''),
+    ],
+  };
+}
+
+function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: SnapshotFileReport): StartAdvice {
+  const { ip, port } = splitAddress(address);
+  // By default, Vault's cluster port is the one after its API port.
+  const api = `127.0.0.1:${port - 1}`;
+  const listenAt = ip === null ? `0.0.0.0:${port}` : address;
+  const settings = [
+    `storage "raft" { path = ${JSON.stringify(into)} node_id = ${JSON.stringify(id)} }`,
+    `listener "tcp" { address = "${api}" cluster_address = "${listenAt}" tls_disable = true }`,
+    `api_addr = "http://${api}" cluster_addr = "https://${address}" disable_mlock = true`,
+  ];
+  const start = withSettings(settings, 'vault server');
+  const isAutomatic = needs.some(({ kind }) => kind === 'auto-unseal');
+  const threshold = needs.find(({ kind }) => kind === 'unseal-keys')?.threshold;
+  const keys = threshold === 1 ? 'the original unseal key' : `${threshold ?? 'enough'} of the original unseal keys`;
+  const unseal = {
+    text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address:`,
+    command: `vault operator unseal -address=http://${api}`,
+  };
+  return {
+    start: isAutomatic ? `${start} -config seal.hcl` : start,
+    notes: [
+      `Its usual configuration must have node_id = ${JSON.stringify(id)} or no node_id, and cluster_addr = ` +
+        `"https://${address}". Do not run "vault operator init": the tokens from the time of the snapshot are valid`,
+      'Once it is unsealed, it revokes the leases that have expired, in the real databases and clouds that it can reach',
+      `The start command below is for a first look: it serves the API at http://${api}, without TLS` +
+        (isAutomatic ? '. Put the original seal block into seal.hcl first' : ''),
+    ],
+    afterStart: isAutomatic ? [] : [unseal],
+  };
+}

@@ -1,0 +1,48 @@
+import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
+
+const SEAL = Buffer.from('core/seal-config');
+const RECOVERY = Buffer.from('core/recovery-config');
+const MAX_SETTINGS_BYTES = 1 << 20;
+
+interface Settings {
+  type: string;
+  shares: number;
+  threshold: number;
+}
+
+/** Collects the two entries that Vault stores unencrypted, because it needs them before it is unsealed. */
+export class SealSettings {
+  private seal: Settings | null = null;
+  private recovery: Settings | null = null;
+
+  read(key: Buffer, value: Buffer): void {
+    if (key.length === SEAL.length && key.equals(SEAL)) this.seal = parseSettings(value);
+    if (key.length === RECOVERY.length && key.equals(RECOVERY)) this.recovery = parseSettings(value);
+  }
+
+  needs(): SnapshotNeed[] {
+    const { seal, recovery } = this;
+    if (seal === null) return [];
+    const { type: provider, shares, threshold } = seal;
+    if (provider === 'shamir') {
+      const keys = shares === 1 ? 'the one unseal key' : `${threshold} of the ${shares} unseal keys`;
+      const detail = `${keys} that the Vault had when the snapshot was taken (seal: shamir)`;
+      return [{ kind: 'unseal-keys', provider, shares, threshold, detail }];
+    }
+    const counts = recovery === null ? {} : { shares: recovery.shares, threshold: recovery.threshold };
+    const useless =
+      recovery === null ? '' : `. The recovery keys (${recovery.threshold} of ${recovery.shares}) cannot unseal it`;
+    const detail = `the original seal block, and access to the key that it names (auto-unseal: ${provider})${useless}`;
+    return [{ kind: 'auto-unseal', provider, ...counts, detail }];
+  }
+}
+
+function parseSettings(value: Buffer): Settings | null {
+  const stored = value.length > MAX_SETTINGS_BYTES ? null : tryParseJson(value.toString('utf8'));
+  if (!isRecord(stored)) return null;
+  const { type, secret_shares: shares, secret_threshold: threshold } = stored;
+  if (typeof shares !== 'number' || typeof threshold !== 'number') return null;
+  // Early versions stored no type.
+  return { type: typeof type === 'string' && type !== '' ? type.slice(0, 64) : 'shamir', shares, threshold };
+}
