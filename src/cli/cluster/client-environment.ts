@@ -1,7 +1,11 @@
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import { UsageError, UnreadableError, InspectorError } from '../../engine/errors.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
+import { orElse } from '../../engine/system/or-else.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { escapeControl } from '../frame/escape.ts';
@@ -24,10 +28,51 @@ export function readPem(file: string): string {
   return text.replaceAll(/^[\t ]+/gm, '');
 }
 
-/** Reads the token from `--token-file`, or else takes it from the variables of the product's own client. */
+const MAX_AUTHORITY_FILES = 1000;
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** Reads the certificates in a file, or in all files below a directory. @throws {UnreadableError} If there are none. */
+export function readAuthority(place: string): string {
+  if (!orElse(() => fs.statSync(place).isDirectory(), false)) return readPem(place);
+  const found = new Set<string>();
+  const directories = [place];
+  let seen = 0;
+  for (const directory of directories)
+    for (const entry of orElse(() => fs.readdirSync(directory, { withFileTypes: true }), [])) {
+      if (++seen > MAX_AUTHORITY_FILES)
+        throw new UnreadableError(place, `holds more than ${MAX_AUTHORITY_FILES} files`, 'Name the file of the CA');
+      const file = path.join(directory, entry.name);
+      if (entry.isDirectory()) directories.push(file);
+      // Keys and revocation lists may lie beside the certificates.
+      const text = orElse(() => (fs.statSync(file).isFile() ? readPem(file) : ''), '');
+      for (const [certificate] of text.matchAll(CERTIFICATE)) found.add(certificate);
+    }
+  if (found.size === 0)
+    throw new UnreadableError(place, 'holds no certificate that this user can read', 'Name the file of the CA');
+  return `${[...found].join('\n')}\n`;
+}
+
+/** The authority that the variables of the product's own client give, or null. */
+export function authorityOf({ cacert, caText }: ClientEnvironment): string | null {
+  return cacert === null ? caText : readAuthority(cacert);
+}
+
+/**
+ * Reads the token from `--token-file`, or else finds it as the product's own client does.
+ * @throws {UnreadableError} When a file cannot be read, or holds more than a token.
+ */
 export function readToken(file: string | undefined, client: ClientEnvironment | null): string | null {
-  const from = file ?? (client?.token == null ? client?.tokenFile : null);
-  return from == null ? (client?.token ?? null) : readTextFile(from, MAX_BYTES).trim();
+  if (file !== undefined) return readTokenFile(file);
+  if (client === null) return null;
+  const { tokenFile, token, loginFile } = client;
+  const given = (tokenFile === null ? null : readTokenFile(tokenFile)) ?? token?.trim();
+  return given ?? (loginFile !== null && fs.existsSync(loginFile) ? readTokenFile(loginFile) : null);
+}
+
+function readTokenFile(file: string): string | null {
+  const token = readTextFile(file, MAX_BYTES).trim();
+  if (/[^ -~]/.test(token)) throw new UnreadableError(file, 'has to hold the token and nothing else');
+  return token || null;
 }
 
 const MAX_TOKEN_BYTES = 8192;
@@ -66,17 +111,29 @@ export type ClientEnvironment = Readonly<ReturnType<typeof clientEnvironment>>;
 
 export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv) {
   const names = productNamed(kind).client.variables;
-  const read = (name: string | undefined): string | null => (name === undefined ? null : env[name] || null);
+  const { fork, login } = names;
+  const read = (name: string | undefined): string | null => {
+    if (name === undefined) return null;
+    const forked = fork === undefined ? undefined : env[name.replace(fork.replaces, fork.prefix)];
+    return (forked ?? env[name]) || null;
+  };
+  const caText = read(names.caText);
   return {
-    endpoints: read(names.endpoints?.find((name) => env[name])),
+    endpoints: read(names.endpoints?.find((name) => read(name) !== null)),
     scope: { region: read(names.region), namespace: read(names.namespace), partition: read(names.partition) },
     /** A domain whose SRV records list the members. */
     discovery: read(names.discovery),
-    cacert: read(names.cacert),
+    /** A file or a directory. */
+    cacert: read(names.cacert) ?? (caText === null ? read(names.caDirectory) : null),
+    caText,
     cert: read(names.cert),
     key: read(names.key),
     token: read(names.token),
     tokenFile: read(names.tokenFile),
+    loginFile:
+      login === undefined
+        ? null
+        : (read(login.variable) ?? path.join(env['HOME'] || orElse(os.homedir, '/'), login.file)),
     serverName: read(names.serverName),
     /** True if every endpoint is reached with TLS, whatever its scheme. */
     wantsTls: /^(?:1|t|true)$/i.test(read(names.wantsTls) ?? ''),
@@ -123,6 +180,23 @@ export function refuseCredentials(address: string): void {
     `the address ${bare} was given with a user name or password`,
     'Leave them out of the address. Set ETCDCTL_USER for etcd, and use --token-file for the other products',
   );
+}
+
+const SCHEME_MS = 1500;
+
+/**
+ * Some clients are given certificates for all their clusters, and use them only where the address says so. If only such
+ * variables ask for TLS, and the servers speak plain HTTP, the endpoints without a scheme get `http://`.
+ */
+export async function withPlainScheme(kind: ClusterKind, endpoints: readonly string[]): Promise<readonly string[]> {
+  const bare = endpoints.filter((endpoint) => !endpoint.includes('://'));
+  if (productNamed(kind).client.variables.certificatesLeavePlain !== true || bare.length === 0) return endpoints;
+  const { speaksTls } = await import('../../engine/system/http.ts');
+  const signal = AbortSignal.timeout(SCHEME_MS);
+  const ask = async (endpoint: string): Promise<boolean> => speaksTls(new URL(`http://${endpoint}`), signal);
+  const answers = await Promise.all(bare.map((endpoint) => ask(endpoint).catch(() => null)));
+  if (answers.includes(true) || !answers.includes(false)) return endpoints;
+  return endpoints.map((endpoint) => (bare.includes(endpoint) ? `http://${endpoint}` : endpoint));
 }
 
 /** Makes an endpoint use TLS, as a variable such as `CONSUL_HTTP_SSL` demands. */

@@ -61,6 +61,7 @@ export function lastingFlags(
     cacert: absolute(flags.cacert ?? client.cacert),
     cert: absolute(flags.cert ?? client.cert),
     key: absolute(flags.key ?? client.key),
+    'tls-server-name': flags['tls-server-name'] ?? client.serverName ?? undefined,
     'token-file': absolute(flags['token-file'] ?? client.tokenFile),
   };
 }

@@ -3,7 +3,7 @@ import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
-import { clientEnvironment, checkEndpoint } from './client-environment.ts';
+import { clientEnvironment, checkEndpoint, withPlainScheme } from './client-environment.ts';
 import {
   buildConnection,
   checkHasRegions,
@@ -182,22 +182,23 @@ async function resolveConnection(
     );
   const knownKind = asked ?? client;
   for (const endpoint of endpoints) checkEndpoint(endpoint, knownKind);
-  const connect = (kind: ClusterKind): Connection => buildConnection(kind, endpoints, flags, env);
+  const toDetect = (kind: ClusterKind): Connection => buildConnection(kind, endpoints, flags, env, 'detect');
   const withOwnCertificates = (kind: ClusterKind): Connection | null => {
     const given = clientEnvironment(kind, env);
-    if (kind === likelyKind || (given.cacert ?? given.cert) === null) return null;
-    // The token is not needed, and may come from a pipe that can be read only once.
-    return orElse(() => buildConnection(kind, endpoints, { ...flags, 'token-file': undefined }, env), null);
+    const hasOwn = (given.cacert ?? given.caText ?? given.cert ?? given.serverName) !== null || given.wantsTls;
+    return kind === likelyKind || !hasOwn ? null : orElse(() => toDetect(kind), null);
   };
   const detect = async (): Promise<ClusterKind | null> =>
     (await loadDetection()).detectKind(
-      connect(likely.cacert === null ? DEFAULT_KIND : likelyKind),
+      toDetect(likely.cacert === null ? DEFAULT_KIND : likelyKind),
       withOwnCertificates,
     );
   // If no member answers, the first request reports that.
   const kind = knownKind ?? (await detect()) ?? DEFAULT_KIND;
   if (flags.region !== undefined && (knownKind !== undefined || kind !== DEFAULT_KIND)) checkHasRegions(kind);
-  return [kind, connect(kind)];
+  const connection = buildConnection(kind, endpoints, flags, env);
+  if (connection.tls === null || (flags.cacert ?? flags.cert) !== undefined) return [kind, connection];
+  return [kind, { ...connection, endpoints: await withPlainScheme(kind, connection.endpoints) }];
 }
 
 const loadDetection = () => import('../../engine/workflows/connect/detect.ts');

@@ -7,10 +7,12 @@ import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { OperatorCredentials } from '../../engine/workflows/hosts/access.ts';
 import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
 import {
+  authorityOf,
   checkEndpoint,
   type ClientEnvironment,
   clientEnvironment,
   isNamedIn,
+  readAuthority,
   readPem,
   readToken,
   renewableToken,
@@ -43,7 +45,7 @@ export const liveFlags = {
   endpoint: texts(
     '<host:port>',
     'Members to connect to, separated by commas; also URLs (default: $RAFT_INSPECTOR_ENDPOINTS, ' +
-      '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $VAULT_ADDR)',
+      '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $BAO_ADDR, $VAULT_ADDR)',
   ),
   profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
   lab: text('<dir>', 'Connect to the practice cluster in this directory; needs no endpoints or certificates'),
@@ -54,7 +56,8 @@ export const liveFlags = {
   }),
   region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
   ...certificates,
-  'token-file': text('<file>', 'Token file (default: RAFT_INSPECTOR_TOKEN, or the token variable of the product)'),
+  'tls-server-name': text('<name>', "Name in the servers' certificates, if it is not the host of the endpoint"),
+  'token-file': text('<file>', "Token file (default: the token that the product's own client would use)"),
   ...hostFlags,
 };
 
@@ -77,10 +80,13 @@ export function withProfile(flags: LiveFlagValues, profile: Profile | null, env:
     'cluster-kind': kind,
     endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
     region: flags.region ?? (client?.scope.region == null ? profile.region : undefined),
-    cacert: flags.cacert ?? (client?.cacert == null ? profile.cacert : undefined),
+    cacert: flags.cacert ?? ((client?.cacert ?? client?.caText) == null ? profile.cacert : undefined),
     cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
     key: flags.key ?? (client?.key == null ? profile.key : undefined),
-    'token-file': flags['token-file'] ?? (client?.token == null ? profile['token-file'] : undefined),
+    'tls-server-name':
+      flags['tls-server-name'] ?? (client?.serverName == null ? profile['tls-server-name'] : undefined),
+    'token-file':
+      flags['token-file'] ?? ((client?.token ?? client?.tokenFile) == null ? profile['token-file'] : undefined),
   };
 }
 
@@ -120,11 +126,13 @@ export function checkHasRegions(kind: ClusterKind): void {
   throw new UsageError(`--region is for ${titles}, and this is a cluster of ${kind}`, 'Leave it out');
 }
 
+/** @param purpose Detection needs no token, which may come from a pipe that can be read only once. */
 export function buildConnection(
   kind: ClusterKind,
   named: readonly string[],
   flags: LiveFlagValues,
   env: NodeJS.ProcessEnv,
+  purpose: 'use' | 'detect' = 'use',
 ): Connection {
   const { needsMutualTls, token } = productNamed(kind).client;
   const client = clientEnvironment(kind, env);
@@ -139,21 +147,30 @@ export function buildConnection(
     isNamed: true,
     scope: { ...client.scope, region: flags.region ?? client.scope.region ?? null },
     user: client.user,
-    token: token === 'fixed' ? readToken(flags['token-file'], client) : null,
-    serverName: client.serverName,
+    token: token === 'fixed' && purpose === 'use' ? readToken(flags['token-file'], client) : null,
+    serverName: checkServerName(flags['tls-server-name']) ?? client.serverName,
   };
+}
+
+export function checkServerName(name: string | undefined): string | undefined {
+  if (name === undefined || /^(?:[\w.-]{1,253}|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(name)) return name;
+  throw new UsageError(
+    `--tls-server-name "${name}" is not a host name`,
+    'Write the name alone, without scheme or port',
+  );
 }
 
 function readCertificates(flags: LiveFlagValues, fallback: ClientEnvironment, needsAll: boolean): Connection['tls'] {
   const names = ['cacert', 'cert', 'key'] as const;
   const files = names.map((name) => flags[name] ?? fallback[name]);
-  const missing = names.filter((_, at) => files[at] === null);
+  const missing = names.filter((name, at) => files[at] === null && (name !== 'cacert' || fallback.caText === null));
   if (missing.length === names.length) return null;
   if (needsAll ? missing.length > 0 : missing.includes('cert') !== missing.includes('key'))
     throw new UsageError(
       `certificates are incomplete without ${missing.map((name) => `--${name}`).join(' and ')}`,
       'Give all three: --cacert, --cert, --key',
     );
-  const [ca = null, certificate = null, key = null] = files.map((file) => (file === null ? null : readPem(file)));
+  const ca = flags.cacert === undefined ? authorityOf(fallback) : readAuthority(flags.cacert);
+  const [certificate = null, key = null] = files.slice(1).map((file) => (file === null ? null : readPem(file)));
   return { ca, certificate, key };
 }

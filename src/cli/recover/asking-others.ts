@@ -5,7 +5,17 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { type ApplyWorld, REAL_WORLD } from '../../engine/workflows/recover/apply/world.ts';
 import { findProduct } from '../../engine/products/index.ts';
-import { clientEnvironment, readPem, readToken, checkEndpoint, withTls } from '../cluster/client-environment.ts';
+import {
+  authorityOf,
+  checkEndpoint,
+  clientEnvironment,
+  readAuthority,
+  readPem,
+  readToken,
+  withPlainScheme,
+  withTls,
+} from '../cluster/client-environment.ts';
+import { checkServerName } from '../cluster/live-flags.ts';
 import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
 
 const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS');
@@ -14,6 +24,7 @@ const { certificates, text, texts } = flagsIn('CONNECTION TO THE OTHER MEMBERS')
 export const othersFlags = {
   endpoint: texts('<host:port>', 'Consul, Nomad, Vault: HTTP API of a server that may still be running'),
   ...certificates,
+  'tls-server-name': text('<name>', "Name in the servers' certificates, if it is not the host of the endpoint"),
   'token-file': text('<file>', 'Consul, Nomad, Vault: file with the token for that API'),
 };
 
@@ -35,27 +46,39 @@ export async function askingWorld(
   const kind = findProduct(plan)?.name;
   const client = kind === undefined ? null : clientEnvironment(kind, env);
   const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
-  const pem = (name: 'cacert' | 'cert' | 'key'): string | null =>
+  const pem = (name: 'cert' | 'key'): string | null =>
     given[name] === undefined
       ? (optional(readPem, known?.[name]) ?? optional(readPem, client?.[name]))
       : readPem(given[name]);
-  const tls = { ca: pem('cacert'), certificate: pem('cert'), key: pem('key') };
+  const ca =
+    given.cacert === undefined
+      ? (optional(readAuthority, known?.cacert) ?? optional(authorityOf, client))
+      : readAuthority(given.cacert);
+  const tls = { ca, certificate: pem('cert'), key: pem('key') };
   const typed = splitCommas(given.endpoint ?? []);
   for (const endpoint of typed) checkEndpoint(endpoint, kind);
   const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])].map(
     withoutCredentials,
   );
   const endpoints = [...new Set([...typed, ...others])];
+  const hasTls = Object.values(tls).some((found) => found !== null);
+  const mayBePlain = hasTls && kind !== undefined && (given.cacert ?? given.cert ?? known?.cacert) == null;
+  const reached =
+    client?.wantsTls === true
+      ? endpoints.map(withTls)
+      : mayBePlain
+        ? await withPlainScheme(kind, endpoints)
+        : endpoints;
   const tokenFile = given['token-file'];
   return {
     ...REAL_WORLD,
     askOthers: askOthersWith({
-      tls: Object.values(tls).every((found) => found === null) ? null : tls,
-      endpoints: client?.wantsTls === true ? endpoints.map(withTls) : endpoints,
+      tls: hasTls ? tls : null,
+      endpoints: reached,
       user: client?.user ?? null,
       token:
         tokenFile === undefined ? optional(() => readToken(undefined, client), client) : readToken(tokenFile, null),
-      serverName: client?.serverName ?? null,
+      serverName: checkServerName(given['tls-server-name']) ?? client?.serverName ?? null,
     }),
   };
 }

@@ -12,11 +12,17 @@ export const DETECT_MS = 1500;
 export interface ClientVariables {
   /** The first of these that is set wins. */
   readonly endpoints?: readonly string[];
+  /** The authority: a file, else the PEM text itself, else a directory of files. */
   readonly cacert?: string;
+  readonly caText?: string;
+  readonly caDirectory?: string;
   readonly cert?: string;
   readonly key?: string;
   readonly token?: string;
+  /** Takes precedence over `token`, unless the file is empty. */
   readonly tokenFile?: string;
+  /** Where the client's login leaves its token, which is used last: a file in the home directory, or a variable's. */
+  readonly login?: { readonly file: string; readonly variable: string };
   /** Holds `name:password`, or only the name. */
   readonly user?: string;
   readonly password?: string;
@@ -29,6 +35,10 @@ export interface ClientVariables {
   readonly partition?: string;
   /** A domain whose SRV records list the members. */
   readonly discovery?: string;
+  /** A fork reads the same variables under its own prefix. Its name wins if it is set, even to an empty value. */
+  readonly fork?: { readonly prefix: string; readonly replaces: string };
+  /** True if the client keeps to plain HTTP at an address without a scheme, although its variables name certificates. */
+  readonly certificatesLeavePlain?: boolean;
 }
 
 /** The operator's credentials and endpoints, for asking the other voters. */

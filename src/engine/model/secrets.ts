@@ -6,6 +6,9 @@ const VALUE = String.raw`(?:"(?![$\x60])[^"]*"|'[^']*'|(?![$\x60"'<-])[^\s"';&|]
 const USER_FLAG = String.raw`(?:(?:^|\s)(?:--user(?:=| {1,16})|-u {0,16})|ETCDCTL_USER=)`;
 const USER = String.raw`[^\s:"']{1,64}:`;
 
+/** The flags of `vault login`. Only a switch has no value, which may follow as a word of its own. */
+const LOGIN_FLAG = String.raw`(?:--?(?:no-print|no-store|token-only|tls-skip-verify|non-interactive)|-[\w-]{1,64}=\S{0,255}|--?(?:address|agent-address|ca-cert|ca-path|client-cert|client-key|field|format|method|namespace|ns|path|tls-server-name) \S{1,255})`;
+
 /** Each pattern captures the text that stays, and ends with the secret. */
 const SECRETS: readonly RegExp[] = [
   // The password of a URL. It may contain `@` and `/`, so it ends at the last `@` of the word.
@@ -19,6 +22,15 @@ const SECRETS: readonly RegExp[] = [
   new RegExp(String.raw`((?:^|\s)--?(?:password|token)(?:=| {1,16}))${VALUE}`, 'g'),
   new RegExp(String.raw`((?:TOKEN|PASSWORD|SECRET|UNSEAL_KEY)=)${VALUE}`, 'g'),
   new RegExp(String.raw`(operator unseal (?:-\S{1,255} ){0,8})${VALUE}`, 'g'),
+  new RegExp(
+    String.raw`(\b(?:vault|bao) {1,16}login {1,16}(?:${LOGIN_FLAG} {1,16}){0,8})(?![\w-]{1,64}=|[|>]|\d>)${VALUE}`,
+    'g',
+  ),
+  // The arguments of `vault login` and `vault write`, and the parameter of a URL.
+  new RegExp(String.raw`((?:^|[\s?&])(?:token|password|secret_id|jwt)=)${VALUE}`, 'g'),
+  // Vault's tokens are known by their form, wherever they stand.
+  /((?:^|[^\w.-]))(?:hv[sbr]\.[\w-]{20,}|s\.[A-Za-z\d]{24}(?![\w-]))/g,
+  new RegExp(String.raw`(_HTTP_AUTH=["']?${USER})(?![$\x60])[^\s"';&|]+`, 'g'),
   /((?:X-\w{1,16}-Token:|Authorization: ?(?:Bearer|Basic)) ?)(?![$ ])[^\s"']+/gi,
 ];
 

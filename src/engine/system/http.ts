@@ -128,8 +128,7 @@ export class HttpClient {
       hostname,
       port,
       headers: { ...headers, host: address },
-      servername: isIP(name) === 0 ? name : '',
-      checkServerIdentity: (_dialled, certificate) => tls.checkServerIdentity(name, certificate),
+      ...verifiedAs(name),
       allowPartialTrustChain: true,
     };
   }
@@ -166,7 +165,7 @@ export class HttpClient {
               rejectUnauthorized: acceptsAnyCertificate !== true,
               ...(pem?.ca == null ? {} : { ca: pem.ca }),
               ...(pem?.certificate == null || pem.key === null ? {} : { cert: pem.certificate, key: pem.key }),
-              ...(serverName == null ? {} : { servername: serverName }),
+              ...(serverName == null ? {} : verifiedAs(serverName)),
             })
           : http.request(url, options);
         request.once('socket', (socket) => {
@@ -183,6 +182,14 @@ export class HttpClient {
   }
 }
 
+/** Checks the certificate against this name. An IP address may not be sent as the server name. */
+function verifiedAs(name: string): https.RequestOptions {
+  return {
+    servername: isIP(name) === 0 ? name : '',
+    checkServerIdentity: (_dialled, certificate) => tls.checkServerIdentity(name, certificate),
+  };
+}
+
 /** The errors that OpenSSL reports when a server answers its handshake in plain text. */
 const PLAIN_ANSWER = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
 
@@ -190,7 +197,7 @@ const PLAIN_ANSWER = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
  * Starts a handshake to find out whether a port speaks TLS. Nothing else is sent, so any certificate is accepted.
  * @throws The connection error, if the port answers neither with TLS nor in plain text.
  */
-function speaksTls({ hostname, port }: URL, signal: AbortSignal): Promise<boolean> {
+export function speaksTls({ hostname, port }: URL, signal: AbortSignal): Promise<boolean> {
   return new Promise<boolean>((resolve, reject) => {
     const host = hostname.replace(/^\[(.*)\]$/, '$1');
     const socket = tls.connect({ host, port: Number(port || 80), rejectUnauthorized: false });
@@ -223,7 +230,7 @@ const REASONS: Readonly<Record<string, string>> = {
   SELF_SIGNED_CERT_IN_CHAIN: 'its certificate is of an authority not known here: name it with --cacert',
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its certificate is of an authority not known here: name it with --cacert',
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its certificate is of an authority not known here: name it with --cacert',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name: give that name with --tls-server-name',
 };
 
 function isTimeout(cause: unknown): boolean {

@@ -13,6 +13,10 @@ export function withinTimeLimit(ms: number): number {
   return Math.max(1, Math.ceil(Math.min(ms, endsAt - performance.now())));
 }
 
+export function hasTimeLimit(): boolean {
+  return endsAt !== Infinity;
+}
+
 export function isTimeUp(): boolean {
   return performance.now() >= endsAt;
 }

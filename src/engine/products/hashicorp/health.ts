@@ -1,12 +1,15 @@
 import type { HealthRules } from '../../live/health-rules.ts';
 
+const FORKS: Readonly<Record<string, string>> = { Vault: 'OpenBao' };
+
 /** @param title The name that the binary prints before its version. */
 export function healthRules(title: string): HealthRules {
+  const names = [title, FORKS[title] ?? []].flat().join('|');
   return {
     waitsForEveryEndpoint: false,
     parseVitals: null,
     privilegedUser: null,
-    versionQuery: { argument: 'version', pattern: new RegExp(String.raw`${title} v(\d+\.\d+\.\d+[^\s,]*)`) },
+    versionQuery: { argument: 'version', pattern: new RegExp(String.raw`(?:${names}) v(\d+\.\d+\.\d+[^\s,]*)`) },
     certificateNamesHost: true,
     addsMemberWhileOneIsDown: true,
     joinsNewerCluster: true,

@@ -19,6 +19,7 @@ const PROFILE = z.strictObject({
   cacert: z.string().optional(),
   cert: z.string().optional(),
   key: z.string().optional(),
+  'tls-server-name': z.string().optional(),
   'token-file': z.string().optional(),
   host: texts.optional(),
   from: z.string().optional(),
@@ -60,7 +61,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     const [issue] = config.error.issues;
     throw new UsageError(
       `${file}: ${[issue?.path.join('.'), issue?.message].filter(Boolean).join(': ')}`,
-      'A profile holds endpoint, cluster-kind, region, cacert, cert, key, token-file, host, from, service-stop and service-start',
+      'A profile holds endpoint, cluster-kind, region, cacert, cert, key, tls-server-name, token-file, host, from, service-stop and service-start',
     );
   }
   const { profiles } = config.data;

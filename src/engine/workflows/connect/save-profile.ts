@@ -11,7 +11,16 @@ import { readTextFile } from '../../system/text-file.ts';
 import { configFile, type Profile } from './profile.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
-const VALUES = ['host', 'from', 'service-stop', 'service-start', 'cluster-kind', 'endpoint', 'region'] as const;
+const VALUES = [
+  'host',
+  'from',
+  'service-stop',
+  'service-start',
+  'cluster-kind',
+  'endpoint',
+  'region',
+  'tls-server-name',
+] as const;
 const LOCAL_FILES = ['cacert', 'cert', 'key', 'token-file'] as const;
 
 /**

@@ -7,11 +7,11 @@ import { toEtcdMember, toEtcdStatus } from './merge-members.ts';
 import { METHODS } from './methods.ts';
 
 export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn) => {
-  const { endpoints, tls, user = null, requiresTls = false, route } = connection;
+  const { endpoints, tls, user = null, requiresTls = false, route, serverName } = connection;
   const endpoint = endpoints[0] ?? '';
   const endsAt = performance.now() + timeoutMs;
   const leftMs = (): number => Math.max(1, Math.ceil(endsAt - performance.now()));
-  const client = new EtcdClient({ tls, user, requiresTls, route });
+  const client = new EtcdClient({ tls, user, requiresTls, route, serverName });
   // Until a member notices that its leader is gone, it holds a login. Its metrics still answer.
   const statusMs = user === null ? timeoutMs : timeoutMs * 0.75;
   try {

@@ -80,6 +80,8 @@ interface EtcdClientOptions {
   /** For detection only. Accepts a certificate for any host name, and therefore never sends the user. */
   readonly anyHostName?: boolean;
   readonly route?: Route | undefined;
+  /** The name in the members' certificates, if it is not the host of the endpoint. */
+  readonly serverName?: string | null | undefined;
 }
 
 /** The largest response that is accepted: a member list, one key, or one chunk of a snapshot. */
@@ -197,7 +199,10 @@ export class EtcdClient {
         { deadline: Date.now() + timeoutMs },
         (error, response) => {
           port.stop();
-          if (error === null && response !== undefined) return resolve(response);
+          if (error === null && response !== undefined)
+            return hasHeader(method.path, response)
+              ? resolve(response)
+              : reject(new EtcdCallError(status.UNIMPLEMENTED, 'the answer is not one of etcd', endpoint, true));
           if (error !== null && error.code === status.UNAVAILABLE) this.forget(endpoint, channel);
           const failure = toCallError(error ?? { code: status.INTERNAL, details: 'no answer' }, endpoint);
           const isMute = failure.code === status.DEADLINE_EXCEEDED && !failure.wasSent && port.isOpen();
@@ -246,10 +251,12 @@ export class EtcdClient {
     if (open !== undefined) return open;
     const parsed = parseEtcdEndpoint(endpoint);
     const { target, options } = routedChannel(parsed.authority, this.options.route);
+    const name = this.options.serverName ?? bareHost(parsed);
+    const sent = net.isIP(name) === 0 ? name : PLACEHOLDER_NAME;
     const made = new Client(target, this.createCredentials(parsed), {
       ...CHANNEL_OPTIONS,
       ...options,
-      ...(net.isIP(bareHost(parsed)) === 0 ? {} : { 'grpc.ssl_target_name_override': PLACEHOLDER_NAME }),
+      ...(sent === bareHost(parsed) ? {} : { 'grpc.ssl_target_name_override': sent }),
     });
     this.channels.set(endpoint, made);
     return made;
@@ -260,9 +267,9 @@ export class EtcdClient {
   }
 
   private createCredentials(endpoint: EtcdEndpoint): ChannelCredentials {
-    const { tls, anyHostName, route } = this.options;
+    const { tls, anyHostName, route, serverName } = this.options;
     if (!this.isSecure(endpoint)) return credentials.createInsecure();
-    const host = route?.certificateName(endpoint.authority) ?? bareHost(endpoint);
+    const host = serverName ?? route?.certificateName(endpoint.authority) ?? bareHost(endpoint);
     const checkServerIdentity: typeof checkIdentity =
       anyHostName === true ? () => undefined : (_name, certificate) => checkIdentity(host, certificate);
     const pem = (text: string | null | undefined): Buffer | null =>
@@ -305,6 +312,16 @@ function watchPort(
 /** These calls are used to find the leader, so they must not require one. */
 function worksWithoutLeader(path: string): boolean {
   return path === METHODS.status.path || path === METHODS.memberList.path;
+}
+
+/** These calls are the only ones that etcd may answer without a header. */
+const WITHOUT_HEADER = [METHODS.moveLeader, METHODS.defragment, METHODS.alarm, METHODS.authenticate].map(
+  ({ path }) => path,
+);
+
+/** Any empty message decodes as a valid answer, so it is the header that shows that a member has sent it. */
+function hasHeader(path: string, response: unknown): boolean {
+  return WITHOUT_HEADER.includes(path) || (response as { header?: unknown }).header !== undefined;
 }
 
 /** Returns `::1` for `[::1]:2379`. */

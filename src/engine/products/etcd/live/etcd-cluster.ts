@@ -16,10 +16,11 @@ import type {
 import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
 import { MixedClustersError, refuseMixed } from '../../../live/mixed-clusters.ts';
+import { Patience } from '../../../live/patience.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import type { Connection } from '../../../live/connection.ts';
 import { parseEtcdEndpoint, EtcdClient, EtcdCallError } from './etcd-client.ts';
-import { isTransient, mayTryAnotherEndpoint, toEtcdFailure } from './etcd-failures.ts';
+import { isPermissionDenied, isTransient, mayTryAnotherEndpoint, toEtcdFailure } from './etcd-failures.ts';
 import { EtcdKv } from './etcd-kv.ts';
 import { readFeatureLevels, isTurnedAway, readUptimeMs } from './http-api.ts';
 import {
@@ -72,10 +73,11 @@ interface ClusterState {
 class EtcdCluster implements LiveCluster {
   readonly kind = 'etcd';
   private readonly client: EtcdClient;
+  private readonly patience = new Patience(STATUS_MS);
 
   constructor(private readonly connection: Connection) {
-    const { tls, user = null, requiresTls = false, route } = connection;
-    this.client = new EtcdClient({ tls, user, requiresTls, route });
+    const { tls, user = null, requiresTls = false, route, serverName } = connection;
+    this.client = new EtcdClient({ tls, user, requiresTls, route, serverName });
   }
 
   async memberList(options: CallOptions): Promise<MemberList> {
@@ -155,7 +157,10 @@ class EtcdCluster implements LiveCluster {
   }
 
   async probe(options: CallOptions): Promise<void> {
-    await this.callAny('probe', METHODS.range, PROBE, options);
+    await this.callAny('probe', METHODS.range, PROBE, options).catch((error: unknown) => {
+      // etcd checks the permission for the key only after a majority has confirmed the read.
+      if (!isPermissionDenied(error)) throw error;
+    });
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
@@ -322,7 +327,11 @@ class EtcdCluster implements LiveCluster {
   private async readState({ timeoutMs }: CallOptions): Promise<ClusterState> {
     const endsAt = performance.now() + timeoutMs;
     const { endpoints } = this.connection;
-    const { statuses: first, unread, late } = await readStatuses(this.client, endpoints, timeoutMs, true);
+    const {
+      statuses: first,
+      unread,
+      late,
+    } = await this.patience.ask(timeoutMs, (limitMs) => readStatuses(this.client, endpoints, limitMs, true));
     refuseMixed(first.map((status) => ({ ...status, memberIds: [], addresses: [] })));
     const clusterId = first[0]?.clusterId ?? '';
     const { leader } = findLeader(first);
@@ -343,7 +352,7 @@ class EtcdCluster implements LiveCluster {
     // All URLs are tried, because some may not be reachable from this host.
     const urls = silent.flatMap((member) => member.clientUrls).filter((url) => !late.includes(addressOf(url)));
     const leftMs = Math.max(1, endsAt - performance.now());
-    const { statuses: more } = await readStatuses(this.client, urls, leftMs, false);
+    const { statuses: more } = await readStatuses(this.client, urls, this.patience.limit(leftMs), false);
     const isListed = (id: string): boolean => members.some((member) => member.id === id);
     const isMember = (status: EtcdStatus): boolean => status.clusterId === clusterId && isListed(status.memberId);
     const strangers = first.filter((status) => !isMember(status));
@@ -372,7 +381,7 @@ class EtcdCluster implements LiveCluster {
             endpoint,
             METHODS.memberList,
             { linearizable },
-            Math.min(leftMs, STATUS_MS),
+            this.patience.limit(leftMs),
           );
           return members.map(toEtcdMember);
         } catch (error) {
@@ -417,7 +426,7 @@ async function readStatuses(
 ): Promise<{ statuses: EtcdStatus[]; unread: UnreadEndpoint[]; late: string[] }> {
   const answers = await Promise.allSettled(
     endpoints.map(async (endpoint) =>
-      toEtcdStatus(await client.call(endpoint, METHODS.status, {}, Math.min(timeoutMs, STATUS_MS)), endpoint),
+      toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint),
     ),
   );
   const statuses = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));

@@ -45,8 +45,21 @@ const MEANINGS: readonly (readonly [
   [/unknown service|unknown method/, { refused: 'not-supported' }],
 ];
 
-const AUTHENTICATE =
-  'Authenticate: ETCDCTL_USER=<name>:<password> for a user with these rights, or --cacert, --cert, --key';
+/** The permissions for the calls on keys, by the first word of the call. All other calls are kept for the root role. */
+const KEY_RIGHTS: Readonly<Record<string, string>> = { get: 'read', put: 'write', delete: 'write', cas: 'readwrite' };
+
+function nameRight({ message }: EtcdCallError, what: string): string {
+  const how = 'ETCDCTL_USER=<name>:<password>, or --cacert, --cert, --key';
+  if (/authentication failed/.test(message)) return `Check the name and the password: ${how}`;
+  const right = KEY_RIGHTS[what.split(' ')[0] ?? ''];
+  if (right === undefined) return `Authenticate as a user with the root role: ${how}`;
+  return `Authenticate as a user who may ${right === 'readwrite' ? 'read and write' : right} the key: ${how}. To allow it: etcdctl role grant-permission <role> ${right} <key>`;
+}
+
+/** Whether the member knows the user, who lacks a permission. */
+export function isPermissionDenied(error: unknown): boolean {
+  return error instanceof Error && error.cause instanceof EtcdCallError && denialCause(error.cause) === 'rights';
+}
 
 /**
  * Converts a failed call to the error that a command exits with. An unknown outcome is never reported as a failure.
@@ -69,7 +82,7 @@ export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'po
     return new RefusedError(
       meaning.refused,
       message,
-      meaning.refused === 'not-authorized' ? AUTHENTICATE : refusalHint(meaning.refused),
+      meaning.refused === 'not-authorized' ? nameRight(error, what) : refusalHint(meaning.refused),
       options,
     );
   if (meaning !== undefined && 'transient' in meaning)

@@ -16,10 +16,10 @@ const VERSIONS = z.object({ etcdcluster: z.string(), storage: z.string().optiona
  */
 export async function readFeatureLevels(
   statuses: readonly EtcdStatus[],
-  { tls, route }: Connection,
+  { tls, route, serverName = null }: Connection,
   timeoutMs: number,
 ): Promise<FeatureLevel[]> {
-  const client = new HttpClient({ tls, route });
+  const client = new HttpClient({ tls, route, serverName });
   const levels = await Promise.all(
     statuses.map(async ({ endpoint, memberId }): Promise<FeatureLevel[]> => {
       const { authority, isSecure } = parseEtcdEndpoint(endpoint);

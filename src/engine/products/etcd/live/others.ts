@@ -64,7 +64,7 @@ async function askClientPort(
   voter: OtherVoter,
   url: string,
   { clusterId, timeoutMs }: OthersQuestion,
-  { tls, user, route }: OthersAccess,
+  { tls, user, route, serverName }: OthersAccess,
   signal: AbortSignal,
 ): Promise<VoterAnswer> {
   const endsAt = performance.now() + timeoutMs;
@@ -72,7 +72,7 @@ async function askClientPort(
   if (!(await isPortOpen(url.replace(/^https?:\/\/|\/$/g, ''), signal, route))) return silent(voter);
   const base = { id: voter.id, address: url };
   for (const options of [{ user: null, anyHostName: true }, ...(user === null ? [] : [{ user, requiresTls: true }])]) {
-    const client = new EtcdClient({ tls, route, ...options });
+    const client = new EtcdClient({ tls, route, serverName, ...options });
     try {
       const { header } = await client.call(url, METHODS.status, {}, leftMs());
       const [cluster, member] = [toHexId(header?.clusterId ?? '0'), toHexId(header?.memberId ?? '0')];
