@@ -3,6 +3,7 @@ import { ChangeCommand, changeFlags, consentTo } from '../../cli/frame/change-co
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
 import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
+import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
@@ -59,12 +60,16 @@ not be read.`;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
       const naming = { connection, hasHosts: opened.hosts !== null };
-      const look = () => {
+      const look = async (): Promise<Examination> => {
         this.progress(0, 0, 'asking the members, twice');
-        return examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch((failure: unknown) => {
+        const found = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch((failure: unknown) => {
           if (!(failure instanceof NoListError)) throw failure;
           throw withEndpoints(failure.error, failure.rows, nextWithoutList(failure.rows, naming));
         });
+        const checks = found.checks.map((check) =>
+          check.fix === undefined ? check : { ...check, fix: nameCluster(check.fix, connection) },
+        );
+        return { ...found, checks };
       };
       const found = await look();
       const again = command('doctor', [], { ...connection, execute: true });

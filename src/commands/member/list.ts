@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core';
 import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/base-command.ts';
 import { FORMATS } from '../../cli/flags/common.ts';
 import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
+import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
 import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
 import { endpointLines, withEndpoints } from '../../cli/render/endpoints.ts';
@@ -18,7 +19,7 @@ import {
 } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { command, type Command, commandText } from '../../engine/model/command.ts';
+import { command, type Command, commandText, helpText } from '../../engine/model/command.ts';
 import { sleep } from '../../engine/system/wait.ts';
 import type { Naming } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { type EndpointRow, isWorthShowing, lookAt } from '../../engine/workflows/doctor/cluster/survey.ts';
@@ -84,7 +85,10 @@ not be read.`;
       const isShown = isWorthShowing(look);
       return {
         data: isShown ? { ...list, endpoints: rows } : list,
-        findings: clusterFindings(list),
+        findings: clusterFindings(list).map((each) => ({
+          ...each,
+          fix: each.fix && nameCluster(each.fix, connection),
+        })),
         exits: clusterExits(list),
         next: await nextAfter(list, cluster.kind, naming),
         screen: (style) =>
@@ -195,7 +199,7 @@ export function clusterFindings(list: List): Finding[] {
       finding('no-margin', 'warn', 'the cluster cannot lose another member', {
         fix: list.members.some((member) => !member.healthy)
           ? 'Bring back the members that are down, or replace them'
-          : `Add members: ${commandText('member add')}`,
+          : `Add members: ${helpText('member add')}`,
       }),
     );
   return findings;

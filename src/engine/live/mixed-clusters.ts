@@ -26,7 +26,7 @@ export class MixedClustersError extends RefusedError {
     super(
       'mixed-clusters',
       `${MIXED_CLUSTERS}: ${groups.map(showGroup).join('; ')}`,
-      `Name endpoints of one cluster. ${commandText('doctor')} with the same endpoints shows what each cluster holds`,
+      `Name endpoints of one cluster. See what each cluster holds: ${commandText('doctor')}`,
       { lines: [`mixed-clusters: ${MIXED_CLUSTERS}`, ...groups.map(showGroup)] },
     );
   }

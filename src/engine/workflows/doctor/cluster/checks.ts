@@ -16,6 +16,7 @@ import { IF_LOST } from './outage.ts';
 import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';
 import { commandText, helpText } from '../../../model/command.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
+import { compareVersions } from '../../../model/version.ts';
 
 /** The observations from two samples of a running cluster. */
 export interface ClusterFacts {
@@ -332,9 +333,10 @@ export function isAmong(urls: readonly string[], endpoint: string): boolean {
 
 function versionCheck({ members }: MemberList): DoctorCheck {
   const name = 'version';
-  const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted();
+  const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted(compareVersions);
+  const plan = commandText('upgrade plan', [], { to: versions.at(-1) });
   if (versions.length > 1)
-    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade: ${commandText('upgrade status')}`);
+    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade with its plan, or plan the rest: ${plan}`);
   return versions[0] === undefined ? notKnown(name, 'no member reports its version') : good(name, versions[0]);
 }
 

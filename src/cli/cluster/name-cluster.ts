@@ -1,0 +1,39 @@
+import { InspectorError } from '../../engine/errors.ts';
+import { type CommandId, type ConnectionFlags, formatArguments, PROGRAM } from '../../engine/model/command.ts';
+
+// The code that writes a hint knows a connection, and not the flags that opened it. Without them, the command in the
+// hint would ask the server on this host, or no cluster at all.
+
+/** These may stand inside a sentence. */
+const WITHOUT_ARGUMENTS: readonly CommandId[] = ['doctor', 'member list', 'leader show', 'upgrade enable'];
+/** These end their sentence. */
+const WITH_ARGUMENTS: readonly CommandId[] = [
+  'kv delete',
+  'kv get',
+  'member add',
+  'member promote',
+  'member replace',
+  'member update',
+  'member wait',
+  'snapshot save',
+  'upgrade plan',
+];
+
+const COMMANDS = new RegExp(
+  `${PROGRAM} (?:(?:${WITHOUT_ARGUMENTS.join('|')})(?! host| join| -)|(?:${WITH_ARGUMENTS.join('|')}) .+?(?=\\. |$))`,
+  'gm',
+);
+const IS_COMPLETE = / --(?:help|endpoint|host|lab|profile|from)\b/;
+
+/** Adds the flags that name the cluster to the commands in a hint or a fix that lack them. */
+export function nameCluster(text: string, connection: ConnectionFlags): string {
+  const flags = formatArguments({ id: '', args: [], flags: connection });
+  return flags === ''
+    ? text
+    : text.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : `${found} ${flags}`));
+}
+
+/** The same for the hint of an error. */
+export function withClusterNamed(error: unknown, connection: ConnectionFlags): unknown {
+  return error instanceof InspectorError ? Object.assign(error, { hint: nameCluster(error.hint, connection) }) : error;
+}
