@@ -76,6 +76,8 @@ export interface TargetDraft {
   readonly startHints: string[];
   readonly kubernetes?: KubernetesFacts | undefined;
   readonly alarms?: string[];
+  /** Names the source's server, if no real one of that kind has been tested on such a result. */
+  readonly untestedServer?: string | undefined;
 }
 
 export interface BuildRequest {

@@ -77,7 +77,9 @@ async function findMemberFiles(dataDir: string): Promise<string[] | null> {
   if (layout === null || (layout.program !== 'consul' && layout.program !== 'nomad')) return null;
   const raft = path.posix.dirname(layout.log);
   if (raft === '.') return null;
-  return [raft.replace(/\/wal$/, ''), ...(layout.nodeId === null ? [] : [layout.nodeId])];
+  const { hasLastSeenFile, LAST_SEEN_FILE } = await import('./disk/last-seen.ts');
+  const others = [layout.nodeId, hasLastSeenFile(layout) ? LAST_SEEN_FILE : null].filter((name) => name !== null);
+  return [raft.replace(/\/wal$/, ''), ...others];
 }
 
 export function productRecovery(product: HashicorpKind): ProductRecovery {

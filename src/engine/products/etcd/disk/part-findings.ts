@@ -20,8 +20,10 @@ export function snapshotFindings(
 ): Finding[] {
   const severity = starts === true ? 'warn' : 'error';
   const fix =
-    'etcd falls back to an older snapshot that the log names; make a copy of the directory ' +
-    'before it starts, it renames bad files';
+    starts === false
+      ? 'A snapshot file holds no keys, so none are lost with it'
+      : 'etcd falls back to an older snapshot that the log names; make a copy of the directory ' +
+        'before it starts, it renames bad files';
   const findings = snaps
     .filter(({ problem }) => problem !== null)
     .map(({ file, problem }) => finding('snap-bad', severity, `snapshot ${problem}`, { file, byteOffset: 0, fix }));

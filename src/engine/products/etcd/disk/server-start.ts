@@ -32,7 +32,7 @@ export function serverStart(report: Known, parts: MemberParts): ServerStart {
     () => dbRefusal(parts, minor),
     () => walRefusal(parts, minor),
     () => joinRefusal(parts, minor),
-    () => removalRefusal(report, parts),
+    () => removalRefusal(report, parts, minor),
   ];
   let starts: boolean | null = minor > NEWEST_MINOR ? null : true;
   for (const judge of judgements) {
@@ -49,9 +49,14 @@ export function serverMinor({ software }: Pick<Known, 'software'>, parts: Member
   return Math.max(minorVersion(software?.version ?? null), isNewer ? 5 : -1);
 }
 
-/** The snapshot that etcd would load: the newest one within the commit index, after it has cut the log at damage. */
-function startIndex({ usable, log: { survey } }: MemberParts): number {
+/**
+ * The snapshot that etcd would load: the newest one within the commit index, after it has cut the log at damage. Since
+ * 3.7 it takes the log's record of the snapshot, and does not read the file.
+ * @see etcd v3.7.1, server/etcdserver/bootstrap.go (recoverSnapshot)
+ */
+function startIndex({ usable, log: { survey } }: MemberParts, minor: number): number {
   const commit = survey.hardState?.commit ?? 0;
+  if (minor >= 7) return survey.snapshots.findLast(({ index }) => index <= commit)?.index ?? 0;
   return usable.find(({ position }) => position.index <= commit)?.position.index ?? 0;
 }
 
@@ -59,7 +64,7 @@ function startIndex({ usable, log: { survey } }: MemberParts): number {
 function joinRefusal(parts: MemberParts, minor: number): Judgement {
   const { directory, backend, log, usable, snaps } = parts;
   const { run, hardState, termFall } = log.survey;
-  const start = startIndex(parts);
+  const start = startIndex(parts, minor);
   const applied = backend.db?.consistentIndex ?? 0;
   if (start > applied) {
     // A directory of etcd 2 has no db, and does not need one.
@@ -112,7 +117,7 @@ const NO_SNAP_DB = "failed to find database snapshot file (snap: snapshot file d
 const NO_SNAP_DB_33 = "database snapshot file path error: snap: snapshot file doesn't exist";
 
 /** A member that applies its own removal stops a second later. One that is not in the configuration waits forever. */
-function removalRefusal({ memberId }: Known, parts: MemberParts): Judgement {
+function removalRefusal({ memberId }: Known, parts: MemberParts, minor: number): Judgement {
   const { confChanges, hardState } = parts.log.survey;
   const commit = hardState?.commit ?? 0;
   const { voters, learners } = followMembership(membershipSources(parts), commit).membership;
@@ -120,7 +125,7 @@ function removalRefusal({ memberId }: Known, parts: MemberParts): Judgement {
   const fix =
     'Take a member that is still in the cluster. If none is left: the keys are intact ' +
     'in member/snap/db, and `snapshot restore` makes a new cluster from it';
-  const start = startIndex(parts);
+  const start = startIndex(parts, minor);
   const removal = confChanges.findLast(
     ({ index, change }) => index > start && index <= commit && change?.type === 'remove' && change.id === memberId,
   );
@@ -152,7 +157,8 @@ export function withRefusal(findings: readonly Finding[], refusal: Refusal, { so
       at === reported ? { ...finding, message: `${finding.message}. ${effect('it')}` } : finding,
     );
   const usual = startable.ok
-    ? 'Keep the files as they are: `recover plan` builds a member that starts from them'
+    ? 'If the other members still serve, replace this one with `member replace`. Otherwise keep the files as they are: ' +
+      '`recover plan` builds a member that starts from them'
     : 'Take the source from another member';
   const message = `${why}. ${effect('these files')}`;
   return [

@@ -32,6 +32,7 @@ import {
   predictTailEffect,
   refuseBadAddress,
   sourceChangedError,
+  untestedServer,
 } from './outcome.ts';
 import { type AppendParameters, appendSchema } from './parameters.ts';
 import { draftRebuild, refuseCutBelowFloor } from './rebuild.ts';
@@ -141,6 +142,7 @@ function draftFromAppendPlan(
     notes: [...plan.notes, ...dbNotes(parts.backend.db, membership)],
     kubernetes,
     alarms: keptAlarms(parts.backend.db),
+    untestedServer: untestedServer(membership.minor),
   };
 }
 

@@ -78,6 +78,12 @@ export function refuseBadAddress(selfAddress: string | null): void {
   );
 }
 
+const NEWEST_TESTED_MINOR = 6;
+
+export function untestedServer(minor: number): string | undefined {
+  return minor > NEWEST_TESTED_MINOR ? `etcd 3.${minor}` : undefined;
+}
+
 /** From this minor version on, the db decides who is a member. */
 const FIRST_MINOR_OF_DB = 6;
 

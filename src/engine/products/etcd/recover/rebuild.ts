@@ -38,6 +38,7 @@ import {
   refuseBadAddress,
   sourceChangedError,
   type TailEffect,
+  untestedServer,
 } from './outcome.ts';
 import { type RebuildParameters, rebuildSchema } from './parameters.ts';
 import { rebuildBase, type RebuildBase, lastOversized } from './rebuild-base.ts';
@@ -113,6 +114,7 @@ export function draftRebuild(
     notes: [...(reason === null ? [] : [`Log and snapshot are rebuilt: ${reason}.`]), ...plan.notes],
     kubernetes,
     alarms: keptAlarms(base.content),
+    untestedServer: untestedServer(membership.minor),
   };
 }
 

@@ -10,6 +10,7 @@ import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
 import { isLogRestarted, isFromRecovery, isUsable, readFileSnapshots, toSnapshotReport } from './file-snapshots.ts';
 import { gossipFiles, keystoreFiles } from './key-files.ts';
+import { lastSeenFindings } from './last-seen.ts';
 import { findLayout, type RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
 import { scanLog } from './log-scan.ts';
@@ -94,6 +95,7 @@ function readIdentity(
   const gossip = gossipFiles(layout);
   const keystore = keystoreFiles(layout);
   findings.push(...nodeId.findings, ...gossip.findings, ...keystore.findings, ...peers.findings);
+  findings.push(...lastSeenFindings(layout));
   if (!idsAreAddresses(servers)) findings.push(...unlistedIdFindings(layout, nodeId.id, servers));
   return {
     memberId,

@@ -6,6 +6,7 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
 import { gossipFiles, keystoreFiles } from '../disk/key-files.ts';
+import { hasLastSeenFile, LAST_SEEN_FILE } from '../disk/last-seen.ts';
 import { findLayout, inDirectory, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot } from './kept-log.ts';
 import type { NodeIdFile } from './own-server.ts';
@@ -56,7 +57,15 @@ export function requireLayout(source: SourceDirectory, decision: Decision): Raft
  */
 export function sideChanges(dataDir: string, layout: RaftLayout, report: MemberReport, node: NodeIdFile): FileChange[] {
   const id = node === null ? [] : [plannedWrite(dataDir, node.file, [`+ ${node.id}`])];
-  return [...id, ...blockingSnapshots(layout, report).flatMap((name) => removals(dataDir, name))];
+  const snapshots = blockingSnapshots(layout, report).flatMap((name) => removals(dataDir, name));
+  return [...id, ...snapshots, ...lastSeenRemoval(dataDir, layout)];
+}
+
+/** The file is removed at any age, because days may pass between the plan and the start. */
+export function lastSeenRemoval(dataDir: string, layout: RaftLayout): FileChange[] {
+  if (!hasLastSeenFile(layout)) return [];
+  const lines = ['- Consul would refuse to start after server_rejoin_age_max, and writes this file again'];
+  return [plannedRemoval(dataDir, LAST_SEEN_FILE, lines)];
 }
 
 /** A server does not list a directory without meta.json, so such a directory is not in the way. */

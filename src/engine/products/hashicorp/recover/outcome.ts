@@ -162,7 +162,7 @@ export function clusterOfOne(
   decision: Decision,
   { old: own, server }: Pick<OwnServer, 'old' | 'server'>,
   end: LogOutcome,
-): Pick<TargetDraft, 'swap' | 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints'> {
+): Pick<TargetDraft, 'swap' | 'outcome' | 'newClusterId' | 'fences' | 'joins' | 'startHints' | 'untestedServer'> {
   const product = identifyProgram(layout);
   return {
     swap: { kind: 'files' },
@@ -171,5 +171,11 @@ export function clusterOfOne(
     fences: fencesFor(product, own, decision.members),
     joins: joinsFor(product, own, decision),
     startHints: startHintsFor(product, server),
+    untestedServer: untestedServer(layout),
   };
+}
+
+export function untestedServer({ store, program }: RaftLayout): string | undefined {
+  if (program === 'rqlite') return 'a real rqlite';
+  return store === 'raft-wal' ? 'a real server that keeps its log in raft-wal' : undefined;
 }

@@ -16,10 +16,10 @@ import { readVaultState, encodeVaultConfiguration } from '../disk/vault-state.ts
 import { encodePeers } from '../write/msgpack-bytes.ts';
 import { toMetaServer } from '../write/snapshot-files.ts';
 import { hashLog, keptLogSchema, keptPart, type KeptPart } from './kept-log.ts';
-import { notStartableError, refuseObstacles, requireLayout } from './layout-rules.ts';
+import { lastSeenRemoval, notStartableError, refuseObstacles, requireLayout } from './layout-rules.ts';
 import { buildLogEdit, fileChanges, type LogEdit, logEditSchema, planLogEdit, serverSchema } from './log-edit.ts';
 import { type Moves, moveServer, resolveMoves } from './moved-servers.ts';
-import { identifyProgram, type KnownProgram, stripPort, plannedOutcome } from './outcome.ts';
+import { identifyProgram, type KnownProgram, stripPort, plannedOutcome, untestedServer } from './outcome.ts';
 import { checkResult, keptLogLine, lastEntryLine, pageLines, termLine } from './result-checks.ts';
 
 const schema = z.strictObject({
@@ -93,7 +93,7 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
   const end = { lastEntry: report.lastEntry, commitIndex: null, termAbove: report.hardState.currentTerm };
   return {
     kind: 'raft-addresses',
-    changes: addressChanges(source, parameters),
+    changes: [...lastSeenRemoval(source.dataDir, layout), ...addressChanges(source, parameters)],
     swap: { kind: 'files' },
     keepTo: report.lastEntry.index,
     parameters,
@@ -107,6 +107,7 @@ export function draftAddresses(source: SourceDirectory, decision: Decision): Tar
       'No entry is added or cut: which of them are committed, the members agree on themselves when a majority is up.',
     ],
     startHints: movedHints(identifyProgram(layout), servers),
+    untestedServer: untestedServer(layout),
   };
 }
 

@@ -14,7 +14,7 @@ import { snapshotMetaSchema, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
 import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { hasOwnCodec, readWalList } from '../write/wal-store.ts';
 import { baseSnapshot, type KeptPart, refuseLeftBehind, readKeptPart } from './kept-log.ts';
-import { findSourceLayout, requireLayout } from './layout-rules.ts';
+import { findSourceLayout, lastSeenRemoval, requireLayout } from './layout-rules.ts';
 import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
 import { ownServer } from './own-server.ts';
@@ -107,7 +107,7 @@ function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft
   const end = { lastEntry: part.last, commitIndex: part.last.index, termAbove: termAfter };
   return {
     kind: 'raft-snapshot',
-    changes: snapshotChanges(source, parameters, snapshot.index),
+    changes: [...lastSeenRemoval(source.dataDir, layout), ...snapshotChanges(source, parameters, snapshot.index)],
     keepTo: part.last.index,
     parameters,
     notes: [...notes, 'The log becomes empty; the old snapshots stay until the server takes its next one.'],

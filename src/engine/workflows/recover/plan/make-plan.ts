@@ -36,7 +36,7 @@ import { isWhole, isNameless, labels, type Survey } from '../pick/survey.ts';
 import { targetNamed, chooseTarget } from '../targets.ts';
 import { findMainFile, findDataDirectory, memberOps, memberScope } from './data-directory.ts';
 import { operatorName } from './operator.ts';
-import { planNotes } from './plan-notes.ts';
+import { planNotes, untestedNote } from './plan-notes.ts';
 import {
   chooseSource,
   clusterSurveys,
@@ -313,6 +313,7 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
   const picked = request.report.source ?? ranked.label;
   const behind = picked === ranked.label ? null : leftBehind(ranked.label, picked, parts.outcome);
   const notes = [
+    ...(draft.untestedServer === undefined ? [] : [untestedNote(draft.untestedServer)]),
     ...(picked === ranked.label ? [] : [`${ranked.label} was chosen, the pick is ${picked}`]),
     ...(behind === null ? [] : [behind]),
     ...planNotes({

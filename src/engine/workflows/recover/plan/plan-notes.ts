@@ -91,3 +91,7 @@ function groupByRegion(members: readonly PlannedMember[]): Map<string, string[]>
   }
   return found.size > 1 ? found : null;
 }
+
+export function untestedNote(server: string): string {
+  return `This recovery has not been tested with ${server}. Run recover rehearse with your own server program before you apply it`;
+}

@@ -28,6 +28,22 @@ describe('Consul: the log is written anew, with the one voter at its end', () =>
     assert.equal(result.draft.kind, 'raft-append');
   });
 
+  it('warns of a server that was off for too long, and removes the record of its last run', async () => {
+    const directory = unpackConsul(path.join(scratch(), 'one'));
+    const rulesAfter = (days: number): string[] => {
+      const mark = { last_seen_unix: Math.floor(Date.now() / 1000) - days * 86_400 };
+      fs.writeFileSync(path.join(directory, 'server_metadata.json'), JSON.stringify(mark));
+      return sourceAt(directory).reading.findings.map(({ rule }) => rule);
+    };
+    assert.ok(!rulesAfter(6).includes('offline-too-long'));
+    assert.ok(rulesAfter(8).includes('offline-too-long'));
+    const source = sourceAt(directory);
+    const result = await recover(source, decisionFor(source, { serverId: CONSUL_ID }));
+    assert.deepEqual(failed(result.checks), []);
+    assert.deepEqual(changesOf(result), ['remove server_metadata.json', 'replace raft/raft.db']);
+    assert.equal(result.draft.untestedServer, undefined);
+  });
+
   it('damaged snapshots that hide a good one are taken out before the log is exchanged', async () => {
     const result = await recovered('hiddenSnapshot');
     assert.deepEqual(failed(result.checks), []);

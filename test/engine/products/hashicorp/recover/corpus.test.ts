@@ -32,6 +32,7 @@ describe('every recoverable case of the corpus: plan, apply, read back, undo', f
         { ids },
       );
       const { source } = plan;
+      assert.equal(/has not been tested .* recover rehearse/.test(plan.notes[0] ?? ''), isWal);
       assert.ok(sources.includes(source), `${source} is none of ${sources.join(', ')}`);
       assert.deepEqual(
         lintPlan(plan, new Date(plan.createdAt)).filter((finding) => finding.severity === 'error'),
