@@ -3,6 +3,7 @@
 import { COLLECTION_STYLE, EVENT_ID, getScalarValue, parseEvents, SCALAR_STYLE } from 'js-yaml';
 import type { FileValue } from '../model/host-rules.ts';
 import { yamlText } from '../model/yaml-text.ts';
+import { parseTypedYaml } from '../system/typed-yaml.ts';
 
 type Path = readonly (string | number)[];
 
@@ -135,6 +136,16 @@ function lineEnd(text: string, at: number): number {
 
 /** Returns the first document, with the place of each node in the text. */
 function parse(text: string): YamlNode {
+  const { value, offsetOf } = parseTypedYaml(text, parseNodes);
+  const moved = <T extends Span>(span: T): T => ({ ...span, start: offsetOf(span.start), end: offsetOf(span.end) });
+  const inText = (node: YamlNode): YamlNode => ({
+    ...moved(node),
+    entries: node.entries.map((each) => ({ ...moved(each), keyEnd: offsetOf(each.keyEnd), value: inText(each.value) })),
+  });
+  return inText(value);
+}
+
+function parseNodes(text: string): YamlNode {
   const events = parseEvents(text, {});
   let at = 1;
   /** @param from The end of what comes before the node. */

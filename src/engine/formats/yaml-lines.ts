@@ -1,8 +1,9 @@
 import { type Event, EVENT_ID, getScalarValue, parseEvents } from 'js-yaml';
+import { parseTypedYaml } from '../system/typed-yaml.ts';
 
 /** The line of a field in a YAML text. For a missing field, it is the line of its parent. */
-export function findLine(text: string, path: readonly PropertyKey[]): number {
-  const events = parseEvents(text, {});
+export function findLine(written: string, path: readonly PropertyKey[]): number {
+  const { text, events } = parseTypedYaml(written, (text) => ({ text, events: parseEvents(text, {}) })).value;
   let offset = 0;
   let at = 1; // after the document's own event
   for (const key of path) {

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { UsageError } from '../errors.ts';
+import { parseTypedYaml } from '../system/typed-yaml.ts';
 import { isRecord } from '../model/is-record.ts';
 import type { Host } from './host.ts';
 import { runTask, splitRecords } from './task.ts';
@@ -58,7 +59,7 @@ async function parsePodIdentity(text: string): Promise<PodIdentity | null> {
   const { load } = await import('js-yaml');
   let pod: unknown;
   try {
-    pod = load(text);
+    pod = parseTypedYaml(text, (each) => load(each, { json: true })).value;
   } catch {
     return null;
   }

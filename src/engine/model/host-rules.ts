@@ -36,6 +36,11 @@ export interface HostRules {
   readonly lists: readonly string[];
   /** Adds the settings in the nested blocks of a configuration file to those from its top level. */
   addNestedSettings(settings: Settings, document: ConfigurationDocument): void;
+  /**
+   * Derives the settings that depend on several blocks, which may be in different files, after all files were read.
+   * @throws {UsageError} When the configuration at `place` has no Raft data.
+   */
+  completeSettings(settings: Settings, place: string): void;
   /** Returns how these settings would create a new cluster on an empty data directory, or null if they would not. */
   bootstrap(settings: ReadonlyMap<string, string>, program: string | undefined): Bootstrap | null;
   /** Decides from the files alone which of `servers` owns a data directory in one of the family's stores. */
@@ -98,6 +103,9 @@ export function typedValue(value: string | null): FileValue | null {
   return value !== null && /^(?:0|[1-9]\d{0,14})$/.test(value) ? Number(value) : value;
 }
 
+/** The language of a program's configuration files. Both include JSON. */
+export type Grammar = 'yaml' | 'hcl';
+
 /** An executable that runs a server. */
 export interface ServerProgram {
   /** The name of the executable or of its container image. */
@@ -116,6 +124,7 @@ export interface ServerProgram {
    * - `self-contained`: the same, and relative paths start at the file instead of the working directory.
    */
   readonly configFiles: 'merged' | 'exclusive' | 'self-contained';
+  readonly grammar: Grammar;
   /** Whether the flags of a list add to the list in the files, instead of replacing it. */
   readonly appendsLists: boolean;
   /** Whether this is the server that is meant when a pod runs several known programs. */
@@ -170,6 +179,7 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
     script: null,
     variablePrefix: null,
     configFiles: 'merged',
+    grammar: 'yaml',
     appendsLists: false,
     hasPriorityInPod: false,
     addImpliedSettings: () => {},

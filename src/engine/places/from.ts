@@ -3,9 +3,16 @@ import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import { withoutCredentials } from '../model/secrets.ts';
 import { readPermitted } from '../system/permission.ts';
-import { firstSetting, type Settings } from '../model/host-rules.ts';
+import { firstSetting, type Grammar, type Settings } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
-import { extractSettings, parseDocument, readSettingsFiles } from './from/documents.ts';
+import {
+  addSettings,
+  addSettingsFiles,
+  completed,
+  GrammarError,
+  parseDocument,
+  readSettingsFiles,
+} from './from/documents.ts';
 import { readScriptEnvironment } from './from/environment.ts';
 import { LOCAL_FILES, type ServerFiles } from './from/files.ts';
 import {
@@ -145,7 +152,11 @@ function splitList(value: string | null): string[] {
  * environment file, or the server's own configuration (YAML, JSON or HCL, or a directory of such files).
  * @throws {UsageError}
  */
-export async function readSettings(file: string, files = LOCAL_FILES): Promise<TracedSettings> {
+export async function readSettings(
+  file: string,
+  files = LOCAL_FILES,
+  grammar: Grammar | null = null,
+): Promise<TracedSettings> {
   const root = files.foreignRoot(file);
   const isDirectory = files.kind(file) === 'directory';
   // A relative path starts at the directory of the configuration.
@@ -156,7 +167,7 @@ export async function readSettings(file: string, files = LOCAL_FILES): Promise<T
       : path.resolve(isDirectory ? file : path.dirname(file), named);
   };
   const origin = { form: 'configuration', launch: null, unit: null, configurations: [file], isFileOnly: true } as const;
-  if (isDirectory) return { settings: await readSettingsFiles(file, files), locate, origin };
+  if (isDirectory) return { settings: await readSettingsFiles(file, files, grammar), locate, origin };
   const text = files.read(findTemplate(file, files) ?? file);
   if (isUnit(text)) {
     const unit = openUnit(file, text, files);
@@ -170,17 +181,17 @@ export async function readSettings(file: string, files = LOCAL_FILES): Promise<T
     const launch = { ...parseCommand(words), file, environment, environmentFiles: [file], missing: [], locate };
     return fromLaunch({ ...launch, hasWorkingDirectory: false, isContained: false }, 'environment', files);
   }
-  const document = await parseDocument(text, file);
+  const document = await parseDocument(text, file, grammar);
   if (isRecord(document) && typeof document['kind'] === 'string' && isRecord(document['spec'])) {
     const launch = readPodLaunch(document, file, (text) => underRoot(root, text));
     return launch === null ? { settings: new Map(), locate, origin } : fromLaunch(launch, 'manifest', files);
   }
-  return { settings: extractSettings(document, file), locate, origin };
+  return { settings: completed(addSettings(new Map(), document, file), file), locate, origin };
 }
 
 /** Whether the first line that is not a comment is `NAME=value`, as in /etc/default/etcd. */
 function isEnvironment(text: string): boolean {
-  const line = text.split('\n', 1000).find((text) => !/^\s*(?:[#;]|$)/.test(text));
+  const line = text.split(/[\r\n]+/, 1000).find((text) => !/^\s*(?:[#;]|$)/.test(text));
   return /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=/.test(line ?? '');
 }
 
@@ -200,7 +211,7 @@ export async function fromLaunch(
   const style = program?.configFiles ?? (named.every(({ name }) => name === 'config-file') ? 'exclusive' : 'merged');
   const known = program === null ? {} : { program: program.name };
   if (style === 'self-contained' && named[0] !== undefined) {
-    const read = await readSettings(findConfiguration(launch, named[0].value, files), files);
+    const read = await readSettings(findConfiguration(launch, named[0].value, files), files, program?.grammar);
     return { ...read, ...known, origin: { ...read.origin, form, launch } };
   }
   const { settings, configurations } =
@@ -226,7 +237,7 @@ async function readFileOrFlags(launch: Launch, flags: Settings, files: ServerFil
     return { settings, configurations: [] };
   }
   const place = findConfiguration(launch, configFile, files);
-  return { settings: await readSettingsFiles(place, files), configurations: [place] };
+  return { settings: await readSettingsFiles(place, files, launch.program?.grammar ?? null), configurations: [place] };
 }
 
 /** Returns the variables that stand for flags of the program, or of any program if it is unknown. */
@@ -252,13 +263,15 @@ async function mergeFilesAndFlags(
   for (const { value } of named) {
     try {
       const place = findConfiguration(launch, value, files);
-      for (const [name, text] of await readSettingsFiles(place, files)) settings.set(name, text);
+      await addSettingsFiles(settings, place, files, launch.program?.grammar ?? null);
       configurations.push(place);
     } catch (error) {
-      // A flag for the data directory overrides the files, so they are not needed to find the data.
-      if (!flags.has('data-dir')) throw error;
+      // A flag for the data directory overrides the files, so they are not needed to find the data. But the other
+      // settings of a file with a mistake in it must not be dropped unnoticed.
+      if (!flags.has('data-dir') || error instanceof GrammarError) throw error;
     }
   }
+  completed(settings, configurations.join(', '));
   refuseMissing(launch, flags);
   const lists = LISTS.filter((name) => flags.has(name)).map((name): [string, string] => {
     const inFiles = launch.program?.appendsLists === false ? [] : splitList(settings.get(name) ?? null);

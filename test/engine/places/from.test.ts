@@ -200,7 +200,7 @@ describe('--from reads a configuration as the server does', () => {
     ],
     ['file.hcl', 'storage "file" {\n  path = "/vault"\n}\n', /storage "file", which is not Raft/],
     ['none.service', '[Service]\nExecStart=/usr/bin/true\n', /names no data directory/],
-    ['broken.hcl', '/* never closed\ndata_dir = "/x"\n', /names no data directory/],
+    ['broken.hcl', '/* never closed\ndata_dir = "/x"\n', /line 1: this comment is not closed/],
   ];
   for (const [name, text, reason] of refused)
     it(`${name} is refused: nothing else is read in its place`, async () => {

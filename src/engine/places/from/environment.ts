@@ -52,7 +52,9 @@ export function readScriptEnvironment(text: string, files: ServerFiles): Map<str
   return variables;
 }
 
-export function listAssignments(text: string): Assignment[] {
+export function listAssignments(written: string): Assignment[] {
+  // For systemd, a carriage return alone ends a line too.
+  const text = written.replaceAll(/\r(?!\n)/g, '\n');
   const assignments: Assignment[] = [];
   const line = /[ \t]*(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=|[^\n]*\n?/gy;
   for (let start = 0; start < text.length;) {

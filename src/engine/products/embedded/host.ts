@@ -50,6 +50,7 @@ export const host: HostRules = {
     for (const [name, value] of document.readBlock('member')) if (!settings.has(name)) settings.set(name, value);
     for (const [name, value] of document.readBlock('tls', ['ca', 'cert', 'key'])) settings.set(name, value);
   },
+  completeSettings: () => {},
   bootstrap: () => null,
   identify: async () => server,
 };

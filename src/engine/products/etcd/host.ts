@@ -131,6 +131,7 @@ export const host: HostRules = {
     for (const [name, value] of document.readBlock('client-transport-security')) settings.set(name, value);
     for (const [name, value] of document.readBlock('peer-transport-security')) settings.set(`peer-${name}`, value);
   },
+  completeSettings: () => {},
   bootstrap,
   identify: async () => server,
 };

@@ -36,7 +36,7 @@ const other: ServerProfile = {
 const consul: ServerProfile = {
   ...other,
   kind: 'consul',
-  programs: [serverProgram('consul', { subcommand: 'agent', appendsLists: true })],
+  programs: [serverProgram('consul', { subcommand: 'agent', grammar: 'hcl', appendsLists: true })],
   account: 'consul',
   usualDataDirs: ['/opt/consul', '/var/lib/consul'],
   usualPorts: [8300, 8301, 8500],
@@ -58,6 +58,7 @@ const nomad: ServerProfile = {
   programs: [
     serverProgram('nomad', {
       subcommand: 'agent',
+      grammar: 'hcl',
       addImpliedSettings(settings) {
         const own = firstSetting(settings, 'server.data-dir');
         if (own !== null) settings.set('data-dir', own);
@@ -85,6 +86,7 @@ const vault: ServerProfile = {
   programs: [
     serverProgram('vault', {
       subcommand: 'server',
+      grammar: 'hcl',
       addImpliedSettings(settings, { environment }) {
         const overriding = { 'data-dir': 'RAFT_PATH', name: 'RAFT_NODE_ID', 'cluster-addr': 'CLUSTER_ADDR' };
         for (const [name, variable] of Object.entries(overriding)) {
@@ -109,28 +111,46 @@ const vault: ServerProfile = {
 };
 
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
-  // Nomad's server block has its own data_dir if the server's data is not below the agent's.
-  for (const [name, value] of document.readBlock('server', ['data-dir', 'bootstrap-expect'])) settings.set(name, value);
+  for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);
   for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled']))
     settings.set(`server.${name}`, value);
   addJoinList(settings, document.content);
-  for (const name of ['backend', 'storage']) addVaultStorage(settings, document.content[name], document.file);
+  for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
+  for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);
   addListenerSettings(settings, document);
 }
 
-/** @throws {NoRaftStorageError} When Vault uses another storage than Raft, so that this host has no data to read. */
-function addVaultStorage(settings: Settings, block: unknown, file: string): void {
-  const storage: unknown = Array.isArray(block) ? block[0] : block;
-  if (!isRecord(storage)) return;
-  const raft: unknown = Array.isArray(storage['raft']) ? storage['raft'][0] : storage['raft'];
-  if (!isRecord(raft))
+/** A storage block replaces that of an earlier file as a whole. */
+function addVaultStorage(settings: Settings, name: string, block: unknown): void {
+  const first = (value: unknown): unknown => (Array.isArray(value) ? value[0] : value);
+  const storage = first(block);
+  const [kind, content] = isRecord(storage) ? (Object.entries(storage)[0] ?? []) : [];
+  const own = first(content);
+  if (kind === undefined || !isRecord(own)) return;
+  settings.set(name, kind.toLowerCase());
+  for (const key of ['path', 'node_id']) {
+    const value = own[key];
+    if (typeof value === 'string' || typeof value === 'number') settings.set(`${name}.${key}`, String(value));
+    else settings.delete(`${name}.${key}`);
+  }
+}
+
+/** @throws {NoRaftStorageError} When Vault does not use Raft, so that this host has no data to read. */
+function completeSettings(settings: Settings, place: string): void {
+  // Vault may keep its data elsewhere, and use Raft only to elect the active node.
+  const raft = ['storage', 'ha-storage'].find((name) => settings.get(name) === 'raft');
+  if (raft === undefined && settings.has('storage'))
     throw new NoRaftStorageError(
-      `${file} keeps the data in storage "${Object.keys(storage)[0]}", which is not Raft storage`,
+      `${place} keeps the data in storage "${settings.get('storage')}", which is not Raft storage`,
       'Look at the store that it names; for Consul, name the data directory of Consul',
     );
-  settings.set('storage', 'raft');
-  if (typeof raft['path'] === 'string') settings.set('data-dir', raft['path']);
-  if (typeof raft['node_id'] === 'string') settings.set('name', raft['node_id']);
+  // Nomad's server block has its own data_dir if the server's data is not below the agent's.
+  const sources =
+    raft === undefined ? { 'data-dir': 'server.data-dir' } : { 'data-dir': `${raft}.path`, name: `${raft}.node_id` };
+  for (const [name, source] of Object.entries(sources)) {
+    const value = firstSetting(settings, source);
+    if (value !== null) settings.set(name, value);
+  }
 }
 
 function bootstrap(settings: ReadonlyMap<string, string>): Bootstrap | null {
@@ -160,6 +180,7 @@ export const host: HostRules = {
   lists: ['retry-join'],
   switches: ['bootstrap', 'server', 'enabled'],
   addNestedSettings,
+  completeSettings,
   bootstrap,
   identify,
 };

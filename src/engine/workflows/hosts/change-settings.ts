@@ -115,7 +115,7 @@ async function holds(
   const setting = installation.inFile(name, value, settings);
   const [file] = origin.configurations;
   if (origin.isFileOnly && program.configFiles !== 'merged' && file !== undefined) {
-    const document = await parseDocument(files.read(file), file);
+    const document = await parseDocument(files.read(file), file, program.grammar);
     const found = setting.path.reduce((holder, key) => (isRecord(holder) ? holder[key] : undefined), document);
     return isDeepStrictEqual(found ?? null, setting.value);
   }

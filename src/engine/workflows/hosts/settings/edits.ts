@@ -3,6 +3,7 @@ import { editYaml, insertYamlItem } from '../../../formats/yaml-edit.ts';
 import type { FileSetting } from '../../../model/host-rules.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { TracedSettings } from '../../../places/from.ts';
+import { isJson } from '../../../places/from/hcl.ts';
 import { listSettingsFiles, parseDocument } from '../../../places/from/documents.ts';
 import { editCommandText, editWords, type FlagEdit, shellWord, unitWord } from '../../../places/from/edit-command.ts';
 import { editArguments, editVariable } from '../../../places/from/edit-environment.ts';
@@ -91,13 +92,15 @@ export async function changeConfiguration({ draft, kind, read }: Editing, settin
   const { configurations } = read.origin;
   const files = configurations.flatMap((place) => listSettingsFiles(place, draft));
   const edit = (file: string, like: string | null = null): void =>
-    draft.edit(file, (text) => editDocument(text || emptyDocument(file), file, kind, setting), like);
+    draft.edit(file, (text) => editDocument(text || emptyDocument(file), kind, setting), like);
   // A later file cannot take a setting back.
   if (setting.value === null) return files.filter((file) => draft.read(file) !== '').forEach((file) => edit(file));
   const last = configurations.at(-1);
   if (last === undefined) return;
   if (!setting.isMerged) {
-    const documents = await Promise.all(files.map((file) => parseDocument(draft.read(file), file)));
+    const documents = await Promise.all(
+      files.map((file) => parseDocument(draft.read(file), file, kind.program.grammar)),
+    );
     return edit(
       files[documents.findLastIndex((each) => isRecord(each) && (setting.path[0] ?? '') in each)] ??
         files.at(-1) ??
@@ -114,8 +117,8 @@ function emptyDocument(file: string): string {
   return file.endsWith('.json') ? '{}\n' : OWN_HEADER;
 }
 
-function editDocument(text: string, file: string, { program }: ServerKind, { path: keys, value }: FileSetting): string {
-  const isHcl = program.configFiles === 'merged' && !file.endsWith('.json') && !/^\s*\{/.test(text);
+function editDocument(text: string, { program }: ServerKind, { path: keys, value }: FileSetting): string {
+  const isHcl = program.grammar === 'hcl' && !isJson(text);
   return isHcl ? editHcl(text, keys, value) : editYaml(text, keys, value);
 }
 
@@ -178,7 +181,7 @@ async function findContainer(
   draft: Draft,
   file: string,
 ): Promise<{ at: (string | number)[]; container: Record<string, unknown> }> {
-  const pod = await parseDocument(draft.read(file), file);
+  const pod = await parseDocument(draft.read(file), file, 'yaml');
   const containers = asList(isRecord(pod) && isRecord(pod['spec']) ? pod['spec']['containers'] : []).filter(isRecord);
   const runsServer = ({ command, image }: Record<string, unknown>): boolean =>
     parseCommand([String(image), ...asList(command).map(String)]).program !== null;

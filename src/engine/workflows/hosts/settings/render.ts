@@ -15,8 +15,7 @@ export function settingsForm(
 ): { form: SettingsForm; file: string | null } {
   const { program } = kindNamed(product);
   const file = configurations.at(-1);
-  if (file !== undefined)
-    return { form: file.endsWith('.json') ? 'json' : program.configFiles === 'merged' ? 'hcl' : 'yaml', file };
+  if (file !== undefined) return { form: file.endsWith('.json') ? 'json' : program.grammar, file };
   if (form === 'manifest') return { form, file: launch?.file ?? null };
   const hasVariables = program.variablePrefix !== null && launch?.flags.length === 0;
   return {
