@@ -31,7 +31,7 @@ export const historyFlag = (summary = 'Directory of past runs') =>
 interface DrillRequest {
   /** The name of a scenario, or a drill file. */
   readonly scenario: string;
-  readonly flags: StagingFlags & { readonly output: string | undefined; readonly seed: string | undefined };
+  readonly flags: StagingFlags & Readonly<Record<'output' | 'seed' | 'engine', string | undefined>>;
   /** Whether the drill runs on the operator's own cluster. */
   readonly isStaging: boolean;
   /** Set if it runs there through the cluster's hosts. */
@@ -62,7 +62,7 @@ export class DrillSession {
     const { openDrill } = await import('../../engine/workflows/drill/source.ts');
     const { prepareResults } = await import('../../engine/workflows/drill/run.ts');
     const { onStagingCluster } = await import('./staging-drill.ts');
-    const source = openDrill(request.scenario, flags.seed, request.hosts !== null);
+    const source = openDrill(request.scenario, flags.seed, request.hosts !== null, flags.engine);
     const past = history.readHistory(flags.history);
     history.makeDirectory(flags.history, '--history');
     if (flags.output !== undefined) prepareResults(flags.output);

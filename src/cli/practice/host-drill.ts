@@ -142,7 +142,7 @@ async function planAndRun<T>(
   try {
     journal.add({ event: 'begin', runId, hosts: plan.hosts.map(({ host }) => host) });
     await hosts.live(async (cluster) => {
-      await tryKey(cluster, plan.prefix ?? '');
+      if (plan.prefix !== null) await tryKey(cluster, plan.prefix);
       journal.noteKeys({ kind, clusterId, runId, prefix: plan.prefix ?? '', upTo: 0 });
       await claimCluster(cluster, runId);
     });

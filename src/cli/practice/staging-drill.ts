@@ -5,6 +5,7 @@ import { productNamed } from '../../engine/products/index.ts';
 import type { StagingCluster } from '../../engine/workflows/drill/stage/staging-stage.ts';
 import type { Scenario } from '../../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
+import { writesKeys } from '../../engine/workflows/drill/engines.ts';
 import { newSeed } from '../../engine/workflows/drill/traffic.ts';
 import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
 import { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
@@ -86,7 +87,7 @@ async function planAndRun<T>(
   if (!request.isQuiet) showOnStderr((style) => stagingPlanScreen(plan, hooks, endpoints, style));
   const severe = 'the drill stops members of this cluster';
   await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
-  await tryKey(cluster, plan.prefix);
+  if (writesKeys(cluster.kind)) await tryKey(cluster, plan.prefix);
   const routes: Staging['cluster'][] = [];
   try {
     journal.noteKeys({ kind: cluster.kind, clusterId, runId, prefix: plan.prefix, upTo: 0 });
@@ -111,7 +112,7 @@ function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = ''
   throw new UsageError(
     `a drill on your own cluster stops and starts its members with your commands. Missing: ${missing.join(', ')}`,
     'For example: --hook-stop \'ssh "$RAFT_INSPECTOR_MEMBER" sudo systemctl stop etcd\'. For a drill on a practice cluster ' +
-      'leave out --endpoint and the hooks',
+      'leave out --endpoint and the hooks, and name its product with --engine',
   );
 }
 

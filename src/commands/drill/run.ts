@@ -14,6 +14,7 @@ import type { HostDrillRequest, InterruptedDrill } from '../../cli/practice/host
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { PREFERRED_KIND } from '../../engine/products/index.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
+import { ENGINES } from '../../engine/workflows/drill/engines.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand, placeholder } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
@@ -35,15 +36,15 @@ export default class DrillRun extends BaseCommand<DrillAnswer> {
 the drill. It then reports whether acknowledged writes were lost or duplicated, how long the recovery and the election
 took, and whether every check passed.
 
-By default the members run the embedded engine. With engine: etcd or engine: consul in the drill file, they are real
-servers, started from ETCD_BINARY, CONSUL_BINARY or PATH.
+By default the members run the embedded engine. With --engine, or engine in the drill file, they are real servers of
+etcd, Consul, Nomad or Vault, started from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY, VAULT_BINARY or PATH.
 
 With --host or --profile, the drill runs on your own staging cluster, over ssh. It only previews until you add --execute
 and confirm. quorum-loss-3 kills the majority, sets its data aside, and rebuilds the cluster as recover run does. If that
 fails, the original members are put back.
 
 With --endpoint, --hook-stop and --hook-start, it stops and starts members with your commands, once you have confirmed.
-On your own cluster a drill writes only to its own keys, and on Nomad or Vault it writes nothing at all.
+On your own cluster a drill writes only to its own keys. One that only stops members writes nothing to Nomad or Vault.
 
 No other cluster is touched. Ctrl-C stops the processes that the drill started and restarts your members.
 
@@ -51,6 +52,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
 RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
     '<%= config.bin %> drill run quorum-loss-3 --output results',
+    '<%= config.bin %> drill run backup-only --engine vault --output results',
     '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',
     '<%= config.bin %> drill run partition-3-2 --seed 4711 --json',
     '<%= config.bin %> drill run quorum-loss-3 --host etcd-1,etcd-2,etcd-3 --output results',
@@ -70,6 +72,7 @@ RTO was missed, and 11 if the drill could not run.`;
     }),
     history: historyFlag('Directory of past runs, to which this run is added'),
     seed: textFlag('<word>', 'Random seed; runs with the same seed break the same members'),
+    engine: Flags.option({ options: ENGINES, summary: 'Product of the practice cluster; default: native' })(),
     ...hookFlags,
     ...liveFlags,
     ...onHostFlags,
@@ -87,6 +90,11 @@ RTO was missed, and 11 if the drill could not run.`;
     const isStaging = Object.keys(clusterFlags).length > 0;
     if (args.scenario === undefined && !isStaging)
       throw new UsageError('no scenario given', 'See its help', { next: [helpCommand('drill run')] });
+    if (isStaging && flags.engine !== undefined)
+      throw new UsageError(
+        `--engine starts a practice cluster, and --${Object.keys(clusterFlags)[0]} is for a cluster of your own`,
+        'Leave out one of them. The product of your own cluster is detected, or named with --cluster-kind',
+      );
     const opened = await hostsOf(flags);
     const scenario = args.scenario ?? 'failover';
     const { quiet: isQuiet, timeout: timeoutMs } = this.globals;

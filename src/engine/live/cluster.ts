@@ -118,6 +118,13 @@ export interface KvAccess extends Pick<KvClient, 'get' | 'delete' | 'cas'> {
   watch(options: KvWatchOptions): AsyncIterable<Exclude<KvEvent, { kind: 'lost' }>>;
 }
 
+/** The calls with which a drill writes its own keys. `revision` is 0 if the cluster does not number its writes. */
+export interface DrillKeyStore {
+  put(key: Uint8Array, value: Uint8Array, options: CallOptions): Promise<Pick<KvPut, 'revision'>>;
+  get: KvAccess['get'];
+  delete(key: Uint8Array, options: CallOptions): Promise<unknown>;
+}
+
 /**
  * A running cluster of any product. A failed call rejects with an `InspectorError` whose class tells whether it had an
  * effect: none after `RefusedError` and `UnreachableError`, and possibly after `OutcomeUnknownError`.
@@ -172,5 +179,7 @@ export interface LiveCluster {
   hasUsers?(options: CallOptions): Promise<boolean>;
   /** @throws {UsageError} When the cluster does not run a key-value store. */
   kv(): KvAccess;
+  /** Where a drill writes on a cluster that has no `kv`. */
+  drillKeyStore?(): DrillKeyStore;
   close(): Promise<void>;
 }

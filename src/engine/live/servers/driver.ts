@@ -1,6 +1,6 @@
 import type { RecoveryPlan } from '../../model/plan.ts';
 import type { KeySource } from '../../raft/node/key-source.ts';
-import type { LiveCluster } from '../cluster.ts';
+import type { DrillKeyStore, LiveCluster } from '../cluster.ts';
 import type { Connection } from '../connection.ts';
 import type { StartedServer, Tool } from './child-server.ts';
 import type { BenchSettings } from '../../model/bench-record.ts';
@@ -88,8 +88,13 @@ export type DrillTiming = 'fast' | 'calm';
 export interface DrillProfile {
   /** The time that an election may take, for scenarios whose own limit is shorter. */
   readonly electionMs: Readonly<Record<DrillTiming, number>>;
-  /** Whether a drill may write keys. If not, its clients only check that the cluster answers. */
+  /**
+   * Whether a drill that only stops the operator's members writes keys. If not, its clients only check that the cluster
+   * answers. A recovery drill always writes, because it counts the writes that are lost.
+   */
   readonly writesKeys: boolean;
+  /** Whether clients learn the index or revision of a write. If not, order and repetition cannot be checked. */
+  readonly numbersWrites: boolean;
 }
 
 /** One server of a drill. Its ports stay the same across restarts. */
@@ -98,6 +103,15 @@ export interface DrillMember {
   readonly dataDir: string;
   readonly ports: { readonly client: number; readonly peer: number; readonly gossip: number };
 }
+
+/** Why a server of a drill is started, and with which timing. */
+export type DrillStart = { readonly timing: DrillTiming } & (
+  | { readonly kind: 'bootstrap'; readonly all: readonly DrillMember[] }
+  /** `settings` are those that a recovery plan gives for the member. After a restore there are none. */
+  | { readonly kind: 'join'; readonly running: readonly DrillMember[]; readonly settings: readonly string[] }
+  /** On existing data, which may have been recovered or restored. */
+  | { readonly kind: 'restart' }
+);
 
 /** The Raft status that a server reports. */
 export interface ServerStatus {
@@ -131,23 +145,29 @@ export interface DrillDriver {
   readonly firstLeaderMs: number;
   /** The reason why this version cannot add members to a recovered cluster. Null if it can. */
   readonly whyNoGrowth: string | null;
-  readonly timingFlags: Readonly<Record<DrillTiming, readonly string[]>>;
-  /** The flags with which a member starts a new cluster. */
-  bootstrapFlags(member: DrillMember, all: readonly DrillMember[]): string[];
-  /** The flags with which a member joins the running ones. `settings` are those that the recovery plan gives for it. */
-  joinFlags(running: readonly DrillMember[], settings: readonly string[]): string[];
-  /** The start of a member's command line, as the report shows it. */
-  commandLine(name: string): string;
-  start(member: DrillMember, flags: readonly string[], awaitLeader: boolean): Promise<StartedServer>;
+  /** The token of the drill's clients, once the cluster has started. It must not get into a record. */
+  token(): string | null;
+  /** A member's command line, as the report shows it. */
+  commandLine(member: DrillMember, how: DrillStart): readonly string[];
+  /** The members of a new cluster are started together, and need not have a leader yet when this resolves. */
+  start(member: DrillMember, how: DrillStart): Promise<StartedServer>;
+  /** Resolves once a new cluster, which has a leader and all its voters, accepts the drill's writes. */
+  prepareKeys(endpoints: readonly string[]): Promise<void>;
+  /** Null if the drill's clients write through the product's `LiveCluster`. */
+  readonly openKeys: ((endpoints: readonly string[]) => Pick<DrillKeyStore, 'put'>) | null;
+  /** Converts the key of a log entry to the key that the client wrote. */
+  clientKey(storedKey: string): string;
+  /** Whether `snapshot restore` takes the member's name, or the id that `readPlanName` returns. */
+  readonly restoresBy: 'name' | 'id';
   /** The address under which the member appears in the cluster's configuration. */
   peerAddress(member: DrillMember): string;
   /** The id by which a recovery plan refers to a member that has run. */
   readPlanName(member: DrillMember): string;
   /** Resolves to null if the server does not answer. */
   status(endpoint: string, member: DrillMember): Promise<ServerStatus | null>;
-  /** The prefix ends with a slash. */
-  listKeys(endpoint: string, prefix: string, timeoutMs: number): Promise<KeyListing>;
-  /** Hashes one server's own copy of the keys below a prefix. Null if the servers report a hash of their state. */
+  /** `endpoints` are those of the running members. The prefix ends with a slash. */
+  listKeys(endpoints: readonly string[], prefix: string, timeoutMs: number): Promise<KeyListing>;
+  /** Hashes one server's own copy of the keys below a prefix. Null if the servers report a hash, or cannot be asked. */
   readonly hashKeys: ((endpoint: string, prefix: string) => Promise<MemberState>) | null;
   close(): void;
 }

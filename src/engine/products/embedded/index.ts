@@ -91,6 +91,7 @@ const product: Product = {
     // With fast timing, the scenario's own limit applies.
     electionMs: { fast: 0, calm: 5000 },
     writesKeys: true,
+    numbersWrites: true,
   },
   recovery: productRecovery,
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),

@@ -1,4 +1,4 @@
-import type { DrillDriver, DrillMember } from '../../live/servers/driver.ts';
+import type { DrillDriver, DrillMember, DrillStart } from '../../live/servers/driver.ts';
 import { EtcdCallError, EtcdClient } from './live/etcd-client.ts';
 import { toEtcdFailure } from './live/etcd-failures.ts';
 import { toEtcdStatus } from './live/merge-members.ts';
@@ -6,6 +6,8 @@ import { METHODS } from './live/methods.ts';
 import { findEtcd, startEtcd } from './server.ts';
 
 const STATUS_MS = 500;
+/** `fast` resembles the practice cluster, and `calm` is etcd's default. */
+const TIMING_FLAGS = { fast: ['--heartbeat-interval', '30', '--election-timeout', '300'], calm: [] };
 
 export async function openDrill(): Promise<DrillDriver | null> {
   const found = await findEtcd();
@@ -20,13 +22,14 @@ export async function openDrill(): Promise<DrillDriver | null> {
       major > 3 || minor >= 4
         ? null
         : `etcd ${version} has no learners, so lost members cannot join again: use etcd 3.4 or newer`,
-    // `fast` resembles the practice cluster, and `calm` is etcd's default.
-    timingFlags: { fast: ['--heartbeat-interval', '30', '--election-timeout', '300'], calm: [] },
-    bootstrapFlags: (_member, all) => ['--initial-cluster', all.map((one) => `${one.name}=${peerUrl(one)}`).join(',')],
-    joinFlags: (_running, settings) =>
-      settings.filter((line) => line.startsWith('--initial-cluster')).flatMap((line) => line.split(' ')),
-    commandLine: (name) => `etcd --name ${name} --data-dir ${name}`,
-    start: (member, extra, awaitLeader) => startEtcd({ ...member, binary, extra, awaitLeader }),
+    token: () => null,
+    commandLine: (member, how) => ['etcd', '--name', member.name, '--data-dir', member.name, ...startFlags(member, how)],
+    start: (member, how) =>
+      startEtcd({ ...member, binary, extra: startFlags(member, how), awaitLeader: how.kind !== 'bootstrap' }),
+    prepareKeys: () => Promise.resolve(),
+    openKeys: null,
+    clientKey: (key) => key,
+    restoresBy: 'name',
     peerAddress: peerUrl,
     readPlanName: ({ name }) => name,
 
@@ -43,7 +46,7 @@ export async function openDrill(): Promise<DrillDriver | null> {
     },
 
     // Without their values, all keys of a drill fit into one response.
-    async listKeys(endpoint, prefix, timeoutMs) {
+    async listKeys([endpoint = ''], prefix, timeoutMs) {
       const rangeEnd = Buffer.from(prefix.replace(/\/$/, '0')); // the character after the slash
       const options = { limit: 0, revision: 0, serializable: false, keysOnly: true, countOnly: false };
       const request = { ...options, key: Buffer.from(prefix), rangeEnd };
@@ -59,6 +62,22 @@ export async function openDrill(): Promise<DrillDriver | null> {
     hashKeys: null,
     close: () => client.close(),
   };
+}
+
+function startFlags(member: DrillMember, how: DrillStart): string[] {
+  return [...clusterFlags(member, how), ...TIMING_FLAGS[how.timing]];
+}
+
+function clusterFlags(member: DrillMember, how: DrillStart): string[] {
+  if (how.kind === 'restart') return [];
+  if (how.kind === 'bootstrap') return initialCluster(how.all);
+  const planned = how.settings.filter((line) => line.startsWith('--initial-cluster'));
+  if (planned.length > 0) return planned.flatMap((line) => line.split(' '));
+  return [...initialCluster([...how.running, member]), '--initial-cluster-state', 'existing'];
+}
+
+function initialCluster(members: readonly DrillMember[]): string[] {
+  return ['--initial-cluster', members.map((member) => `${member.name}=${peerUrl(member)}`).join(',')];
 }
 
 function peerUrl({ ports }: DrillMember): string {

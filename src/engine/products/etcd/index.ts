@@ -93,6 +93,7 @@ const product: Product = {
     // etcd waits for a second or more before it starts an election.
     electionMs: { fast: 5000, calm: 5000 },
     writesKeys: true,
+    numbersWrites: true,
   },
   recovery: productRecovery,
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),

@@ -1,19 +1,12 @@
-import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError } from '../../errors.ts';
-import type { DrillDriver, DrillMember } from '../../live/servers/driver.ts';
+import type { DrillDriver, DrillMember, DrillStart } from '../../live/servers/driver.ts';
 import { consulGet, findConsul, readRaftStatus, startConsul } from './consul-server.ts';
+import { gossipFlags, hashPairs, type Pair, peerAddress, RAFT_MULTIPLIER, toKeyListing } from './drill-kit.ts';
 
 const STATUS_MS = 1000;
 const HASH_MS = 10_000;
-
-interface Pair {
-  readonly Key: string;
-  readonly Value: string | null;
-  readonly CreateIndex: number;
-  readonly ModifyIndex: number;
-}
 
 export async function openDrill(): Promise<DrillDriver | null> {
   const found = await findConsul();
@@ -22,20 +15,17 @@ export async function openDrill(): Promise<DrillDriver | null> {
     software: `Consul ${found.version}`,
     firstLeaderMs: 60_000,
     whyNoGrowth: null,
-    // Consul recommends 1 for production. With its default of 5, it waits five times as long for a leader.
-    timingFlags: {
-      fast: ['-hcl', 'performance { raft_multiplier = 1 }'],
-      calm: ['-hcl', 'performance { raft_multiplier = 5 }'],
-    },
-    bootstrapFlags: (member, all) => [
-      '-bootstrap-expect',
-      String(all.length),
-      ...(member === all[0] ? [] : joinFlags(all.slice(0, 1))),
+    token: () => null,
+    commandLine: (member, how) => [
+      ...['consul', 'agent', '-server', '-node', member.name, '-data-dir', member.name],
+      ...startFlags(member, how),
     ],
-    // The plan's settings name hosts, but the servers of a drill differ only in their ports.
-    joinFlags,
-    commandLine: (name) => `consul agent -server -node ${name} -data-dir ${name}`,
-    start: (member, extra, awaitLeader) => startConsul({ ...member, ...found, extra, awaitLeader }),
+    start: (member, how) =>
+      startConsul({ ...member, ...found, extra: startFlags(member, how), awaitLeader: how.kind !== 'bootstrap' }),
+    prepareKeys: () => Promise.resolve(),
+    openKeys: null,
+    clientKey: (key) => key,
+    restoresBy: 'id',
     peerAddress,
     // Each server chooses its id when it first starts.
     readPlanName: ({ dataDir }) => fs.readFileSync(path.join(dataDir, 'node-id'), 'utf8').trim(),
@@ -49,31 +39,17 @@ export async function openDrill(): Promise<DrillDriver | null> {
       }
     },
 
-    async listKeys(endpoint, prefix, timeoutMs) {
-      const pairs = await readPairs(endpoint, prefix, 'consistent', timeoutMs);
-      const keys = pairs
-        .sort((a, b) => a.ModifyIndex - b.ModifyIndex)
-        .map(({ Key, CreateIndex, ModifyIndex }) => ({ key: Key, writes: CreateIndex === ModifyIndex ? 1 : 2 }));
-      return { keys, revision: pairs.at(-1)?.ModifyIndex ?? 0 };
+    async listKeys([endpoint = ''], prefix, timeoutMs) {
+      return toKeyListing(await readPairs(endpoint, prefix, 'consistent', timeoutMs));
     },
 
-    async hashKeys(endpoint, prefix) {
-      const pairs = await readPairs(endpoint, prefix, 'stale', HASH_MS);
-      const all = pairs.map(({ Key, Value, ModifyIndex }) => [Key, Value, ModifyIndex]);
-      const hash = createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 12);
-      return { hash, at: `of ${pairs.length} keys` };
-    },
-
+    hashKeys: async (endpoint, prefix) => hashPairs(await readPairs(endpoint, prefix, 'stale', HASH_MS)),
     close: () => undefined,
   };
 }
 
-function peerAddress({ ports }: DrillMember): string {
-  return `127.0.0.1:${ports.peer}`;
-}
-
-function joinFlags(others: readonly DrillMember[]): string[] {
-  return others.flatMap(({ ports }) => ['-retry-join', `127.0.0.1:${ports.gossip}`, '-retry-interval', '1s']);
+function startFlags(member: DrillMember, how: DrillStart): string[] {
+  return [...gossipFlags(member, how), '-hcl', `performance { raft_multiplier = ${RAFT_MULTIPLIER[how.timing]} }`];
 }
 
 async function readPairs(url: string, prefix: string, mode: 'consistent' | 'stale', timeoutMs: number) {

@@ -7,7 +7,21 @@ const consulServer: ServerDriver = {
   openBench: null,
 };
 
-export const server = { consul: consulServer, nomad: null, vault: null } as const;
+const nomadServer: ServerDriver = {
+  binaryVariable: 'NOMAD_BINARY',
+  prepareRehearsal: () => Promise.resolve({ why: 'this tool does not start Nomad on a copy' }),
+  openDrill: async () => (await import('./nomad-drill.ts')).openDrill(),
+  openBench: null,
+};
+
+const vaultServer: ServerDriver = {
+  binaryVariable: 'VAULT_BINARY',
+  prepareRehearsal: () => Promise.resolve({ why: 'this tool does not start Vault on a copy' }),
+  openDrill: async () => (await import('./vault-drill.ts')).openDrill(),
+  openBench: null,
+};
+
+export const server = { consul: consulServer, nomad: nomadServer, vault: vaultServer } as const;
 
 /**
  * Consul takes 2 to 3 s with the timing that it recommends for production, and up to 17 s with its default timing.
@@ -16,8 +30,9 @@ export const server = { consul: consulServer, nomad: null, vault: null } as cons
 const electionMs = { fast: 5000, calm: 20_000 };
 
 export const drill: Readonly<Record<keyof typeof server, DrillProfile>> = {
-  consul: { electionMs, writesKeys: true },
-  // A drill must not write to the state of Nomad or Vault.
-  nomad: { electionMs, writesKeys: false },
-  vault: { electionMs, writesKeys: false },
+  consul: { electionMs, writesKeys: true, numbersWrites: true },
+  // Stopping the operator's Nomad or Vault servers needs no right to write.
+  nomad: { electionMs, writesKeys: false, numbersWrites: true },
+  // After the election, the new leader has to load its mounts before it serves.
+  vault: { electionMs: { ...electionMs, fast: 10_000 }, writesKeys: false, numbersWrites: false },
 };

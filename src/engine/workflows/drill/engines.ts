@@ -15,17 +15,25 @@ export function startsRealServers(engine: ClusterKind): boolean {
   return SERVER_PRODUCTS.some(({ name }) => name === engine);
 }
 
-/** Whether a drill may write keys to a cluster of this kind. */
+/** Whether a drill that only stops members writes keys to the operator's own cluster of this kind. */
 export function writesKeys(kind: ClusterKind): boolean {
   return productNamed(kind).drill.writesKeys;
 }
 
-/** The limits of a scenario, adjusted to the time that an engine needs for an election. A drill file overrides them. */
-export function limitsOn<Limits extends { readonly electionMs?: number | undefined }>(
+/** Whether the clients of this kind of cluster learn the index or revision of each write. */
+export function numbersWrites(kind: ClusterKind): boolean {
+  return productNamed(kind).drill.numbersWrites;
+}
+
+/** The limits of a scenario, adjusted to what an engine needs and what it can show. A drill file overrides them. */
+export function limitsOn<Limits extends Readonly<Partial<Record<'electionMs' | 'rpoDuplicated', number | undefined>>>>(
   engine: ClusterKind,
-  { limits }: { readonly limits: Limits },
+  scenario: { readonly limits: Limits },
   timing: DrillTiming,
 ): Limits {
+  const { drill } = productNamed(engine);
+  const limits: { -readonly [Name in keyof Limits]: Limits[Name] } = { ...scenario.limits };
+  if (!drill.numbersWrites) delete limits.rpoDuplicated;
   if (limits.electionMs === undefined) return limits;
-  return { ...limits, electionMs: Math.max(limits.electionMs, productNamed(engine).drill.electionMs[timing]) };
+  return { ...limits, electionMs: Math.max(limits.electionMs, drill.electionMs[timing]) };
 }

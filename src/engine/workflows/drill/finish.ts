@@ -4,6 +4,7 @@ import { parseHistory } from '../histories/history.ts';
 import { checkBySearch } from '../histories/search-check.ts';
 import type { ClusterStage } from './stage/stage.ts';
 import type { Write } from './traffic.ts';
+import { numbersWrites } from './engines.ts';
 import { IN_DOUBT_CHECK } from '../../model/drill-names.ts';
 
 const AFTERWARDS_MS = 500;
@@ -80,7 +81,7 @@ async function checkEqual(stage: ClusterStage): Promise<void> {
 }
 
 function checkAudit(
-  stage: Pick<ClusterStage, 'recorder' | 'traffic'>,
+  stage: Pick<ClusterStage, 'recorder' | 'traffic' | 'kind' | 'software'>,
   found: Audit,
   beyondReach: ReadonlySet<string>,
 ): void {
@@ -88,10 +89,8 @@ function checkAudit(
   const missed = found.lost.filter((write) => !beyondReach.has(`${write.key} ${write.mark}`));
   const beyond = found.lost.length - missed.length;
   const { there, absent } = found.doubtful;
-  const shown = ({ mark, key, revision }: Write): string => `write ${mark} of ${key}, entry ${revision}`;
+  const shown = ({ mark, key, revision }: Write): string => `write ${mark} of ${key}${revision === 0 ? '' : `, entry ${revision}`}`;
   const some = (writes: readonly Write[]): string => writes.slice(0, 3).map(shown).join('; ');
-  const checkNone = (name: string, wrong: readonly Write[], otherwise: string): void =>
-    recorder.check(name, wrong.length === 0, some(wrong) || otherwise);
   recorder.check(
     'every acknowledged write is read back',
     missed.length === 0,
@@ -101,18 +100,22 @@ function checkAudit(
       ...(missed.length === 0 ? [] : [`lost: ${some(missed)}`]),
     ].join('; '),
   );
-  checkNone('no write took effect twice', found.duplicated, `${traffic.writes.length} writes counted`);
-  checkNone('no write reported as failed took effect', found.revived, 'none');
+  const checkByNumbers = (name: string, wrong: string, otherwise: string): void =>
+    numbersWrites(stage.kind)
+      ? recorder.check(name, wrong === '', wrong || otherwise)
+      : recorder.check(name, null, `not run: ${stage.software} does not tell its clients the index of a write`);
+  checkByNumbers('no write took effect twice', some(found.duplicated), `${traffic.writes.length} writes counted`);
+  recorder.check('no write reported as failed took effect', found.revived.length === 0, some(found.revived) || 'none');
   recorder.check(
     IN_DOUBT_CHECK,
     found.strangers === 0,
     `${there + absent} in doubt: ${there} took effect, ${absent} did not` +
       (found.strangers === 0 ? '' : `; ${found.strangers} marks of unknown origin`),
   );
-  recorder.check(
+  checkByNumbers(
     'the order of the log is the order clients saw',
-    found.disordered.length === 0,
-    found.disordered[0] ?? `${found.acknowledged} writes compared by their entries`,
+    found.disordered[0] ?? '',
+    `${found.acknowledged} writes compared by their entries`,
   );
   recorder.check(
     'no read was stale',

@@ -58,7 +58,7 @@ export async function growBy(
     await stage.join(name, settings);
     await waitFor(stage, name, address, timeoutMs);
     // These clusters promote a server by themselves once it has been healthy for some time.
-    const isVoter = async (): Promise<boolean> => memberNamed(await memberList(stage), name)?.role === 'voter';
+    const isVoter = async (): Promise<boolean> => memberNamed(await memberList(stage), address)?.role === 'voter';
     await stage.until(`the vote of ${name}`, isVoter, Math.max(1, endsAt - stage.nowMs()));
     stage.voting.add(name);
     return;

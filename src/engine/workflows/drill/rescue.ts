@@ -10,6 +10,7 @@ import { type SurveyedDisk, surveyDisks } from '../recover/pick/open-survey.ts';
 import { examine } from '../recover/pick/pick.ts';
 import { makePlan } from '../recover/plan/make-plan.ts';
 import { verifyRecovery } from '../rehearsal/verify.ts';
+import { numbersWrites } from './engines.ts';
 import { growBy } from './membership.ts';
 import type { ScenarioResult } from './scenario.ts';
 import type { Measure } from './timeline.ts';
@@ -226,18 +227,22 @@ function placeArguments({ options }: DrillStage, disks: Disks): string[] {
 export interface MissingWrites {
   /** Each write as `key mark`. */
   readonly lacks: ReadonlySet<string>;
-  /** Their log indexes in ascending order. Null if clients receive revisions instead of indexes. */
+  /** Their log indexes in ascending order. Null if clients do not receive indexes. */
   readonly lackedAt: readonly number[] | null;
 }
 
 /** Searches a member's log for every acknowledged write. */
 export async function findMissingWrites(stage: DrillStage, reading: MemberReading): Promise<MissingWrites> {
   const there = await stage.writesIn(reading);
-  const hasEntries = !storeNamed(reading.report.store).traits.hasRevisions;
+  const isNumbered = numbersWrites(stage.kind);
+  const hasEntries = isNumbered && !storeNamed(reading.report.store).traits.hasRevisions;
+  const acknowledged = stage.traffic.writes.filter(({ outcome }) => outcome === 'ok');
+  const isThere = ({ key, mark }: Write): boolean => there.has(`${key} ${mark}`);
   const first = hasEntries ? reading.report.log.firstIndex : 0;
-  const isLacked = ({ outcome, revision, key, mark }: Write): boolean =>
-    outcome === 'ok' && revision >= first && !there.has(`${key} ${mark}`);
-  const lacked = stage.traffic.writes.filter(isLacked);
+  // A write that began before the oldest one in the log had ended may precede it.
+  const oldestAt = isNumbered ? 0 : (acknowledged.find(isThere)?.endedAt ?? 0);
+  const isTrimmed = ({ revision, invokedAt }: Write): boolean => revision < first || invokedAt < oldestAt;
+  const lacked = acknowledged.filter((write) => !isTrimmed(write) && !isThere(write));
   return {
     lacks: new Set(lacked.map(({ key, mark }) => `${key} ${mark}`)),
     lackedAt: hasEntries ? lacked.map(({ revision }) => revision).sort((a, b) => a - b) : null,

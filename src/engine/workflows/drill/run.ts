@@ -5,13 +5,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { RefusedError, UsageError } from '../../errors.ts';
 import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-record.ts';
 import { type DrillFile, FieldError, type DrillLimits } from './drill-file.ts';
-import { startsRealServers, limitsOn } from './engines.ts';
+import { startsRealServers, limitsOn, numbersWrites } from './engines.ts';
 import { finish, type Finish } from './finish.ts';
 import { HISTORY_FILE, HistoryFile, newSeed, seededRandom } from './traffic.ts';
 import { checkTargets, expandFaults } from './presets.ts';
 import { Recorder, buildTimeline, type Measure, type Completion } from './timeline.ts';
 import { adaptToHosts, type Scenario, type ScenarioResult } from './scenario.ts';
-import { readBackupClusterId } from './scenarios/disks.ts';
+import { readBackupClusterId } from './scenarios/backup.ts';
 import { refuseEngine, scenarioNamed, takesFaults } from './scenarios/index.ts';
 import { type DrillSource, formatTemplate } from './source.ts';
 import { type HostCluster, HostStage } from './stage/host-stage.ts';
@@ -144,6 +144,19 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
   refuseEngine(scenario, file.engine);
+  // The servers of a drill are not cut off from the network, and the drill has none of the backup's credentials.
+  if (file.backup !== undefined && startsRealServers(file.engine))
+    refuse(
+      'backup',
+      `backup is for the embedded engine, not for ${file.engine}`,
+      'Leave backup out, and the drill takes its own. To prove one of yours, use snapshot rehearse',
+    );
+  if (file.objectives?.rpoDuplicated !== undefined && !numbersWrites(file.engine))
+    throw new FieldError(
+      ['objectives', 'rpoDuplicated'],
+      `${file.engine} does not show whether a write took effect twice`,
+      'Leave rpoDuplicated out',
+    );
   if (file.machine !== undefined && startsRealServers(file.engine))
     refuse('machine', `machine is for the embedded engine, not for ${file.engine}`, 'Leave machine out');
   if (file.machine !== undefined && scenario.machines?.includes(file.machine) === false)
@@ -153,7 +166,9 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
   if (nodes !== scenario.nodes && scenario.scales !== true)
     refuse('nodes', `${name} always runs with ${scenario.nodes} members, but nodes is ${nodes}`, 'Leave nodes out');
   checkTargets(expandFaults(file), nodes);
-  return { ...file, nodes, timing: file.timing ?? scenario.timing, seed: file.seed ?? newSeed() };
+  // The order of two writes to one key could not be read back, so each gets a key of its own.
+  const load = numbersWrites(file.engine) ? file.load : { ...file.load, keys: MOST_KEYS };
+  return { ...file, nodes, load, timing: file.timing ?? scenario.timing, seed: file.seed ?? newSeed() };
 }
 
 async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
@@ -172,7 +187,7 @@ async function act(stage: ClusterStage, scenario: Scenario): Promise<Acted> {
 async function runOn(stage: ClusterStage, scenario: Scenario): Promise<ScenarioResult | undefined> {
   if (stage instanceof LabStage) return scenario.run(stage);
   if (stage instanceof HostStage && scenario.onHosts !== undefined) return scenario.onHosts.run(stage);
-  return stage instanceof DrillStage ? scenario.runAnywhere?.(stage) : scenario.runOnCluster?.(stage);
+  return stage instanceof ServerStage ? scenario.runAnywhere?.(stage) : scenario.runOnCluster?.(stage);
 }
 
 /** Rejects as soon as the operator ends the run, without waiting for the current step. @throws {InterruptedError} */
@@ -356,7 +371,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
   const measured: Measured = {
     rtoMs: rto?.ms == null ? null : Math.round(rto.ms),
     rpoLost: found?.lost.length ?? null,
-    rpoDuplicated: found?.duplicated.length ?? null,
+    rpoDuplicated: numbersWrites(stage.kind) ? (found?.duplicated.length ?? null) : null,
     electionMs: election?.ms ?? null,
     failureRatePercent: calculateFailureRate(traffic.endings, recorder.brackets),
     replicaLag: ended?.replicaLag ?? null,

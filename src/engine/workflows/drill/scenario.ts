@@ -5,7 +5,7 @@ import type { Measure } from './timeline.ts';
 import type { ClusterStage } from './stage/stage.ts';
 import type { HostStage } from './stage/host-stage.ts';
 import type { LabStage } from './stage/lab-stage.ts';
-import type { DrillStage } from './stage/drill-stage.ts';
+import type { ServerStage } from './stage/server-stage.ts';
 
 /** The result of a scenario. Afterwards, the runner waits for the cluster, audits every write and judges the run. */
 export interface ScenarioResult {
@@ -57,7 +57,7 @@ export interface Scenario {
   /** Runs on the practice cluster, under load. A `CouldNotRunError` voids the run, and any other error fails it. */
   readonly run: (stage: LabStage) => Promise<ScenarioResult>;
   /** Runs on real servers. Only for scenarios that need none of the practice cluster's injected faults. */
-  readonly runAnywhere?: (stage: DrillStage) => Promise<ScenarioResult>;
+  readonly runAnywhere?: (stage: ServerStage) => Promise<ScenarioResult>;
   /** Runs on the operator's own cluster. Only for scenarios that just stop and start members. */
   readonly runOnCluster?: (stage: ClusterStage) => Promise<ScenarioResult>;
   /** How a scenario that does more than that runs on the operator's own hosts. */

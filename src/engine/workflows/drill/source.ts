@@ -23,20 +23,26 @@ export interface DrillSource {
 
 /**
  * Opens a scenario by name, a drill file, or the record of an earlier run. A word with a dot or a slash is a file.
- * @throws {UsageError} When it is none of these.
+ * @throws {UsageError} When it is none of these, or a file is for another engine than `engine`.
  */
-export function openDrill(word: string, seed: string | undefined, isOnHosts = false): DrillSource {
+export function openDrill(word: string, seed: string | undefined, isOnHosts = false, engine?: ClusterKind): DrillSource {
   const loadOf = (name: string) => (isOnHosts ? adaptToHosts(scenarioNamed(name)) : scenarioNamed(name)).load;
   if (/[./]/.test(word)) {
     const text = readDrill(word);
     const file = parseDrill(text, word, loadOf);
+    // The limits in a file are those of its engine.
+    if (engine !== undefined && engine !== file.engine)
+      throw new UsageError(
+        `${word} is a drill for ${file.engine}, not for ${engine}`,
+        `Leave out --engine, or write a file for it: ${commandText('drill init', [file.scenario], { 'cluster-kind': engine })}`,
+      );
     // Paths in a drill file are relative to that file.
     if (file.backup !== undefined) file.backup = path.resolve(path.dirname(word), file.backup);
     if (seed !== undefined) file.seed = seed;
     return { file, text, name: word };
   }
-  const file = drillSchema.parse({ scenario: word, load: loadOf(word), seed });
-  return { file, text: drillTemplate(word), name: null };
+  const file = drillSchema.parse({ scenario: word, load: loadOf(word), seed, engine });
+  return { file, text: drillTemplate(word, engine), name: null };
 }
 
 function readDrill(file: string): string {
@@ -102,7 +108,7 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
       ]
     : [];
   const backup =
-    scenario.takesBackup === true
+    scenario.takesBackup === true && !startsRealServers(engine)
       ? [
           '# A data directory or archive of your own to start from; it is copied and never touched.',
           '# backup: /backup/raft/n1',
@@ -120,9 +126,7 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
     ...(isStaging ? [] : clusterLines(scenario, engine)),
     '# The same seed hits the same members. Without one, a random seed is used.',
     '# seed: 4711',
-    ...(isStaging
-      ? []
-      : ['# fast: elections within 150 to 300 ms; calm: ten times that.', `timing: ${scenario.timing}`]),
+    ...(isStaging ? [] : [timingComment(engine), `timing: ${scenario.timing}`]),
     'load:',
     `  clients: ${load.clients}`,
     '  # Operations a second, all clients together; a run that reaches fewer than minRate before the fault is void.',
@@ -154,15 +158,22 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
   ].join('\n');
 }
 
+function timingComment(engine: ClusterKind): string {
+  return startsRealServers(engine)
+    ? '# fast: short election timeouts; calm: longer ones, for a busy machine.'
+    : '# fast: elections within 150 to 300 ms; calm: ten times that.';
+}
+
 function clusterLines(scenario: Scenario, engine: ClusterKind): string[] {
   const products = SERVER_PRODUCTS.map(({ name }) => name).join(', ');
-  const variables = SERVER_PRODUCTS.map(({ server }) => server?.binaryVariable).join(' or ');
+  const variables = SERVER_PRODUCTS.map(({ server }) => server?.binaryVariable).join(', ');
   const machines = (scenario.machines ?? MACHINE_NAMES).join(', ');
   return [
     ...(scenario.runAnywhere === undefined
       ? ['# Real processes of the embedded engine, started for the drill and ended with it.']
       : [
-          `# native: the embedded engine. ${products}: real servers, from PATH, ${variables}.`,
+          `# native: the embedded engine. ${products}: real servers,`,
+          `# from PATH or from ${variables}.`,
           '# Either way they are started for the drill and ended with it. Limits differ: drill init has --cluster-kind.',
         ]),
     `engine: ${engine}`,

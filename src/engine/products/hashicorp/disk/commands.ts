@@ -173,19 +173,21 @@ const NOMAD_TYPES = (
   'ReconcileJobSummaries VaultAccessorRegister VaultAccessorDeregister ApplyPlanResults DeploymentStatusUpdate DeploymentPromote ' +
   'DeploymentAllocHealth DeploymentDelete JobStability ACLPolicyUpsert ACLPolicyDelete ACLTokenUpsert ACLTokenDelete ACLTokenBootstrap'
 ).split(' ');
+const NOMAD_VARIABLE_TYPE = 50;
 
 export const decodeNomadEntry: EntryDecoder = (entry) => {
   const own = decodeOwnEntry(entry);
   if (own !== null) return own;
   const type = (entry.data[0] ?? 0) & ~IGNORE_UNKNOWN_FLAG;
   const body = fields(unpack(entry.data.subarray(1)));
-  const name = NOMAD_TYPES[type] ?? `type ${type}`;
+  const name = type === NOMAD_VARIABLE_TYPE ? 'VarApplyState' : (NOMAD_TYPES[type] ?? `type ${type}`);
   if (body === null) return undecodable(name, 'broken msgpack');
   const key =
     text(fields(body['Job'])?.['ID']) ??
     text(body['JobID']) ??
     text(fields(body['Node'])?.['ID']) ??
-    text(body['NodeID']);
+    text(body['NodeID']) ??
+    text(fields(body['Var'])?.['Path']);
   return { ...plain(name), key, valueBytes: entry.bytes - 1 };
 };
 

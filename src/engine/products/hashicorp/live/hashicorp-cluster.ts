@@ -6,6 +6,7 @@ import type {
   CallOptions,
   ChangeOptions,
   ChangeOutcome,
+  DrillKeyStore,
   KvAccess,
   LiveCluster,
   SnapshotOffer,
@@ -23,6 +24,7 @@ import { refusalHint } from '../../../live/failures.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
+import { openDrillKeyStore } from './drill-keys.ts';
 import { Contacts, isRunning } from './contacts.ts';
 import { isLeaderless, toHttpFailure, toNoAnswerFailure } from './failures.ts';
 import { type HttpAnswer, type HttpClient, type HttpRequest, readAnswer } from '../../../system/http.ts';
@@ -222,6 +224,11 @@ export class HashicorpCluster implements LiveCluster {
       `${this.product.title} has no key-value store that this tool can write to`,
       'kv commands work on etcd, Consul and the embedded engine',
     );
+  }
+
+  drillKeyStore(): DrillKeyStore {
+    if (this.kind === 'consul') return this.kv();
+    return openDrillKeyStore(this.kind, this.client, this.endpoints, this.named.scope);
   }
 
   close(): Promise<void> {

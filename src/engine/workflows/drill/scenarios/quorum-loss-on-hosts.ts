@@ -1,5 +1,6 @@
 import { NO_SERVICE } from '../../../model/drill-names.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
+import { numbersWrites } from '../engines.ts';
 import { audit } from '../finish.ts';
 import type { ScenarioResult } from '../scenario.ts';
 import type { HostStage } from '../stage/host-stage.ts';
@@ -9,6 +10,8 @@ const SERVED_MS = 120_000;
 const READ_MS = 60_000;
 /** How long the clients write to the remaining members before the next one is killed. */
 const BETWEEN_KILLS_MS = 1000;
+/** Where indexes cannot be compared, a survivor is expected to hold the writes that are older than this. */
+const REPLICATION_MS = 2000;
 
 interface Loss {
   readonly dead: readonly string[];
@@ -28,7 +31,7 @@ export async function loseQuorumOnHosts(stage: HostStage): Promise<ScenarioResul
     'Their services were kept from restarting, and their data was set aside as if the disks were lost.';
   const survivors = members.filter((id) => !dead.includes(id));
   await recorder.phase('set data aside', () => stage.setAside(dead));
-  const unseen = await findUnseenWrites(stage, survivors);
+  const unseen = await findUnseenWrites(stage, survivors, lostAt);
   stage.traffic.disregard(unseen);
 
   const beganAt = stage.nowMs();
@@ -83,11 +86,15 @@ async function killMajority(stage: HostStage): Promise<Loss> {
  * The acknowledged writes (`key mark`) that no survivor has applied. They can exist only after a kill at once, since the
  * last majority before a kill one by one needs a survivor.
  */
-async function findUnseenWrites(stage: HostStage, survivors: readonly string[]): Promise<Set<string>> {
+async function findUnseenWrites(stage: HostStage, survivors: readonly string[], lostAt: number): Promise<Set<string>> {
   if (stage.file.kill !== 'at-once') return new Set();
   const states = await Promise.all(survivors.map((id) => stage.ask(id)));
   const held = Math.max(...states.map(({ revision, index }) => revision ?? index ?? Number.POSITIVE_INFINITY));
-  const unseen = stage.traffic.writes.filter(({ outcome, revision }) => outcome === 'ok' && revision > held);
+  const canCompare = numbersWrites(stage.kind) && Number.isFinite(held);
+  const unseen = stage.traffic.writes.filter(
+    ({ outcome, revision, endedAt }) =>
+      outcome === 'ok' && (canCompare ? revision > held : endedAt > lostAt - REPLICATION_MS),
+  );
   return new Set(unseen.map(({ key, mark }) => `${key} ${mark}`));
 }
 

@@ -26,6 +26,10 @@ export abstract class DrillStage extends ClusterStage {
   memberName(word: string): string {
     return word;
   }
+  /** Converts the key of a log entry to the key that the client wrote. */
+  protected clientKey(storedKey: string): string {
+    return storedKey;
+  }
   /** The reason why a recovered cluster cannot add members, or null if it can. */
   whyNoGrowth(): string | null {
     return null;
@@ -45,11 +49,12 @@ export abstract class DrillStage extends ClusterStage {
     const found = new Set<string>();
     for (const record of reading.records()) {
       const entry = record.type === 'entry' ? decode(record) : null;
-      // A mark is in the value, and on some servers in the key as well. Consul writes transactions.
-      for (const { key, value } of entry === null ? [] : [entry, ...(entry.nested ?? [])]) {
-        if (!key?.startsWith(DRILL_PREFIX)) continue;
+      // A mark is in the key or, where values are appended to, in the value. Consul writes transactions.
+      for (const { key: storedKey, value } of entry === null ? [] : [entry, ...(entry.nested ?? [])]) {
+        const key = this.clientKey(storedKey ?? '');
+        if (!key.startsWith(DRILL_PREFIX)) continue;
         const parts = key.split('/');
-        const mark = (this.file.machine ?? 'kv') === 'kv' ? value && parseMarks(value)[0] : parts[3];
+        const mark = parts[3] ?? (value && parseMarks(value)[0]);
         if (mark !== undefined) found.add(`${parts.slice(0, 3).join('/')} ${mark}`);
       }
     }

@@ -3,16 +3,18 @@ import path from 'node:path';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import type { StartedServer } from '../../../live/servers/child-server.ts';
-import type { DrillDriver, DrillMember, MemberState } from '../../../live/servers/driver.ts';
+import type { DrillDriver, DrillMember, DrillStart, MemberState } from '../../../live/servers/driver.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { productNamed } from '../../../products/index.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { askOthersWith } from '../../connect/ask-others.ts';
 import { REAL_WORLD } from '../../recover/apply/world.ts';
+import { drillKeyStore } from '../staging/staging-keys.ts';
 import { DRILL_PREFIX, type KvPort } from '../traffic.ts';
 import { DrillStage } from './drill-stage.ts';
 import { CouldNotRunError, type Signal, type MemberStatus } from './stage.ts';
 
+const ASK_MS = 5000;
 const NO_CREDENTIALS = { tls: null, endpoints: [], user: null, token: null };
 
 interface Server extends DrillMember {
@@ -37,7 +39,8 @@ export class ServerStage extends DrillStage {
   }
 
   connection(): Connection {
-    return { endpoints: this.running().map(({ endpoint }) => endpoint), clusterId: null, tls: null };
+    const endpoints = this.running().map(({ endpoint }) => endpoint);
+    return { endpoints, clusterId: null, tls: null, token: this.opened?.token() ?? null };
   }
 
   async statuses(): Promise<MemberStatus[]> {
@@ -58,16 +61,9 @@ export class ServerStage extends DrillStage {
     return path.join(this.options.scratch, id);
   }
 
-  /** Without `flags`, the member restarts on its existing data. */
-  async start(id: string, flags: readonly string[] = [], awaitLeader = true): Promise<void> {
-    const server = this.server(id);
-    const all = [...flags, ...this.driver.timingFlags[this.file.timing]];
-    const shown = all.map((word) => (word.includes(' ') ? `'${word}'` : word));
-    await this.recorder.step([this.driver.commandLine(id), ...shown].join(' '), async () => {
-      this.checkSignal();
-      server.process = this.driver.start(server, all, awaitLeader);
-      await server.process;
-    });
+  /** Starts a member on its existing data. */
+  start(id: string): Promise<void> {
+    return this.launch(id, { kind: 'restart', timing: this.file.timing });
   }
 
   /** Recovers in place, as an operator with one surviving member does. */
@@ -92,13 +88,25 @@ export class ServerStage extends DrillStage {
 
   join(id: string, settings: readonly string[]): Promise<void> {
     const others = this.members.map((name) => this.server(name)).filter(({ name, process }) => name !== id && process);
-    return this.start(id, this.driver.joinFlags(others, settings));
+    return this.launch(id, { kind: 'join', running: others, settings, timing: this.file.timing });
+  }
+
+  /** The flags with which `snapshot restore` makes the data directory of this member. */
+  restoredIdentity(name: string): { name?: string; id?: string; address: string } {
+    const address = this.driver.peerAddress(this.server(name));
+    if (this.driver.restoresBy === 'name') return { name, address };
+    const [id = name] = [...this.namesByPlanName].find(([, known]) => known === name) ?? [];
+    return { id, address };
   }
 
   override states(): Promise<MemberState[] | null> {
     const { hashKeys } = this.driver;
     if (hashKeys === null) return super.states();
     return Promise.all(this.members.map((id) => hashKeys(this.server(id).endpoint, DRILL_PREFIX)));
+  }
+
+  protected override clientKey(storedKey: string): string {
+    return this.driver.clientKey(storedKey);
   }
 
   /** @throws {CouldNotRunError} When the server's program is not installed. */
@@ -114,9 +122,18 @@ export class ServerStage extends DrillStage {
       return { name, dataDir: this.dataDir(name), ports: { client, peer, gossip }, endpoint, process: null };
     });
     this.servers = servers;
-    await Promise.all(servers.map((one) => this.start(one.name, this.driver.bootstrapFlags(one, servers), false)));
-    await this.leader(this.driver.firstLeaderMs);
-    for (const one of servers) this.namesByPlanName.set(this.driver.readPlanName(one), one.name);
+    const { driver } = this;
+    const how = { kind: 'bootstrap', all: servers, timing: this.file.timing } as const;
+    await Promise.all(servers.map(({ name }) => this.launch(name, how)));
+    await this.leader(driver.firstLeaderMs);
+    // Servers that join the first one get their votes only after some time.
+    const haveVotes = async (): Promise<boolean> => {
+      const { members } = await this.live((cluster) => cluster.memberList({ timeoutMs: ASK_MS }));
+      return members.filter(({ role }) => role === 'voter').length === servers.length;
+    };
+    await this.until('the votes of all members', haveVotes, driver.firstLeaderMs);
+    await driver.prepareKeys(this.endpoints());
+    for (const one of servers) this.namesByPlanName.set(driver.readPlanName(one), one.name);
   }
 
   protected async destroy(): Promise<void> {
@@ -140,7 +157,7 @@ export class ServerStage extends DrillStage {
   /** These servers cannot append to a value, so each mark is written to a key of its own below the list's key. */
   protected async clients(): Promise<KvPort> {
     const cluster = await this.product.connect(this.connection());
-    const kv = cluster.kv();
+    const kv = this.driver.openKeys?.(this.endpoints()) ?? drillKeyStore(cluster);
     return {
       append: async (key, mark, value, timeoutMs) =>
         (await kv.put(Buffer.from(`${key}/${mark}`), value, { timeoutMs })).revision,
@@ -155,13 +172,23 @@ export class ServerStage extends DrillStage {
 
   /** Reads the marks of each list in the order in which they were written. A mark that was written twice appears twice. */
   private async readLists(prefix: string, timeoutMs: number) {
-    const { keys, revision } = await this.driver.listKeys(this.running()[0]?.endpoint ?? '', prefix, timeoutMs);
+    const { keys, revision } = await this.driver.listKeys(this.endpoints(), prefix, timeoutMs);
     const lists = new Map<string, string[]>();
     for (const { key, writes } of keys) {
       const [, list = '', mark = ''] = /^(.*)\/(.*)$/.exec(key) ?? [];
       lists.set(list, [...(lists.get(list) ?? []), ...Array.from({ length: writes }, () => mark)]);
     }
     return { lists, revision };
+  }
+
+  private async launch(id: string, how: DrillStart): Promise<void> {
+    const server = this.server(id);
+    const shown = this.driver.commandLine(server, how).map((word) => (word.includes(' ') ? `'${word}'` : word));
+    await this.recorder.step(shown.join(' '), async () => {
+      this.checkSignal();
+      server.process = this.driver.start(server, how);
+      await server.process;
+    });
   }
 
   private get driver(): DrillDriver {

@@ -45,11 +45,6 @@ export async function planHostDrill(
 ): Promise<{ plan: HostDrillPlan; list: MemberList }> {
   const { product } = servers[0] as HostServer;
   const isRecovery = scenario.stops === undefined;
-  if (isRecovery && !writesKeys(product.name))
-    throw new UsageError(
-      `${scenario.name} counts lost writes, and a drill writes nothing to ${product.title}`,
-      'Run failover or majority-stop on these hosts',
-    );
   const found = await listMembers(servers, options.access);
   refuseUnhealthy(found);
   const hosts = await matchMembers(servers, found, options.access);
@@ -71,7 +66,7 @@ export async function planHostDrill(
     hosts: hosts.map(({ row }) => row),
     isRecovery,
     order,
-    prefix: writesKeys(product.name) ? `${STAGING_PREFIX}${runId}/` : null,
+    prefix: isRecovery || writesKeys(product.name) ? `${STAGING_PREFIX}${runId}/` : null,
     rate: load.rate,
   } as const;
   if (!isRecovery) {

@@ -1,5 +1,5 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import type { LiveCluster, ClusterKind } from '../../../live/cluster.ts';
+import type { LiveCluster, ClusterKind, DrillKeyStore } from '../../../live/cluster.ts';
 import type { KvRead } from '../../../raft/client/kv-client.ts';
 import { type KvPort, parseMarks, type ProbePort } from '../traffic.ts';
 import { type DrillKeys, type StagingJournal, hookLine } from './staging-journal.ts';
@@ -155,7 +155,7 @@ export class StagingKeys {
         if (number >= MOST_KEYS) throw new Error(`a drill on a running cluster writes fewer than ${MOST_KEYS} keys`);
         if (number > this.noted) this.note(number);
         this.written.set(key, 0);
-        const { revision } = await this.call((cluster) => cluster.kv().put(this.keyFor(mark), value, { timeoutMs }));
+        const { revision } = await this.call((cluster) => drillKeyStore(cluster).put(this.keyFor(mark), value, { timeoutMs }));
         this.written.set(key, revision);
         return revision;
       },
@@ -186,7 +186,7 @@ export class StagingKeys {
   }
 
   private get(mark: string, timeoutMs: number): Promise<KvRead> {
-    return this.call((cluster) => cluster.kv().get(this.keyFor(mark), { level: LINEARIZABLE, timeoutMs }));
+    return this.call((cluster) => drillKeyStore(cluster).get(this.keyFor(mark), { level: LINEARIZABLE, timeoutMs }));
   }
 
   private note(number: number): void {
@@ -197,6 +197,11 @@ export class StagingKeys {
   private keyFor(mark: string): Buffer {
     return Buffer.from(`${this.of.prefix}${mark}`);
   }
+}
+
+/** @throws {UsageError} When the cluster has no place for the keys of a drill. */
+export function drillKeyStore(cluster: LiveCluster): DrillKeyStore {
+  return cluster.drillKeyStore?.() ?? cluster.kv();
 }
 
 /** For clusters without keys. Clients send a read-only request that only an elected leader answers. */
@@ -230,7 +235,7 @@ export async function removeKeys(
   { prefix, upTo }: { readonly prefix: string; readonly upTo: number },
 ): Promise<void> {
   if (upTo === 0) return;
-  const kv = cluster.kv();
+  const kv = drillKeyStore(cluster);
   const marks = Array.from({ length: upTo }, (_, at) => at + 1);
   await forEachConcurrently(marks, async (mark) => {
     await withRetries(() => kv.delete(Buffer.from(`${prefix}${mark}`), { timeoutMs: CALL_MS }));

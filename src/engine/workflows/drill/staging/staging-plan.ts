@@ -6,8 +6,7 @@ import { seededRandom } from '../traffic.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
-import { writesKeys } from '../engines.ts';
-import { STAGING_PREFIX } from './staging-keys.ts';
+import { drillKeyStore, STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
 import { counted } from '../../../model/measure-words.ts';
@@ -125,8 +124,7 @@ export function orderVoters(list: MemberList, seed: string): string[] {
 
 /** Checks for permission to write and delete keys, before any member is stopped. */
 export async function tryKey(cluster: LiveCluster, prefix: string): Promise<void> {
-  if (!writesKeys(cluster.kind)) return;
-  const [kv, key] = [cluster.kv(), `${prefix}0`];
+  const [kv, key] = [drillKeyStore(cluster), `${prefix}0`];
   await kv.put(Buffer.from(key), Buffer.from('drill'), { timeoutMs: PERMISSION_CHECK_MS });
   await kv.delete(Buffer.from(key), { timeoutMs: PERMISSION_CHECK_MS }).catch((error: unknown) => {
     if (!(error instanceof InspectorError)) throw error;
