@@ -255,7 +255,7 @@ export function* stagingPlanScreen(plan: StagingPlan, hooks: Hooks, endpoints: r
 
 /** Shows what a drill will do on each host, and how the cluster is brought back. */
 export function* hostDrillScreen(plan: HostDrillPlan, isPreview: boolean, style: Style): Lines {
-  const { scenario, product, clusterId, hosts, isRecovery, steps, prefix, rate, risks } = plan;
+  const { scenario, product, clusterId, hosts, isRecovery, steps, prefix, rate } = plan;
   const context = `${product}, ${counted(hosts.length, 'host')}`;
   yield* head(style, isPreview ? 'PREVIEW' : 'DRILL', `${scenario} on your own cluster ${clusterId}`, context);
   const part = (host: string): string => {
@@ -278,7 +278,7 @@ export function* hostDrillScreen(plan: HostDrillPlan, isPreview: boolean, style:
   const outage = 'The cluster is down for all its clients until it is rebuilt. Use a staging cluster';
   yield* paragraphs(style, [
     isRecovery ? ['steps', recovery] : ['stops', order],
-    ['risk', [...(isRecovery ? [outage] : []), ...risks], style.caution],
+    ['risk', isRecovery ? outage : null, style.caution],
     prefix === null
       ? ['writes', `nothing: ${rate} requests a second check availability, and lost writes are not counted`]
       : ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`],

@@ -23,7 +23,14 @@ export async function openDrill(): Promise<DrillDriver | null> {
         ? null
         : `etcd ${version} has no learners, so lost members cannot join again: use etcd 3.4 or newer`,
     token: () => null,
-    commandLine: (member, how) => ['etcd', '--name', member.name, '--data-dir', member.name, ...startFlags(member, how)],
+    commandLine: (member, how) => [
+      'etcd',
+      '--name',
+      member.name,
+      '--data-dir',
+      member.name,
+      ...startFlags(member, how),
+    ],
     start: (member, how) =>
       startEtcd({ ...member, binary, extra: startFlags(member, how), awaitLeader: how.kind !== 'bootstrap' }),
     prepareKeys: () => Promise.resolve(),

@@ -31,7 +31,10 @@ function joinFlags(others: readonly DrillMember[]): string[] {
 export function toKeyListing(pairs: readonly Pair[]): KeyListing {
   const ordered = pairs.toSorted((a, b) => a.ModifyIndex - b.ModifyIndex);
   return {
-    keys: ordered.map(({ Key, CreateIndex, ModifyIndex }) => ({ key: Key, writes: CreateIndex === ModifyIndex ? 1 : 2 })),
+    keys: ordered.map(({ Key, CreateIndex, ModifyIndex }) => ({
+      key: Key,
+      writes: CreateIndex === ModifyIndex ? 1 : 2,
+    })),
     revision: ordered.at(-1)?.ModifyIndex ?? 0,
   };
 }

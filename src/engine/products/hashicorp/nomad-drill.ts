@@ -20,7 +20,10 @@ const AGENT = z.object({
   stats: z.object({
     nomad: z.object({ leader_addr: z.string() }),
     raft: z.object({
-      state: z.string().toLowerCase().pipe(z.enum(['leader', 'candidate', 'follower'])),
+      state: z
+        .string()
+        .toLowerCase()
+        .pipe(z.enum(['leader', 'candidate', 'follower'])),
       term: count,
       commit_index: count,
       applied_index: count,
@@ -33,8 +36,14 @@ export async function openDrill(): Promise<DrillDriver | null> {
   if (found === null) return null;
   const { binary, version } = found;
   const client = new HttpClient();
-  const readPairs = async (endpoints: readonly string[], ...list: Parameters<NomadVariables['list']>): Promise<Pair[]> =>
-    (await new NomadVariables(client, endpoints).list(...list)).map(({ Path, ...indexes }) => ({ Key: Path, ...indexes }));
+  const readPairs = async (
+    endpoints: readonly string[],
+    ...list: Parameters<NomadVariables['list']>
+  ): Promise<Pair[]> =>
+    (await new NomadVariables(client, endpoints).list(...list)).map(({ Path, ...indexes }) => ({
+      Key: Path,
+      ...indexes,
+    }));
   return {
     software: `Nomad ${version}`,
     firstLeaderMs: READY_MS,

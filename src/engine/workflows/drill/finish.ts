@@ -89,7 +89,8 @@ function checkAudit(
   const missed = found.lost.filter((write) => !beyondReach.has(`${write.key} ${write.mark}`));
   const beyond = found.lost.length - missed.length;
   const { there, absent } = found.doubtful;
-  const shown = ({ mark, key, revision }: Write): string => `write ${mark} of ${key}${revision === 0 ? '' : `, entry ${revision}`}`;
+  const shown = ({ mark, key, revision }: Write): string =>
+    `write ${mark} of ${key}${revision === 0 ? '' : `, entry ${revision}`}`;
   const some = (writes: readonly Write[]): string => writes.slice(0, 3).map(shown).join('; ');
   recorder.check(
     'every acknowledged write is read back',

@@ -25,7 +25,12 @@ export interface DrillSource {
  * Opens a scenario by name, a drill file, or the record of an earlier run. A word with a dot or a slash is a file.
  * @throws {UsageError} When it is none of these, or a file is for another engine than `engine`.
  */
-export function openDrill(word: string, seed: string | undefined, isOnHosts = false, engine?: ClusterKind): DrillSource {
+export function openDrill(
+  word: string,
+  seed: string | undefined,
+  isOnHosts = false,
+  engine?: ClusterKind,
+): DrillSource {
   const loadOf = (name: string) => (isOnHosts ? adaptToHosts(scenarioNamed(name)) : scenarioNamed(name)).load;
   if (/[./]/.test(word)) {
     const text = readDrill(word);

@@ -151,7 +151,12 @@ export class VaultSecrets implements DrillKeyStore {
 
   /** All keys below a prefix that ends with a slash. Vault lists one level at a time, and each call has the timeout. */
   async list(prefix: string, timeoutMs: number): Promise<string[]> {
-    const level = await this.calls.send(`list ${prefix}`, `${this.path(prefix)}?list=true`, { timeoutMs }, SECRET_NAMES);
+    const level = await this.calls.send(
+      `list ${prefix}`,
+      `${this.path(prefix)}?list=true`,
+      { timeoutMs },
+      SECRET_NAMES,
+    );
     const keys: string[][] = [];
     for (const name of level?.data.keys ?? [])
       keys.push(name.endsWith('/') ? await this.list(`${prefix}${name}`, timeoutMs) : [`${prefix}${name}`]);

@@ -174,7 +174,11 @@ async function checkRestoredWrites(stage: ServerStage, saved: SavedSnapshot, { l
   );
   const newer = traffic.writes.filter(({ outcome, invokedAt }) => outcome === 'ok' && invokedAt > saved.toMs);
   const kept = newer.length - audit(newer, state).lost.length;
-  recorder.check('nothing but the backup was restored', kept === 0, `${kept} of ${newer.length} later writes are there`);
+  recorder.check(
+    'nothing but the backup was restored',
+    kept === 0,
+    `${kept} of ${newer.length} later writes are there`,
+  );
   const lacks = new Set(late.map(({ key, mark }) => `${key} ${mark}`));
   traffic.disregard(lacks);
   return lacks;

@@ -20,5 +20,4 @@ export interface HostDrillPlan {
   /** The prefix of the drill's keys, or null if it writes none. */
   readonly prefix: string | null;
   readonly rate: number;
-  readonly risks: readonly string[];
 }

@@ -71,7 +71,7 @@ export async function planHostDrill(
   } as const;
   if (!isRecovery) {
     const { steps } = planStaging({ kind: product.name }, list, scenario, { load, runId, seed });
-    return { list, plan: { ...shared, steps, risks: [] } };
+    return { list, plan: { ...shared, steps } };
   }
   if (servers.length < scenario.nodes)
     throw new UsageError(
@@ -79,10 +79,12 @@ export async function planHostDrill(
       'Run quorum-loss-3, which takes the majority of any cluster away',
     );
   await Promise.all(servers.map(refuseFullDisk));
-  const warnings = await Promise.all(servers.map((server) => checkNewIdentity(server, options)));
+  const risks = await Promise.all(servers.map((server) => checkNewIdentity(server, options)));
+  const risk = risks.find((text) => text !== null);
+  if (risk !== undefined)
+    throw new UsageError('the recovery of this cluster would stop halfway, so the drill would fail', risk);
   const members = [...new Set([nameOf(list, list.leader ?? ''), ...order])].slice(0, Math.ceil(order.length / 2));
-  const risks = [...new Set(warnings.filter((text) => text !== null))];
-  return { list, plan: { ...shared, steps: [{ stops: 'majority', members }], risks } };
+  return { list, plan: { ...shared, steps: [{ stops: 'majority', members }] } };
 }
 
 /** Finds the member of each host. A member without a host could not be stopped before the cluster is rebuilt. */

@@ -155,7 +155,9 @@ export class StagingKeys {
         if (number >= MOST_KEYS) throw new Error(`a drill on a running cluster writes fewer than ${MOST_KEYS} keys`);
         if (number > this.noted) this.note(number);
         this.written.set(key, 0);
-        const { revision } = await this.call((cluster) => drillKeyStore(cluster).put(this.keyFor(mark), value, { timeoutMs }));
+        const { revision } = await this.call((cluster) =>
+          drillKeyStore(cluster).put(this.keyFor(mark), value, { timeoutMs }),
+        );
         this.written.set(key, revision);
         return revision;
       },
