@@ -13,7 +13,7 @@ export interface CommandTable<Arg> {
   'drill history': { args: readonly []; switches: 'due'; options: 'history' | 'scenario' | 'max-age' };
   'drill init': { args: readonly [Arg?]; switches: never; options: 'output' | 'o' | 'cluster-kind' };
   'drill report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'history' };
-  'drill run': { args: readonly [Arg?]; switches: 'execute'; options: 'output' | 'o' | 'history' | 'seed' | 'hook-stop' | 'hook-start' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'encryption-key-file' | 'encryption-key-command' | 'confirm' };
+  'drill run': { args: readonly [Arg?]; switches: 'execute'; options: 'output' | 'o' | 'history' | 'seed' | 'engine' | 'hook-stop' | 'hook-start' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'encryption-key-file' | 'encryption-key-command' | 'confirm' };
   'inspect evidence': { args: readonly Arg[]; switches: never; options: never };
   'inspect fsck': { args: readonly Arg[]; switches: 'deep'; options: 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'fail-on' | 'decode' };
   'inspect log': { args: readonly [Arg?]; switches: never; options: 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'at-byte' | 'from-index' | 'to-index' | 'around' | 'term' | 'kind' | 'tail' | 'decode' };
