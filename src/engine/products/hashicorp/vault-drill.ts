@@ -146,6 +146,6 @@ function storageSettings({ timing }: DrillStart): string[] {
   return [
     `performance_multiplier = ${RAFT_MULTIPLIER[timing]}`,
     // By default, autopilot looks for nodes to promote only every 10 s.
-    ...(timing === 'fast' ? ['autopilot_reconcile_interval = "1s"'] : []),
+    ...(timing === 'fast' ? ['autopilot_reconcile_interval = "1s"', 'autopilot_update_interval = "500ms"'] : []),
   ];
 }
