@@ -14,6 +14,7 @@ import {
   renewing,
   withProfile,
 } from './live-flags.ts';
+import { withClusterNamed } from './name-cluster.ts';
 import { givenFlags, splitCommas } from '../flags/common.ts';
 import type { ConnectionFlags } from '../../engine/model/command.ts';
 import type { EndpointState } from '../../engine/live/endpoint-state.ts';
@@ -226,7 +227,11 @@ export async function withCluster<T>(
   options: OpenOptions = {},
 ): Promise<T> {
   const opened = await openCluster(flags, options);
-  return work(opened).finally(opened.close);
+  return work(opened)
+    .catch((error: unknown) => {
+      throw withClusterNamed(error, opened.connection);
+    })
+    .finally(opened.close);
 }
 
 /** `withCluster` for a command that changes nothing. Without an endpoint, it uses the server on this host. */
