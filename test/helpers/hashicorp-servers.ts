@@ -53,7 +53,7 @@ export interface ServerOptions {
 /** The last two settings keep a server healthy on a busy machine, and leave a dead one to the operator. */
 const QUICK_AUTOPILOT = `autopilot {
   server_stabilization_time = "1s"
-  last_contact_threshold = "3s"
+  last_contact_threshold = "5s"
   cleanup_dead_servers = false
 }`;
 const QUICK_VAULT =
@@ -339,21 +339,25 @@ export class HashicorpServers {
     [this.unsealKey = ''] = made['keys'] as string[];
     await this.unseal(0);
     if (this.options.isQuick) {
-      const settings = { server_stabilization_time: '1s', last_contact_threshold: '3s' };
+      const settings = { server_stabilization_time: '1s' };
       const configure = () => this.call(0, '/v1/sys/storage/raft/autopilot/configuration', settings);
       await this.until('active node', () => configure().then(Boolean, () => false));
     }
     for (const at of this.founders.slice(1)) await this.unseal(at);
   }
 
-  async unseal(at: number): Promise<void> {
-    await this.until(`server ${at + 1} unsealed`, async () => {
-      try {
-        return (await this.call(at, '/v1/sys/unseal', { key: this.unsealKey }))['sealed'] === false;
-      } catch {
-        return false; // it has not heard of the others yet
-      }
-    });
+  async unseal(at: number, withinMs = READY_MS): Promise<void> {
+    await this.until(
+      `server ${at + 1} unsealed`,
+      async () => {
+        try {
+          return (await this.call(at, '/v1/sys/unseal', { key: this.unsealKey }))['sealed'] === false;
+        } catch {
+          return false; // it has not heard of the others yet
+        }
+      },
+      withinMs,
+    );
   }
 
   private async voters(): Promise<number> {
@@ -384,8 +388,8 @@ export class HashicorpServers {
     }
   }
 
-  private async until(what: string, holds: () => Promise<boolean>): Promise<void> {
-    const endsAt = performance.now() + READY_MS;
+  private async until(what: string, holds: () => Promise<boolean>, withinMs = READY_MS): Promise<void> {
+    const endsAt = performance.now() + withinMs;
     while (!(await holds())) {
       const ended = [...this.running.values()].find((server) => server.hasEnded);
       if (ended !== undefined || performance.now() > endsAt)

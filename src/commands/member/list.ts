@@ -85,7 +85,7 @@ not be read.`;
       const isShown = isWorthShowing(look);
       return {
         data: isShown ? { ...list, endpoints: rows } : list,
-        findings: clusterFindings(list).map((each) => ({
+        findings: [...clusterFindings(list), ...deniedFindings(list, rows)].map((each) => ({
           ...each,
           fix: each.fix && nameCluster(each.fix, connection),
         })),
@@ -203,6 +203,13 @@ export function clusterFindings(list: List): Finding[] {
       }),
     );
   return findings;
+}
+
+/** While a member is down, its endpoint is not reported. One that answers and is of no use is, since that is the reason. */
+function deniedFindings({ members, unreadEndpoints = [] }: List, rows: readonly EndpointRow[]): Finding[] {
+  if (members.every(({ healthy }) => healthy)) return [];
+  const denied = rows.flatMap(({ state, endpoint }) => (state === 'denied' ? [endpoint] : []));
+  return unreadFindings({ unreadEndpoints: unreadEndpoints.filter(({ endpoint }) => denied.includes(endpoint)) });
 }
 
 function clusterExits(list: List): ExitCode[] {
