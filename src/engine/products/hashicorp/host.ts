@@ -46,7 +46,7 @@ const consul: ServerProfile = {
     recognises: (settings) => settings.get('server') === 'true',
     isMember: (settings) => settings.get('server') === 'true',
     // The agent's own services, checks and tokens stay where they are.
-    memberFiles: () => ['raft', 'serf', 'node-id'],
+    memberFiles: () => ['raft', 'serf', 'node-id', 'server_metadata.json'],
     versionArguments: ['version'],
     inFile: consulSetting,
   },

@@ -56,7 +56,7 @@ const SHAPES: readonly Shape[] = [
     from: 'consul.d',
     product: 'consul',
     name: 'c1',
-    only: ['raft', 'serf', 'node-id'],
+    only: ['raft', 'serf', 'node-id', 'server_metadata.json'],
   },
   {
     is: 'a Nomad agent that is a server and a client',

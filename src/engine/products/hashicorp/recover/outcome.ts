@@ -177,5 +177,5 @@ export function clusterOfOne(
 
 export function untestedServer({ store, program }: RaftLayout): string | undefined {
   if (program === 'rqlite') return 'a real rqlite';
-  return store === 'raft-wal' ? 'a real server that keeps its log in raft-wal' : undefined;
+  return store === 'raft-wal' && program !== 'vault' ? 'this server on raft-wal, only with Vault' : undefined;
 }

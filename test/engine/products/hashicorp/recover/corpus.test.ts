@@ -24,7 +24,7 @@ describe('every recoverable case of the corpus: plan, apply, read back, undo', f
 
   for (const { name, sources, members } of sampled(recoverableCases(corpusCases()), 6)) {
     const isWal = name.includes('/wal-');
-    it(`${name}${isWal ? ' (read by our reader: Debian has no raft-wal to start it with)' : ''}`, async () => {
+    it(`${name}${isWal ? ' (checked by our reader only)' : ''}`, async () => {
       const copy = copyCase(name);
       const ids = serverIdsOf(name);
       const plan = await planFor(
