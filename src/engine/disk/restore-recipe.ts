@@ -4,6 +4,14 @@ import type { HostAdvice, ManualStep } from '../model/old-members.ts';
 import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
 
+export interface TargetServer {
+  /** The name of its host. */
+  readonly host: string;
+  readonly settings: ReadonlyMap<string, string>;
+  /** The IPv4 addresses of its host without loopback. Set if its peer address has to be found among them. */
+  readonly hostAddresses?: readonly string[];
+}
+
 export interface RestoreRequest {
   /** The keys for verifying an encrypted snapshot. The new directory stays encrypted. */
   readonly keys?: Keyring;
@@ -18,6 +26,8 @@ export interface RestoreRequest {
   readonly addresses: readonly string[];
   /** etcd: 0 never raises the revision; null raises it for Kubernetes data. */
   readonly bumpRevision: number | null;
+  /** The server that will run on the result, if it was found on a host. */
+  readonly server?: TargetServer | undefined;
   readonly overrides: readonly string[];
   readonly now: Date;
   readonly act: boolean;

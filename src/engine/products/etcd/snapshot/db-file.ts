@@ -4,6 +4,7 @@ import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
+import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import { readStamp } from './stamp.ts';
@@ -76,7 +77,7 @@ function checkHash(list: CheckList, source: FileSource, progress: Progress | und
   else list.fail('sha256', `the SHA-256 of the first ${imageBytes} bytes is not the appended one`, imageBytes);
 }
 
-type Image = Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'parts' | 'state' | 'formatVersion'>;
+type Image = Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'parts' | 'state' | 'formatVersion' | 'needs'>;
 
 function readImage(
   list: CheckList,
@@ -141,8 +142,10 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const usedBytes = db.bolt.highWater * db.bolt.pageSize;
   list.pass('state', `revision ${db.revision}, ${totalRows} rows, ${usedBytes} bytes in use`);
   const totalKeys = countsLiveKeys(db) && db.liveKeys !== null ? db.liveKeys : totalRows;
+  const needs = db.scan?.encryptionKeys ?? readEncryptionKeys(db.bolt);
   return {
     ...fields,
+    ...(needs.length === 0 ? {} : { needs }),
     parts: db.scan?.buckets ?? countBuckets(db.bolt),
     state: { ...state, statusHash: statusHash.toString(16), totalKeys },
   };

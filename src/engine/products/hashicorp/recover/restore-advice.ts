@@ -1,5 +1,7 @@
 import { isIP } from 'node:net';
+import path from 'node:path';
 import type { Recipe } from '../../../disk/restore-recipe.ts';
+import { firstSetting } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { RaftServer } from '../disk/configuration.ts';
@@ -10,23 +12,39 @@ type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
 interface RestoreAdvice {
   /** How to give `--id` and `--address`. */
   readonly identityHint: string;
-  start(server: RaftServer, into: string, snapshot: SnapshotFileReport): StartAdvice;
+  /** The setting that gives a server's Raft address, and its Raft port. */
+  ownAddress(settings: ReadonlyMap<string, string>): { setting: string; port: string };
+  /** @param below The directory of the server's files, relative to `into`. */
+  start(server: RaftServer, into: string, snapshot: SnapshotFileReport, below: string): StartAdvice;
 }
 
 export const RESTORE_ADVICE: Readonly<Record<HashicorpKind, RestoreAdvice>> = {
   consul: {
     identityHint: 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300',
+    ownAddress: (settings) => ({
+      setting: 'advertise_addr',
+      port: firstSetting(settings, 'server-port', 'ports.server') ?? '8300',
+    }),
     start: consulAdvice,
   },
   nomad: {
     identityHint: 'Give any UUID and the RPC address that it advertises: --id "$(uuidgen)" --address 10.0.0.11:4647',
+    ownAddress: (settings) => ({
+      setting: 'advertise.rpc',
+      port: portOf(settings.get('advertise.rpc')) ?? settings.get('ports.rpc') ?? '4647',
+    }),
     start: nomadAdvice,
   },
   vault: {
     identityHint: 'Give its node_id, and the host and port of its cluster_addr: --id vault-1 --address 10.0.0.11:8201',
+    ownAddress: (settings) => ({ setting: 'cluster_addr', port: portOf(settings.get('cluster-addr')) ?? '8201' }),
     start: vaultAdvice,
   },
 };
+
+function portOf(address = ''): string | undefined {
+  return /:(\d+)\/?$/.exec(address)?.[1];
+}
 
 /** `ip` is null for a host name, which a server can advertise but not always listen on. */
 function splitAddress(address: string): { host: string; ip: string | null; port: number } {
@@ -51,10 +69,16 @@ function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
   };
 }
 
-function nomadAdvice({ address }: RaftServer, into: string, { parts, needs = [] }: SnapshotFileReport): StartAdvice {
+function nomadAdvice(
+  { address }: RaftServer,
+  into: string,
+  { parts, needs = [] }: SnapshotFileReport,
+  below: string,
+): StartAdvice {
   const { host, ip, port } = splitAddress(address);
   const settings = [
     `ports { http = ${port - 1} rpc = ${port} serf = ${port + 1} }`,
+    ...(below === '' ? [`server { data_dir = ${JSON.stringify(into)} }`] : []),
     'addresses { http = "127.0.0.1" }',
     `advertise { http = "127.0.0.1" rpc = "${address}" serf = "${host}:${port + 1}" }`,
     'consul { auto_advertise = false server_auto_join = false }',
@@ -70,7 +94,7 @@ function nomadAdvice({ address }: RaftServer, into: string, { parts, needs = [] 
       `Its usual configuration must advertise ${address} for RPC. Keep its region, TLS and ACL settings; the tokens ` +
         'from the time of the snapshot are valid',
       ...(needs.some(({ kind }) => kind === 'keystore')
-        ? [`Before you start it, copy the keystore of an old server to ${into}/server/keystore`]
+        ? [`Before you start it, copy the keystore of an old server to ${path.posix.join(into, below, 'keystore')}`]
         : []),
       'Clients that reach it stop the allocations that were started after the snapshot',
       `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Recipe, RestoreRequest } from '../../../disk/restore-recipe.ts';
+import type { Recipe, RestoreRequest, TargetServer } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
 import { DISCARD } from '../../../formats/archives/entry.ts';
@@ -8,6 +8,7 @@ import { readGzip, readUncompressed } from '../../../formats/archives/gzip.ts';
 import { readTar } from '../../../formats/archives/tar.ts';
 import { type BoltPair, streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { showList } from '../../../model/measure-words.ts';
 import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition } from '../../../raft/core/types.ts';
@@ -39,6 +40,8 @@ interface Job {
   readonly server: RaftServer;
   readonly position: LogPosition;
   readonly now: Date;
+  /** The directory for the server's files, relative to the restored one. */
+  readonly below: string;
   /** Passes the content of the snapshot's state.bin to `write`. */
   readonly readState: (write: (chunk: Buffer) => void) => Promise<void>;
 }
@@ -51,9 +54,9 @@ interface Job {
 const BUILDERS: Readonly<Record<HashicorpKind, (job: Job, into: string) => Promise<void>>> = {
   consul: buildWithFileSnapshot,
   async nomad(job, into) {
-    await buildWithFileSnapshot(job, path.join(into, 'server'));
+    await buildWithFileSnapshot(job, into);
     // The raft protocol, in which servers are known by their ids.
-    writeText(path.join(into, 'server/raft/version'), '3', 0o644);
+    writeText(path.join(into, 'raft/version'), '3', 0o644);
   },
   vault: buildVault,
 };
@@ -80,13 +83,15 @@ export function hashicorpRecipe(
     server,
     position: { term, index },
     now: request.now,
+    // A data_dir in Nomad's server block names that directory itself.
+    below: product === 'nomad' && request.server?.settings.has('server.data-dir') !== true ? 'server' : '',
     readState: (write) => readState(from, write, request.progress),
   };
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
     hostAdvice: hostAdviceFor(product),
-    ...RESTORE_ADVICE[product].start(server, request.into, snapshot),
-    build: (directory) => BUILDERS[product](job, directory),
+    ...RESTORE_ADVICE[product].start(server, request.into, snapshot, job.below),
+    build: (directory) => BUILDERS[product](job, path.join(directory, job.below)),
     check: (directory) => checkRestored(directory, product, job),
   };
 }
@@ -102,9 +107,9 @@ function productOfDirectory({ parts }: SnapshotFileReport, directory: string): H
 }
 
 /** Consul and Nomad convert the id to lower case, and exit if it is not a UUID. Vault takes any text. */
-function restoredServer(product: HashicorpKind, { id, addresses }: RestoreRequest): RaftServer {
+function restoredServer(product: HashicorpKind, { id, addresses, server }: RestoreRequest): RaftServer {
   const hint = RESTORE_ADVICE[product].identityHint;
-  const [address] = addresses;
+  const address = addresses[0] ?? soleAddress(product, server);
   if (id === undefined || address === undefined)
     throw new UsageError('the id and the address of the restored server are required', hint);
   const refusal = `${PROGRAM_NAMES[product]} does not start with the id ${JSON.stringify(id)}`;
@@ -114,6 +119,19 @@ function restoredServer(product: HashicorpKind, { id, addresses }: RestoreReques
   const problem = addressProblem(address);
   if (problem !== null) throw new UsageError(`the address ${JSON.stringify(address)} cannot be used: ${problem}`, hint);
   return { suffrage: 0, id: product === 'vault' ? id : id.toLowerCase(), address };
+}
+
+/** A server whose settings leave its address open, or give it as a template, uses the only one that its host has. */
+function soleAddress(product: HashicorpKind, server: TargetServer | undefined): string | undefined {
+  if (server?.hostAddresses === undefined) return undefined;
+  const { host, settings, hostAddresses } = server;
+  const { setting, port } = RESTORE_ADVICE[product].ownAddress(settings);
+  if (hostAddresses.length === 1) return `${hostAddresses[0]}:${port}`;
+  throw new UsageError(
+    `the settings on ${host} do not say at which address the other servers reach it, and the host has ` +
+      (hostAddresses.length === 0 ? 'no IPv4 address' : showList(hostAddresses)),
+    `Set ${setting} to its address on ${host}, and run this again`,
+  );
 }
 
 async function readState(from: string, write: (chunk: Buffer) => void, progress: Progress | undefined): Promise<void> {

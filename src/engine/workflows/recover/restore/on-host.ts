@@ -38,7 +38,8 @@ export async function restoreOnHost(request: Omit<RestoreRequest, 'into'>, into:
         'Stop it, and run this command again',
       );
     const built = path.join(scratchDirectory(), 'member');
-    const report = await restoreSnapshot({ ...request, into: data.dataDir }, REAL_FILES, built);
+    const found = server === null ? undefined : { host: host.name, settings: server.settings };
+    const report = await restoreSnapshot({ ...request, into: data.dataDir, server: found }, REAL_FILES, built);
     if (request.act) {
       // Building can take minutes, and a server that was started meanwhile has made its own files.
       await requireEmpty(data, shown, true);

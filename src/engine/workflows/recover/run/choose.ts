@@ -2,6 +2,7 @@ import { type InspectorError, RefusedError, UsageError } from '../../../errors.t
 import { toleranceOf } from '../../../live/member-list.ts';
 import { asSentence, counted, showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 import { NoSourceError } from '../plan/refusals.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
@@ -29,9 +30,20 @@ export interface Facts {
  * cannot settle the question, and changes nothing on any host.
  */
 export async function chooseCourse(facts: Facts): Promise<{ course: Course; pick: HostsPick | null }> {
+  refuseOtherProduct(facts);
   const clusters = await Promise.all(facts.survey.clusters.map((cluster) => checkForDefaults(cluster, facts)));
   const chooser = new Chooser({ ...facts, survey: { ...facts.survey, clusters } });
   return { course: await chooser.choose(), pick: chooser.pick };
+}
+
+function refuseOtherProduct({ snapshot, survey }: Facts): void {
+  const own = survey.hosts[0]?.server.product;
+  const name = SNAPSHOT_FORMATS.get(snapshot?.format ?? '')?.product ?? null;
+  if (snapshot === null || own === undefined || name === null || name === own.name) return;
+  throw new UsageError(
+    `${snapshot.path} is a snapshot of ${productNamed(name).title}, and the hosts run ${own.title}`,
+    'Name another snapshot. If the hosts run both products, choose one with --cluster-kind',
+  );
 }
 
 /**
@@ -439,7 +451,7 @@ class Chooser {
         verdict: 'possible',
         lines: [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`],
       },
-      risks: this.risks,
+      risks: [...this.risks, ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`)],
     };
   }
 

@@ -1,6 +1,7 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
 import { CheckFailedError, DriftError } from '../../../errors.ts';
+import { readHostAddresses } from '../../../hosts/addresses.ts';
 import { installData } from '../../../hosts/data.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { mayPass } from '../../../live/failures.ts';
@@ -196,7 +197,7 @@ async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { opti
 }
 
 /** Previews the restore of the snapshot for a host, or builds it in `into`. */
-export function restoreFor(
+export async function restoreFor(
   host: SurveyedHost,
   options: RunOptions,
   into: string,
@@ -204,7 +205,9 @@ export function restoreFor(
 ): Promise<RestoreReport> {
   const { name, id, address } = host.identity;
   const { assignsIds, joinsByItself } = host.server.product.membership;
+  const hostAddresses = address === null ? { hostAddresses: await readHostAddresses(host.server.host) } : {};
   return restoreSnapshot({
+    server: { host: host.name, settings: host.server.settings, ...hostAddresses },
     file: options.snapshot ?? '',
     into: path.resolve(into),
     name: name ?? undefined,
@@ -260,12 +263,11 @@ async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: Surv
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {
   await retry((timeoutMs) => cluster.probe({ timeoutMs }), { timeoutMs: VERIFY_MS, retryOn: mayPass });
-  const found = revision === null ? undefined : (await cluster.contents?.({ timeoutMs: VERIFY_MS }))?.revision;
+  const leads = { name: 'leader', ok: true, detail: 'it leads' };
+  if (revision === null) return [leads];
+  const found = (await cluster.contents?.({ timeoutMs: VERIFY_MS }))?.revision;
   const detail = `the revision is ${found}, and the snapshot was restored at ${revision}`;
-  return [
-    { name: 'leader', ok: true, detail: 'it leads' },
-    { name: 'revision', ok: found === undefined || revision === null ? null : found >= revision, detail },
-  ];
+  return [leads, { name: 'revision', ok: found === undefined ? null : found >= revision, detail }];
 }
 
 function summariseChecks(checks: readonly CheckLine[], source: SurveyedHost, { runCase }: Steps): string {

@@ -3,6 +3,8 @@ import type { LeafCells, Page } from '../../../../formats/bbolt/page.ts';
 import type { ContentVisitor } from '../../../../formats/bbolt/check.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
 import type { Progress } from '../../../../model/reading.ts';
+import type { SnapshotNeed } from '../../../../model/snapshot-file.ts';
+import { EncryptedValues } from './encrypted-values.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
 import { findUserKey, type KeySpan, u64be } from './key-value.ts';
 import { currentRevision, type Compaction, type MvccState } from './mvcc.ts';
@@ -20,6 +22,8 @@ export interface DbScan {
   statusHash: number;
   totalRows: number;
   buckets: { type: string; count: number; bytes: number }[];
+  /** The keys with which Kubernetes has encrypted live values. */
+  encryptionKeys: SnapshotNeed[];
 }
 
 export interface ScanOptions {
@@ -45,6 +49,7 @@ class Scan implements ContentVisitor {
   private isSound = true;
   private readonly compact: number;
   private readonly generations: Generations;
+  private readonly encrypted = new EncryptedValues();
   private readonly buckets: DbScan['buckets'] = [];
   private bucketNow: DbScan['buckets'][number] = { type: '', count: 0, bytes: 0 };
   private isKeyBucket = false;
@@ -105,6 +110,7 @@ class Scan implements ContentVisitor {
       statusHash: this.statusHash,
       totalRows: this.buckets.reduce((sum, bucket) => sum + bucket.count, 0),
       buckets: this.buckets,
+      encryptionKeys: this.encrypted.needs(),
     };
   }
 
@@ -127,6 +133,7 @@ class Scan implements ContentVisitor {
       if (main > Math.max(this.main, this.compact, 1) + 1 && end > value) return false;
       if (!findUserKey(bytes, value, end, span)) return false;
       generations.add(bytes, span.from, span.to, main, isTombstone, this.ordinal++);
+      this.encrypted.add(bytes, span, end);
       this.main = main;
       this.sub = sub;
     }

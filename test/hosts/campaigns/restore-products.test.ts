@@ -1,0 +1,65 @@
+// From a backup file to three voters, after all hosts have lost their data.
+import assert from 'node:assert/strict';
+import { type ProductName, useBed } from '../bed/bed.ts';
+import { ownFlags, run } from '../recover-product.ts';
+
+/** Settings that leave the address to the server. Nomad also gets a directory of its own for the server's data. */
+const EDITS = {
+  nomad: `cd /etc/nomad.d; sed -i 's/rpc = "10.*/rpc = "{{ GetPrivateIP }}"/' nomad.hcl
+    sed -i 's|^server {|server {\\n  data_dir = "/opt/nomad/data/own"|' server.hcl; install -d -o nomad /opt/nomad/data/own`,
+  consul: `sed -i '/^bind_addr/d' /etc/consul.d/*.hcl`,
+};
+
+for (const product of ['vault', 'nomad', 'consul'] satisfies ProductName[])
+  describe(`recover run --snapshot on three hosts of ${product}`, function () {
+    this.timeout(600_000);
+    const bed = useBed({ product });
+
+    async function restoreAll(change: string): Promise<void> {
+      await Promise.all(
+        bed().members.map(async (n) => {
+          await bed().wipe(n);
+          await bed().root(n, change);
+        }),
+      );
+      const flags = [...ownFlags(bed()), '--snapshot', 'night.snap'];
+      const preview = await run(bed(), ...flags);
+      assert.equal(preview.situation, 'restore', preview.summary);
+      const needs = preview.risks.filter((risk) => risk.startsWith('The snapshot needs'));
+      assert.equal(needs.length, product === 'vault' ? 1 : 0);
+
+      const words = ['recover', 'run', ...bed().hostFlags(), ...flags, '--execute', '--confirm', preview.confirm];
+      const { code, stdout, stderr } = await bed().cli(words);
+      assert.equal(code, 0, stdout + stderr);
+      assert.match(stdout, /3 of 3/);
+      await bed().waitHealthy();
+      await bed().put('after', 'the restore', 2);
+      // Without the restored server, the two that joined must hold everything.
+      await bed().stopService(1);
+      await bed().put('without', 'the first', 3);
+      await bed().startService(1);
+      await bed().waitHealthy();
+      for (const n of bed().members)
+        assert.deepEqual(await bed().readAll(n), { before: 'the backup', after: 'the restore', without: 'the first' });
+    }
+
+    it('serves what the backup held on all three, with the old tokens', async () => {
+      await bed().put('before', 'the backup', 1);
+      const saved = await bed().cli([
+        'snapshot',
+        'save',
+        '-o',
+        'night.snap',
+        '--endpoint',
+        bed().endpoint(1),
+        '--cluster-kind',
+        product,
+      ]);
+      assert.equal(saved.code, 0, saved.stdout + saved.stderr);
+      await bed().put('lost', 'with the disks', 1);
+      // A new Vault runs as soon as it is installed, and waits to be initialized.
+      await restoreAll(product === 'vault' ? 'systemctl start vault' : ':');
+    });
+
+    if (product !== 'vault') it('finds the address that the settings leave open', () => restoreAll(EDITS[product]));
+  });
