@@ -20,6 +20,9 @@ export interface InstalledServer {
   runProgram(args: readonly string[]): Promise<void>;
 }
 
+/** The part of a server that can be read without changing or running anything. */
+export type ServerDescription = Omit<InstalledServer, 'createFile' | 'runProgram'>;
+
 /** What the settings of a server say about it. */
 export interface ConfiguredIdentity {
   readonly name: string | null;
@@ -66,7 +69,7 @@ export interface SealRules {
 
 /** How a server that is installed on a host becomes a member of a running cluster. */
 export interface JoinRules {
-  identity(server: InstalledServer): Promise<ConfiguredIdentity>;
+  identity(server: ServerDescription): Promise<ConfiguredIdentity>;
   /** Whether a server that was started empty with these settings may have founded a cluster of its own. */
   mayFoundCluster(server: InstalledServer): Promise<boolean>;
   /** What the operator should know before the server gets a new id, as a sentence, or null if there is nothing. */

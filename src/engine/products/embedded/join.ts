@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import path from 'node:path/posix';
 import { UsageError } from '../../errors.ts';
-import type { InstalledServer, Issuing, JoinRules, NewSettings } from '../../live/join-rules.ts';
+import type { InstalledServer, Issuing, JoinRules, NewSettings, ServerDescription } from '../../live/join-rules.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { reissueMember } from '../../raft/adapters/certificates.ts';
@@ -45,11 +45,11 @@ export const joinRules: JoinRules = {
   seal: null,
 };
 
-function configFile({ settings, foundIn }: InstalledServer): string {
+function configFile({ settings, foundIn }: ServerDescription): string {
   return settings.get('config') ?? foundIn;
 }
 
-async function readConfig(server: InstalledServer): Promise<NodeConfig> {
+async function readConfig(server: ServerDescription): Promise<NodeConfig> {
   const file = configFile(server);
   const [text, hostname] = await Promise.all([server.readFile(file), server.hostname()]);
   if (text === null) throw new UsageError(`${server.host} has no file ${file}`, 'Name the configuration with --from');

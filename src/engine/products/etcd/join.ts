@@ -2,8 +2,8 @@ import { UsageError } from '../../errors.ts';
 import {
   type ConfiguredIdentity,
   differingSettings,
-  type InstalledServer,
   type JoinRules,
+  type ServerDescription,
 } from '../../live/join-rules.ts';
 import { firstSetting } from '../../model/host-rules.ts';
 import { membership } from './membership.ts';
@@ -32,7 +32,7 @@ export const joinRules: JoinRules = {
   seal: null,
 };
 
-function identity({ settings }: InstalledServer): ConfiguredIdentity & { name: string } {
+function identity({ settings }: ServerDescription): ConfiguredIdentity & { name: string } {
   const urls = firstSetting(settings, 'initial-advertise-peer-urls')?.split(',');
   return {
     name: firstSetting(settings, 'name') ?? 'default',

@@ -7,6 +7,7 @@ import {
   type JoinedCluster,
   type JoinRules,
   type SealRules,
+  type ServerDescription,
 } from '../../live/join-rules.ts';
 import { firstSetting } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
@@ -41,7 +42,7 @@ function hostOf(address: string): string {
 }
 
 /** The first of these settings, unless it is a wildcard or a template that only the server can resolve. */
-function literalAddress({ settings }: InstalledServer, ...names: readonly string[]): string | null {
+function literalAddress({ settings }: ServerDescription, ...names: readonly string[]): string | null {
   const address = firstSetting(settings, ...names);
   return address === null || address.includes('{{') || /^(?:0\.0\.0\.0|::)$/.test(hostOf(address)) ? null : address;
 }
@@ -167,7 +168,7 @@ const seal: SealRules = {
 };
 
 /** Without node_id, Vault draws an id at its first start and keeps it in a file. */
-async function vaultIdentity(server: InstalledServer): Promise<ConfiguredIdentity> {
+async function vaultIdentity(server: ServerDescription): Promise<ConfiguredIdentity> {
   const { settings } = server;
   const id =
     firstSetting(settings, 'name') ?? (await server.readFile(`${settings.get('data-dir')}/node-id`))?.trim() ?? null;

@@ -12,6 +12,7 @@ import { systemdService } from '../../hosts/systemd-service.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { ServerFacts } from '../../places/from.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
+import type { Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
 import {
@@ -53,6 +54,8 @@ export interface HostServer {
   readonly facts: ServerFacts;
   /** The words that start the program, without its subcommand and flags. Null if it runs in a container or is unknown. */
   readonly program: readonly string[] | null;
+  /** The command line that starts it, if that is known. */
+  readonly launch?: Launch | undefined;
   readonly data: HostData;
   readonly service: Service;
   /** Its systemd unit, if that is not started at boot. */
@@ -106,6 +109,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
     locate: read.locate,
     facts,
     program,
+    launch: all.flatMap((each) => each.read.origin.launch ?? []).find(({ start }) => start.length > 0),
     data: {
       host,
       dataDir: path.resolve(facts.dataDir),
