@@ -1,6 +1,6 @@
 import { RefusedError, UsageError, EXIT } from '../../engine/errors.ts';
 import type { LiveCluster } from '../../engine/live/cluster.ts';
-import type { MemberList } from '../../engine/live/member-list.ts';
+import { type MemberList, memberOf } from '../../engine/live/member-list.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
@@ -66,9 +66,16 @@ export function typedConnection(given: LiveFlagValues): ConnectionFlags {
 }
 
 /** @throws {RefusedError} `wrong-cluster`. */
-export function refuseOtherCluster({ kind, clusterId }: UpgradePlan, list: MemberList, cluster: LiveCluster): void {
+export function refuseOtherCluster(
+  { kind, clusterId, members }: UpgradePlan,
+  list: MemberList,
+  cluster: LiveCluster,
+): void {
   const wrong = (message: string) => new RefusedError('wrong-cluster', message, 'Check the endpoints, or plan again');
   if (cluster.kind !== kind) throw wrong(`a cluster of ${cluster.kind} answers; the plan is for ${kind}`);
+  // The kind stands in for the name of a cluster that a token may not read. Its members then identify it.
+  const isUnnamed = [clusterId, list.clusterId].includes(kind);
+  if (isUnnamed && members.some(({ id }) => memberOf(list, id) !== undefined)) return;
   if (list.clusterId !== clusterId) throw wrong(`cluster ${list.clusterId} answers; the plan is for ${clusterId}`);
 }
 
@@ -81,10 +88,18 @@ export function upgradeAnswer(
   plan: UpgradePlan,
   list: MemberList | null,
   next: Command[],
-  { hasHosts, warnings = [] }: { hasHosts: boolean; warnings?: readonly Finding[] },
+  {
+    hasHosts,
+    warnings = [],
+    connection = {},
+  }: { hasHosts: boolean; warnings?: readonly Finding[]; connection?: ConnectionFlags },
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
-  const findings = [...warnings, ...unobserved(shown), ...(list === null ? [unanswered()] : unreadFindings(list))];
+  const findings = [
+    ...warnings,
+    ...unobserved(shown),
+    ...(list === null ? [unanswered(connection)] : unreadFindings(list)),
+  ];
   return {
     data: shown,
     findings,
@@ -105,8 +120,8 @@ function unobserved({ members }: UpgradeReport): Finding[] {
     );
 }
 
-function unanswered(): Finding {
+function unanswered(connection: ConnectionFlags): Finding {
   return finding('cluster-unread', 'warn', 'the cluster did not answer after the last restart', {
-    fix: `Check it with ${commandText('member list')}`,
+    fix: `Check it with ${commandText('member list', [], connection)}`,
   });
 }

@@ -8,9 +8,11 @@ import { writeUpgradePlan } from '../../cli/cluster/upgrade-file.ts';
 import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
+import { joinPreflights } from '../../engine/live/upgrade-rules.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import {
   withOtherEndpoints,
+  checkRights,
   compareData,
   planUpgrade,
   preflight,
@@ -45,8 +47,9 @@ restart and waits for it.
 cluster. The plan records its size and hash. You need the snapshot to roll back after a downgrade has become impossible.
 
 Refusals (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit.
-docs/refusals.md explains each rule. --override accepts patch-too-old, bad-release and state-differs. If an endpoint
-could not be read, the plan is written without it and the command exits 11.`;
+docs/refusals.md explains each rule. --override accepts patch-too-old, bad-release, state-differs, v2-data, flag-removed
+and upgrade-migration, and version-skipped for a release that is newer than this tool. If an endpoint could not be
+read, the plan is written without it and the command exits 11.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
     '<%= config.bin %> <%= command.id %> --to 3.5.16 --host etcd-1,etcd-2,etcd-3',
@@ -74,11 +77,12 @@ could not be read, the plan is written without it and the command exits 11.`;
       const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
       const list = await cluster.memberList({ timeoutMs });
       const to = wantedVersion(list, asked);
-      const [fit, data] = [await preflight(cluster, list, to, timeoutMs), await compareData(cluster, list, timeoutMs)];
-      const looked = {
-        checks: [...fit.checks, ...data.checks, ...unreadChecks(list)],
-        obstacles: [...fit.obstacles, ...data.obstacles],
-      };
+      const found = joinPreflights(
+        await preflight(cluster, list, to, timeoutMs, connection),
+        await checkRights(cluster, list, timeoutMs),
+        await compareData(cluster, list, timeoutMs),
+      );
+      const looked = { ...found, checks: [...found.checks, ...unreadChecks(list)] };
       const obstacle = looked.obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
       if (obstacle !== undefined) {
         const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';

@@ -76,6 +76,7 @@ with the cluster id.`;
     const onward = command('upgrade run', [args.plan], {
       execute: true,
       step: flags.step,
+      'restart-timeout': flags['restart-timeout'] === undefined ? undefined : `${flags['restart-timeout'] / 1000}s`,
       ...typedConnection(flags),
       // The command that unseals may hold keys, so it is never repeated.
       'unseal-command': flags['unseal-command'] === undefined ? undefined : placeholder('command'),
@@ -89,7 +90,11 @@ with the cluster id.`;
       refuseOtherCluster(plan, list, cluster);
       const shown = upgradeReport(plan, list, events);
       if (shown.state === 'aborted')
-        throw new RefusedError('aborted', 'this upgrade was aborted', `Plan again: ${commandText('upgrade plan')}`);
+        throw new RefusedError(
+          'aborted',
+          'this upgrade was aborted',
+          `Plan again: ${commandText('upgrade plan', [], { to: plan.to, 'hook-restart': plan.hookRestart, ...connection })}`,
+        );
       // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const severe =
@@ -117,6 +122,7 @@ with the cluster id.`;
         await runUpgrade(cluster, plan, {
           ...REAL_CLOCK,
           journal,
+          connection,
           ...extent,
           restartMs,
           settleMs: this.globals.timeout ?? SETTLE_MS,
@@ -158,7 +164,7 @@ with the cluster id.`;
       const report = upgradeReport(plan, after ?? list, journal.events);
       if (failure === null) {
         const next = isOver(report) ? command('member list', [], connection) : onward;
-        const answer = upgradeAnswer(report, plan, after, [next], { hasHosts });
+        const answer = upgradeAnswer(report, plan, after, [next], { hasHosts, connection });
         return unobserved.length === 0 ? answer : { ...answer, exits: [EXIT.unverifiable] };
       }
       // Nothing was stopped yet: it is a refusal like any other.

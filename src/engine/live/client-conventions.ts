@@ -73,7 +73,7 @@ export interface ClientConventions {
   /** A `fixed` token is read once. A `renewable` one is read again for every call. */
   readonly token: 'none' | 'fixed' | 'renewable';
   /** Probes the endpoints in this product's protocol. Returns the kind that the answers reveal, or null. */
-  detect(connection: Connection): Promise<ClusterKind | null>;
+  detect(connection: Connection, timeoutMs?: number): Promise<ClusterKind | null>;
   /** Finds the port for clients in the settings of a server. Returns null if they name no TCP port. */
   readListener(settings: ReadonlyMap<string, string>): ClientListener | null;
   /** Loads the function that asks one server about itself. */

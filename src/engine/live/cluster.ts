@@ -52,6 +52,7 @@ export interface StateHash {
 /** A snapshot taken by a running member, and its file as a stream. */
 export interface SnapshotOffer {
   readonly id: string;
+  /** Its address, if the caller may take snapshots but not list the members. */
   readonly member: MemberId;
   /** The name of the member, if it is not its id. */
   readonly memberName?: string;
@@ -74,6 +75,22 @@ export interface FeatureRaising {
   level(options: CallOptions): Promise<{ readonly current: number; readonly supported: number }>;
   /** Resolves once the change is committed. @throws {RefusedError} `old-member`, if a member lacks support. */
   raise(level: number, options: Omit<ChangeOptions, 'expectedIndex'>): Promise<void>;
+}
+
+/** How a member was started, as far as it tells. */
+export interface ServerSetup {
+  readonly member: MemberId;
+  /** The names of the flags on its command line, or null if it does not show them. */
+  readonly flags: readonly string[] | null;
+  /** The top keys that it serves over an earlier API, or null if it does not serve that API. */
+  readonly legacyKeys: readonly string[] | null;
+}
+
+/** A feature of some editions, which moves the votes to servers of a newer version by itself. */
+export interface VoteMigration {
+  /** Null if the servers do not show their edition. */
+  isEnterprise(options: CallOptions): Promise<boolean | null>;
+  isEnabled(options: CallOptions): Promise<boolean>;
 }
 
 /** The space that the database of one member uses. */
@@ -167,6 +184,10 @@ export interface LiveCluster {
   uptimeMs?(member: LiveMember, options: CallOptions): Promise<number | null>;
   /** Absent if members do not report their versions, or enable features one by one. */
   features?(options: CallOptions): Promise<FeatureLevel[]>;
+  /** Absent if members do not tell how they were started. */
+  serverSetups?(options: CallOptions): Promise<ServerSetup[]>;
+  /** Absent if no edition of the product has it. */
+  voteMigration?(): VoteMigration;
   /** Absent if members enable the features of a new version by themselves. */
   raising?(): FeatureRaising;
   /** The active alarms, one sentence each. */

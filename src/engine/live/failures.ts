@@ -8,6 +8,13 @@ export class OutcomeUnknownError extends InspectorError {
   readonly exitCode = EXIT.unreachable;
 }
 
+/** The server is up, and rejects requests because there are too many. */
+export class RateLimitedError extends UnreachableError {}
+
+export function isDenied(error: unknown): error is RefusedError {
+  return error instanceof RefusedError && error.rule === 'not-authorized';
+}
+
 /** Whether the same call may succeed in a moment, because no majority answered or the answer was lost. */
 export function mayPass(error: unknown): boolean {
   return error instanceof UnreachableError || error instanceof OutcomeUnknownError;

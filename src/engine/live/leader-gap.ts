@@ -1,7 +1,7 @@
 import type { MemberId, Term } from '../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../errors.ts';
 import type { LiveCluster } from './cluster.ts';
-import { OutcomeUnknownError, SEE_MEMBERS, unlessUnreachable } from './failures.ts';
+import { OutcomeUnknownError, RateLimitedError, SEE_MEMBERS, unlessUnreachable } from './failures.ts';
 import { memberOf, nameOf, type MemberList, type LeaderView, unknownMember } from './member-list.ts';
 import { commandText } from '../model/command.ts';
 import { type Clock, type WaitOptions, waitUntil } from '../system/wait.ts';
@@ -127,6 +127,8 @@ export async function handOver(
   }
 }
 
+const SLOWEST_PROBE_MS = 2000;
+
 /** Probes the cluster again and again until `stop` is called. `answers` collects the times of the answers. */
 export function startProbing(
   cluster: LiveCluster,
@@ -135,13 +137,17 @@ export function startProbing(
 ): { answers: readonly number[]; stop: () => Promise<void> } {
   const answers: number[] = [];
   let isOver = false;
+  let pauseMs = intervalMs;
   const probing = (async (): Promise<void> => {
     while (!isOver) {
       await cluster.probe({ timeoutMs }).then(
         () => answers.push(nowMs()),
-        () => undefined, // Missing answers are what is being measured.
+        // Missing answers are what is being measured. But the probes must not use up a rate limit.
+        (error: unknown) => {
+          if (error instanceof RateLimitedError) pauseMs = Math.min(2 * pauseMs, SLOWEST_PROBE_MS);
+        },
       );
-      await pause(intervalMs);
+      await pause(pauseMs);
     }
   })();
   const stop = (): Promise<void> => {

@@ -1,8 +1,9 @@
 import type { RuleId } from '../errors.ts';
 import type { CheckLine } from '../model/check-line.ts';
 import type { SnapshotFileReport } from '../model/snapshot-file.ts';
-import { compareVersions, parseVersion } from '../model/version.ts';
+import { compareVersions, majorMinor, releaseOf } from '../model/version.ts';
 import type { LiveCluster } from './cluster.ts';
+import type { MemberList } from './member-list.ts';
 
 export interface VersionStep {
   readonly from: string;
@@ -37,6 +38,8 @@ export interface UpgradeRules {
   readonly stableMs: number;
   /** True if an old leader is stopped without that wait, once it has handed over and the others are healthy. */
   readonly stopsAfterHandover: boolean;
+  /** False if the servers report `2.0.0` for `2.0.0-rc.1` and for `2.0.0+ent` too. */
+  readonly reportsSuffixes: boolean;
   /** The format that `snapshot save` writes. */
   readonly snapshotFormat: SnapshotFileReport['format'];
   /**
@@ -47,7 +50,36 @@ export interface UpgradeRules {
   /** Returns how to roll back an upgrade once `upgraded` of the `members` run the new version. */
   wayBack(step: VersionStep, upgraded: number, members: number): WayBack;
   /** Further checks of a cluster that has a leader, or null if the product needs none. */
-  readonly checkCluster: ((cluster: LiveCluster, step: VersionStep, timeoutMs: number) => Promise<Preflight>) | null;
+  readonly checkCluster: ((upgraded: UpgradedCluster) => Promise<Preflight>) | null;
+}
+
+export interface UpgradedCluster {
+  readonly cluster: LiveCluster;
+  readonly list: MemberList;
+  readonly step: VersionStep;
+  readonly timeoutMs: number;
+}
+
+export const NOTHING_FOUND: Preflight = { checks: [], obstacles: [] };
+
+export function passedCheck(name: string, ok: true | null, detail: string): Preflight {
+  return { checks: [{ name, ok, detail }], obstacles: [] };
+}
+
+export function failedCheck(name: string, obstacle: Obstacle): Preflight {
+  return { checks: [{ name, ok: false, detail: obstacle.message }], obstacles: [obstacle] };
+}
+
+export function joinPreflights(...all: readonly Preflight[]): Preflight {
+  return { checks: all.flatMap(({ checks }) => checks), obstacles: all.flatMap(({ obstacles }) => obstacles) };
+}
+
+/** The releases of a product, and how far one upgrade may go. */
+export interface ReleaseLines {
+  readonly product: string;
+  /** Every `major.minor` that was released, oldest first. */
+  readonly lines: readonly string[];
+  readonly maxSteps: number;
 }
 
 /** Releases that harmed clusters, each with the release to use instead and the harm. */
@@ -59,17 +91,29 @@ export function refuseDowngrade({ from, to }: VersionStep): Obstacle[] {
   return [{ rule: 'version-older', message, hint: 'To go back, restore a snapshot of that version', canLift: false }];
 }
 
-/** Refuses a step to another major version, or over more than `maxMinors` minor versions. */
-export function refuseLongStep(product: string, { from, to }: VersionStep, maxMinors: number): Obstacle[] {
-  const [[major, minor], wanted] = [parseVersion(from) ?? [0, 0], parseVersion(to) ?? [0, 0]];
-  if (wanted[0] === major && wanted[1] - minor <= maxMinors) return [];
-  const pace = maxMinors === 1 ? 'one minor version' : `at most ${maxMinors} minor versions`;
-  const message = `${from} to ${to} skips versions; ${product} is upgraded ${pace} at a time`;
-  return [{ rule: 'version-skipped', message, hint: `Upgrade to ${major}.${minor + maxMinors} first`, canLift: false }];
+/**
+ * Refuses a step over more release lines than the product allows. A line that is not in the list may be newer than this
+ * tool, so the operator can lift that refusal, unless the known lines already make the step too long.
+ */
+export function refuseLongStep({ product, lines, maxSteps }: ReleaseLines, { from, to }: VersionStep): Obstacle[] {
+  const [first, last] = [majorMinor(from), majorMinor(to)];
+  if (compareVersions(first, last) >= 0) return [];
+  const skipped = lines.filter((line) => compareVersions(first, line) < 0 && compareVersions(line, last) < 0);
+  const furthest = skipped[maxSteps - 1];
+  const pace = maxSteps === 1 ? 'one minor version' : `at most ${maxSteps} minor versions`;
+  const rule = 'version-skipped';
+  if (furthest !== undefined) {
+    const message = `${from} to ${to} skips versions; ${product} is upgraded ${pace} at a time`;
+    return [{ rule, message, hint: `Upgrade to ${furthest} first`, canLift: false }];
+  }
+  const unknown = [last, first].find((line) => !lines.includes(line));
+  if (unknown === undefined) return [];
+  const message = `${from} to ${to} may skip versions: this tool knows ${product} up to ${lines.at(-1)}, and no ${unknown}`;
+  return [{ rule, message, hint: 'Check the version, and that its upgrade guide allows this step', canLift: true }];
 }
 
 export function refuseWithdrawn(releases: WithdrawnReleases, { to }: VersionStep): Obstacle[] {
-  const [fixedIn, harm] = releases[to] ?? [];
+  const [fixedIn, harm] = releases[releaseOf(to)] ?? [];
   if (fixedIn === undefined) return [];
   const message = `${to} was withdrawn: ${harm}`;
   return [{ rule: 'bad-release', message, hint: `Use ${fixedIn} or newer`, canLift: true }];

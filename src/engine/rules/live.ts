@@ -127,7 +127,7 @@ export const REQUESTS = {
       remedy: 'Shut it down permanently first.',
     },
     'not-leader': {
-      cause: 'The member is a Vault standby, and only the active node sends snapshots.',
+      cause: 'The member is a Vault standby, and the active node that it names cannot be reached or verified.',
       remedy: 'Name the active node with `--endpoint`.',
     },
     removed: {

@@ -4,8 +4,9 @@ export const UPGRADES = {
   title: 'Upgrades',
   rules: {
     'version-skipped': {
-      cause: 'The upgrade skips versions that the product requires.',
-      remedy: 'First upgrade to the version that the message names.',
+      cause: 'The upgrade skips versions that the product requires, or goes to a release that this tool does not know.',
+      remedy:
+        'First upgrade to the version that the message names. The rule can be lifted only for an unknown release.',
     },
     'version-older': {
       cause: 'The requested version is older than the version that every member runs.',
@@ -24,8 +25,22 @@ export const UPGRADES = {
       remedy: 'Disable authentication during the upgrade.',
     },
     'root-needed': {
-      cause: 'etcd 3.5.28 to 3.5.31 and 3.6.9 to 3.6.11 show their state only to the root role, which this user lacks.',
-      remedy: 'Set another user in `ETCDCTL_USER`, or use a newer release.',
+      cause:
+        'This release of etcd keeps its status or the transfer of the leadership for the root role, which this user lacks.',
+      remedy: 'Set a user with that role in `ETCDCTL_USER`.',
+    },
+    'v2-data': {
+      cause: 'The v2 store of etcd holds keys, on which etcd 3.6 does not start.',
+      remedy: 'Copy the keys that are still needed to the v3 store, and remove them from the v2 store.',
+    },
+    'flag-removed': {
+      cause: 'A member runs with a flag that the new version does not have.',
+      remedy: 'Remove the flag first. Lift the rule if the restart changes the flags too.',
+    },
+    'upgrade-migration': {
+      cause:
+        'Autopilot of an Enterprise edition moves the votes by version, which can cost an upgrade in place its quorum.',
+      remedy: 'Disable the upgrade migration with the command that the message names.',
     },
     'snapshot-unfit': {
       cause: '`--snapshot` names a file that is damaged or belongs to another cluster.',

@@ -15,5 +15,13 @@ export const OVERRIDES = {
   'recover undo': ['data-moved-on'],
   'snapshot restore': ['unverified-snapshot'],
   'leader stepdown': ['target-lagging'],
-  'upgrade plan': ['patch-too-old', 'bad-release', 'state-differs'],
+  'upgrade plan': [
+    'patch-too-old',
+    'bad-release',
+    'state-differs',
+    'version-skipped',
+    'v2-data',
+    'flag-removed',
+    'upgrade-migration',
+  ],
 } as const satisfies Readonly<Record<string, readonly RuleId[]>>;

@@ -114,6 +114,11 @@ export class HttpClient {
     return this.send(real, { ...request, signal }, await this.routed(real, signal));
   }
 
+  /** Returns the URL with `https://` if its `http://` was a guess that an earlier request has shown to be wrong. */
+  urlInUse(base: string): string {
+    return this.isTlsAt.get(base) === true ? base.replace('http:', 'https:') : base;
+  }
+
   /** Returns the options that send a request by the route, and still check the certificate of its real target. */
   private async routed(url: string, signal: AbortSignal): Promise<https.RequestOptions> {
     const { route, serverName, headers } = this.options;

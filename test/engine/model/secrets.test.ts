@@ -20,6 +20,14 @@ describe('secrets in text that is kept', () => {
     ['consul members -token=abc; true', 'consul members -token=<hidden>; true'],
     ['VAULT_TOKEN=hvs.abc vault status', 'VAULT_TOKEN=<hidden> vault status'],
     ['vault operator unseal -address=https://v1 a2V5', 'vault operator unseal -address=https://v1 <hidden>'],
+    ['vault login abc && vault status', 'vault login <hidden> && vault status'],
+    ['bao login -no-print -address https://v1 "abc"', 'bao login -no-print -address https://v1 <hidden>'],
+    [
+      'vault login -method=userpass username=ops password=pw',
+      'vault login -method=userpass username=ops password=<hidden>',
+    ],
+    [`echo hvs.${'a'.repeat(24)} | vault login -`, 'echo <hidden> | vault login -'],
+    ['CONSUL_HTTP_AUTH=ops:pw consul members', 'CONSUL_HTTP_AUTH=ops:<hidden> consul members'],
     ['curl -H "X-Vault-Token: abc" x', 'curl -H "X-Vault-Token: <hidden>" x'],
     ['curl -H "Authorization: Bearer abc" x', 'curl -H "Authorization: Bearer <hidden>" x'],
   ] as const;
@@ -35,6 +43,7 @@ describe('secrets in text that is kept', () => {
       'n1=ops@etcd-1:/var/lib/etcd',
       'https://a:8200/v1/ops@example.org',
       '--token-file /etc/token',
+      'vault login -method oidc role=ops; vault login "$TOKEN"',
       'VAULT_TOKEN="$(cat token)" vault status -token=$TOKEN',
       'etcdctl --user "root:$PASSWORD" --user root:$PASSWORD --user root:"$PASSWORD"',
       'ssh -u ops; journalctl -u etcd',

@@ -65,6 +65,7 @@ const product: Product = {
   upgrade: {
     stableMs: 1500,
     stopsAfterHandover: false,
+    reportsSuffixes: true,
     snapshotFormat: 'native',
     checkVersionChange: refuseDowngrade,
     wayBack: ({ from }) => openWayBack(`open: install ${from} again and restart, at any time`),

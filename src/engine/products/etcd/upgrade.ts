@@ -1,7 +1,14 @@
-import { RefusedError } from '../../errors.ts';
-import type { LiveCluster } from '../../live/cluster.ts';
+import type { LiveCluster, ServerSetup } from '../../live/cluster.ts';
+import { isDenied } from '../../live/failures.ts';
+import { nameOf } from '../../live/member-list.ts';
 import {
   closedWayBack,
+  failedCheck,
+  joinPreflights,
+  NOTHING_FOUND,
+  passedCheck,
+  type ReleaseLines,
+  type UpgradedCluster,
   type Obstacle,
   openWayBack,
   type Preflight,
@@ -13,7 +20,13 @@ import {
   type WayBack,
   type WithdrawnReleases,
 } from '../../live/upgrade-rules.ts';
-import { compareVersions, isVersionBetween, majorMinor, parseVersion } from '../../model/version.ts';
+import { compareVersions, isVersionBetween, majorMinor } from '../../model/version.ts';
+
+const RELEASES: ReleaseLines = {
+  product: 'etcd',
+  lines: '2.3 3.0 3.1 3.2 3.3 3.4 3.5 3.6 3.7'.split(' '),
+  maxSteps: 1,
+};
 
 const WITHDRAWN: WithdrawnReleases = {
   '3.5.0': ['3.5.3', 'it can lose consistency after a crash'],
@@ -29,23 +42,46 @@ const REQUIRED_PATCH: Readonly<Record<string, readonly [patch: string, reason: s
 
 /** With authentication on, these releases report a member's status only to users with the root role. */
 const STATUS_NEEDS_ROOT = [
+  ['3.4.42', '3.4.45'],
   ['3.5.28', '3.5.31'],
-  ['3.6.9', '3.6.11'],
+  ['3.6.0', '3.6.11'],
 ] as const;
+
+/** The first release of each line that lets only the root role move the leader. Later lines do so from the start. */
+const TRANSFER_NEEDS_ROOT: Readonly<Record<string, string>> = { '3.4': '3.4.42', '3.5': '3.5.28' };
+
+/** The flags with which a line no longer starts. */
+const REMOVED_FLAGS: Readonly<Record<string, { readonly names: RegExp; readonly all: string }>> = {
+  '3.4': { names: /^(?:peer-)?ca-file$/, all: '--ca-file and --peer-ca-file' },
+  '3.5': { names: /^(?:debug|log-output|log-package-levels)$/, all: '--debug, --log-output and --log-package-levels' },
+  '3.6': {
+    names: /^(?:enable-v2|experimental-enable-v2v3|proxy(?:-.*)?)$/,
+    all: '--enable-v2, --experimental-enable-v2v3 and --proxy*',
+  },
+  '3.7': {
+    names: /^(?:experimental-.*|discovery(?:-proxy)?)$/,
+    all: '--experimental-*, --discovery and --discovery-proxy',
+  },
+};
+
+/** The first line that does not start on keys in the v2 store. */
+const WITHOUT_V2 = '3.6';
+const SHOWN_KEYS = 3;
 
 export const upgrade: UpgradeRules = {
   // etcd itself counts a member as active once it has been connected for 5 s.
   stableMs: 5000,
   stopsAfterHandover: false,
+  reportsSuffixes: true,
   snapshotFormat: 'etcd-db',
   checkVersionChange: (step, worksAs) => [
     ...judgeDowngrade(step, worksAs),
-    ...refuseLongStep('etcd', step, 1),
+    ...refuseLongStep(RELEASES, step),
     ...refuseOldPatch(step),
     ...refuseWithdrawn(WITHDRAWN, step),
   ],
   wayBack,
-  checkCluster: checkAuthentication,
+  checkCluster: async (upgraded) => joinPreflights(await checkAuthentication(upgraded), await checkSetups(upgraded)),
 };
 
 /**
@@ -53,8 +89,8 @@ export const upgrade: UpgradeRules = {
  * to the older format, and then the servers are replaced one by one.
  */
 function canDowngrade(from: string, to: string): boolean {
-  const [old, [major, minor]] = [parseVersion(to) ?? [0, 0], parseVersion(from) ?? [0, 0]];
-  return old[0] === major && old[1] === minor - 1 && compareVersions(from, '3.6.0') >= 0;
+  const before = RELEASES.lines.findLast((line) => compareVersions(line, majorMinor(from)) < 0);
+  return before === majorMinor(to) && compareVersions(majorMinor(from), '3.6') >= 0;
 }
 
 function judgeDowngrade({ from, to }: VersionStep, worksAs: string | null): Obstacle[] {
@@ -85,32 +121,83 @@ function wayBack({ from, to }: VersionStep, upgraded: number, members: number): 
     : closedWayBack(`closed: the cluster runs ${wanted}; only a snapshot from before brings ${old} back`);
 }
 
-async function checkAuthentication(cluster: LiveCluster, step: VersionStep, timeoutMs: number): Promise<Preflight> {
+function transferNeedsRoot(version: string): boolean {
+  return compareVersions(version, TRANSFER_NEEDS_ROOT[majorMinor(version)] ?? '3.6.0-alpha') >= 0;
+}
+
+/** Says why the upgrade needs the root role if authentication is on, or returns null. */
+function whyRoot({ list: { members }, step: { to } }: UpgradedCluster): string | null {
+  if (STATUS_NEEDS_ROOT.some(([first, last]) => isVersionBetween(to, first, last)))
+    return `etcd ${to} reports the status of its members only to users with the root role`;
+  const voters = members.filter(({ role }) => role === 'voter').flatMap(({ version }) => version ?? []);
+  // Only a member that is still to be restarted has to hand over.
+  const left = voters.some((version) => version !== to) ? voters.filter((version) => version !== to) : voters;
+  const strict = voters.length > 1 ? left.find(transferNeedsRoot) : undefined;
+  return strict === undefined ? null : `etcd ${strict} lets only users with the root role move the leader`;
+}
+
+async function checkAuthentication(upgraded: UpgradedCluster): Promise<Preflight> {
+  const { cluster, step, timeoutMs } = upgraded;
   const changesUserEntries = majorMinor(step.from) === '3.4' && majorMinor(step.to) === '3.5';
-  const needsRoot = STATUS_NEEDS_ROOT.some(([first, last]) => isVersionBetween(step.to, first, last));
-  const hasAuth = changesUserEntries || needsRoot ? await cluster.hasUsers?.({ timeoutMs }) : undefined;
-  const failed = (name: string, rule: Obstacle['rule'], message: string, hint: string): Preflight => ({
-    checks: [{ name, ok: false, detail: message }],
-    obstacles: [{ rule, hint, message, canLift: false }],
-  });
-  if (changesUserEntries && hasAuth === false)
-    return { checks: [{ name: 'auth', ok: true, detail: 'authentication is off' }], obstacles: [] };
+  const message = whyRoot(upgraded);
+  const hasAuth = changesUserEntries || message !== null ? await cluster.hasUsers?.({ timeoutMs }) : undefined;
+  if (changesUserEntries && hasAuth === false) return passedCheck('auth', true, 'authentication is off');
   if (changesUserEntries && hasAuth === true)
-    return failed(
-      'auth',
-      'auth-on',
-      'authentication is on',
-      'From 3.4 to 3.5 the entries for users changed, and old members read new ones wrongly. ' +
+    return failedCheck('auth', {
+      rule: 'auth-on',
+      message: 'authentication is on',
+      hint:
+        'From 3.4 to 3.5 the entries for users changed, and old members read new ones wrongly. ' +
         'Switch it off for the upgrade: etcdctl auth disable',
-    );
-  if (hasAuth === true && !(await isRoot(cluster, timeoutMs)))
-    return failed(
-      'user',
-      'root-needed',
-      `etcd ${step.to} reports the status of its members only to users with the root role`,
-      'Without that role, the upgrade cannot see a member come back. Use a user who has it: ETCDCTL_USER=<name>:<password>',
-    );
-  return { checks: [], obstacles: [] };
+      canLift: false,
+    });
+  if (message === null || hasAuth !== true || (await isRoot(cluster, timeoutMs))) return NOTHING_FOUND;
+  const hint =
+    'Without that role, the upgrade would stop half-way. Use a user who has it: ETCDCTL_USER=<name>:<password>';
+  return failedCheck('user', { rule: 'root-needed', message, hint, canLift: false });
+}
+
+/** Looks for what would keep a member from starting in the next line. */
+async function checkSetups({ cluster, list, step: { from, to }, timeoutMs }: UpgradedCluster): Promise<Preflight> {
+  const line = majorMinor(to);
+  const removed = REMOVED_FLAGS[line];
+  if (removed === undefined || compareVersions(majorMinor(from), line) >= 0) return NOTHING_FOUND;
+  const old = list.members.filter(({ version }) => majorMinor(version ?? from) !== line).map(({ id }) => id);
+  const setups = ((await cluster.serverSetups?.({ timeoutMs })) ?? []).filter(({ member }) => old.includes(member));
+  const stale = setups.flatMap(({ member, flags, legacyKeys }) => {
+    const used = new Set([...(flags ?? []), ...(legacyKeys === null ? [] : ['enable-v2'])]);
+    const gone = [...used].filter((name) => removed.names.test(name)).map((name) => `--${name}`);
+    return gone.length === 0 ? [] : [`${nameOf(list, member)} runs with ${gone.join(', ')}`];
+  });
+  const isRead = setups.filter(({ flags }) => flags !== null).length === old.length;
+  const unread = isRead ? 'no command line has them; variables and files were not checked' : 'not checked';
+  const flags =
+    stale.length === 0
+      ? passedCheck('flags', null, `${line} does not start with ${removed.all}: ${unread}`)
+      : failedCheck('flags', {
+          rule: 'flag-removed',
+          message: `${stale.join('; ')}, which etcd ${line} does not have`,
+          hint: 'Take that out of the settings of each member, and restart it',
+          canLift: true,
+        });
+  return joinPreflights(line === WITHOUT_V2 ? checkV2Store(setups) : NOTHING_FOUND, flags);
+}
+
+function checkV2Store(setups: readonly ServerSetup[]): Preflight {
+  const keys = [...new Set(setups.flatMap(({ legacyKeys }) => legacyKeys ?? []))].toSorted();
+  const check = 'on each member, while it is stopped: etcdutl check v2store --data-dir <directory>';
+  // The API leaves out hidden keys and the users of v2, so an empty listing proves nothing either.
+  if (keys.length === 0)
+    return passedCheck('v2 store', null, `not checked: ${WITHOUT_V2} does not start on v2 keys. Run ${check}`);
+  const more = keys.length > SHOWN_KEYS ? ` and ${keys.length - SHOWN_KEYS} more` : '';
+  return failedCheck('v2 store', {
+    rule: 'v2-data',
+    message: `the v2 store holds ${keys.slice(0, SHOWN_KEYS).join(', ')}${more}, and etcd ${WITHOUT_V2} does not start on v2 keys`,
+    hint:
+      'Copy what is still needed to the v3 store, and remove each key: ETCDCTL_API=2 etcdctl rm --recursive <key>. ' +
+      `Then run ${check}`,
+    canLift: true,
+  });
 }
 
 /** In every release, only users with the root role may ask for the hashes of the data. */
@@ -119,7 +206,7 @@ async function isRoot(cluster: LiveCluster, timeoutMs: number): Promise<boolean>
     await cluster.stateHashes?.(null, { timeoutMs });
     return true;
   } catch (error) {
-    if (error instanceof RefusedError && error.rule === 'not-authorized') return false;
+    if (isDenied(error)) return false;
     throw error;
   }
 }

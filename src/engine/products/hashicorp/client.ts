@@ -11,7 +11,8 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
     usesPeerAddress: false,
     needsMutualTls: false,
     token: 'fixed',
-    detect: async (connection) => (await import('./live/api.ts')).detectOverHttp(kind, connection),
+    detect: async (connection, timeoutMs) =>
+      (await import('./live/api.ts')).detectOverHttp(kind, connection, timeoutMs),
     readListener: readListener[kind],
     loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askHashicorpEndpoint.bind(null, kind),
     loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters.bind(null, kind),

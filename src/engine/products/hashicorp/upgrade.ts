@@ -1,5 +1,14 @@
+import { InspectorError } from '../../errors.ts';
+import { isDenied, mayPass } from '../../live/failures.ts';
 import {
   closedWayBack,
+  failedCheck,
+  NOTHING_FOUND,
+  passedCheck,
+  type Obstacle,
+  type Preflight,
+  type ReleaseLines,
+  type UpgradedCluster,
   openWayBack,
   refuseDowngrade,
   refuseLongStep,
@@ -8,8 +17,26 @@ import {
   type VersionStep,
   type WithdrawnReleases,
 } from '../../live/upgrade-rules.ts';
-import { isVersionBetween } from '../../model/version.ts';
+import { isVersionBetween, majorMinor, releaseOf } from '../../model/version.ts';
 import type { HashicorpKind } from './live/api.ts';
+
+const CONSUL: ReleaseLines = {
+  product: 'consul',
+  lines:
+    '0.7 0.8 0.9 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 1.12 1.13 1.14 1.15 1.16 1.17 1.18 1.19 1.20 1.21 1.22 2.0'.split(
+      ' ',
+    ),
+  maxSteps: 2,
+};
+
+const NOMAD: ReleaseLines = {
+  product: 'nomad',
+  lines: '0.8 0.9 0.10 0.11 0.12 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 2.0'.split(' '),
+  maxSteps: 2,
+};
+
+/** Consul Enterprise may go from each long-term line to the next. */
+const CONSUL_LONG_TERM: Readonly<Record<string, string>> = { '1.15': '1.18', '1.18': '1.21' };
 
 /** Larger version jumps that Consul's upgrade guide documents: the first and last source version, and the target. */
 const CONSUL_LONG_STEPS = [
@@ -31,7 +58,10 @@ const NOMAD_WITHDRAWN: WithdrawnReleases = {
   '1.9.2': ['1.9.3', 'it could drop all state'],
 };
 
-const CONSUL_AND_NOMAD: Omit<UpgradeRules, 'snapshotFormat' | 'checkVersionChange'> = {
+const CONSUL_AND_NOMAD: Omit<
+  UpgradeRules,
+  'snapshotFormat' | 'checkVersionChange' | 'reportsSuffixes' | 'checkCluster'
+> = {
   // Matches the time that Autopilot waits before it considers a server stable.
   stableMs: 10_000,
   // An old server receives what the new leader writes, and older releases crash on entries that they do not know.
@@ -40,25 +70,28 @@ const CONSUL_AND_NOMAD: Omit<UpgradeRules, 'snapshotFormat' | 'checkVersionChang
     openWayBack(
       upgraded === 0 ? 'open: nothing was upgraded yet' : 'not promised by the product: keep a snapshot from before',
     ),
-  checkCluster: null,
 };
 
 export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
   consul: {
     ...CONSUL_AND_NOMAD,
+    reportsSuffixes: false,
+    checkCluster: checkMigration('consul operator autopilot'),
     snapshotFormat: 'consul-archive',
     checkVersionChange: (step) => [
       ...refuseDowngrade(step),
-      ...(isDocumentedLongStep(step) ? [] : refuseLongStep('consul', step, 2)),
+      ...judgeConsulStep(step),
       ...refuseWithdrawn(CONSUL_WITHDRAWN, step),
     ],
   },
   nomad: {
     ...CONSUL_AND_NOMAD,
+    reportsSuffixes: true,
+    checkCluster: checkMigration('nomad operator autopilot'),
     snapshotFormat: 'nomad-archive',
     checkVersionChange: (step) => [
       ...refuseDowngrade(step),
-      ...refuseLongStep('nomad', step, 2),
+      ...refuseLongStep(NOMAD, step),
       ...refuseWithdrawn(NOMAD_WITHDRAWN, step),
     ],
   },
@@ -66,16 +99,60 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
     // Vault still reports a node as healthy for a little over 10 s after it has stopped or was sealed.
     stableMs: 15_000,
     stopsAfterHandover: false,
+    reportsSuffixes: false,
     snapshotFormat: 'vault-archive',
     checkVersionChange: refuseDowngrade,
     wayBack: ({ from }, upgraded) =>
       upgraded === 0
         ? openWayBack(`open until an upgraded node is active: install ${from} again and restart`)
         : closedWayBack('closed once an upgraded node was active: then only a snapshot from before helps'),
-    checkCluster: null,
+    checkCluster: checkMigration('vault operator raft autopilot'),
   },
 };
 
-function isDocumentedLongStep({ from, to }: VersionStep): boolean {
-  return CONSUL_LONG_STEPS.some(([first, last, target]) => target === to && isVersionBetween(from, first, last));
+function isEnterprise(version: string): boolean {
+  return /\+ent\b/.test(version);
+}
+
+function judgeConsulStep({ from, to }: VersionStep): Obstacle[] {
+  if (
+    CONSUL_LONG_STEPS.some(([first, last, target]) => target === releaseOf(to) && isVersionBetween(from, first, last))
+  )
+    return [];
+  const obstacles = refuseLongStep(CONSUL, { from, to });
+  if (CONSUL_LONG_TERM[majorMinor(from)] !== majorMinor(to)) return obstacles;
+  if (isEnterprise(to)) return [];
+  return obstacles.map((each) => ({
+    ...each,
+    hint: `${each.hint}. Consul Enterprise may take this step: --to ${to}+ent`,
+  }));
+}
+
+/**
+ * In the Enterprise editions, autopilot withholds the vote from servers of a newer version until there are enough of
+ * them to replace the old ones. An upgrade in place never has that many.
+ */
+function checkMigration(autopilot: string): (upgraded: UpgradedCluster) => Promise<Preflight> {
+  const refuse = (message: string, hint: string): Preflight =>
+    failedCheck('autopilot', { rule: 'upgrade-migration', message, hint, canLift: true });
+  const disable = `${autopilot} set-config -disable-upgrade-migration=true`;
+  return async ({ cluster, step: { from, to }, timeoutMs }) => {
+    const migration = cluster.voteMigration?.();
+    if (migration === undefined || releaseOf(from) === releaseOf(to)) return NOTHING_FOUND;
+    const isKnown = isEnterprise(from) || (await migration.isEnterprise({ timeoutMs }));
+    if (!(isKnown ?? isEnterprise(to))) return NOTHING_FOUND;
+    try {
+      if (!(await migration.isEnabled({ timeoutMs })))
+        return passedCheck('autopilot', true, 'upgrade migration is off');
+    } catch (error) {
+      if (!(error instanceof InspectorError) || mayPass(error)) throw error;
+      const message = `it is not known whether upgrade migration is off (${error.message})`;
+      if (isDenied(error)) return refuse(message, error.hint);
+      return isKnown === true ? refuse(message, `Switch it off: ${disable}`) : passedCheck('autopilot', null, message);
+    }
+    return refuse(
+      'automated upgrade migration is on, so an upgrade in place can lose the quorum',
+      `Switch it off for the upgrade: ${disable}`,
+    );
+  };
 }

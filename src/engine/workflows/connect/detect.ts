@@ -1,11 +1,14 @@
 import { UsageError } from '../../errors.ts';
+import { DETECT_MS } from '../../live/client-conventions.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { Connection } from '../../live/connection.ts';
 import { isPortOpen } from '../../live/probes.ts';
 import { PREFERRED_KIND, PRODUCTS } from '../../products/index.ts';
 import { addressOf, splitAddress } from '../../system/route.ts';
+import { hasTimeLimit, withinTimeLimit } from '../../system/time-limit.ts';
 
 const LOCAL_CONNECT_MS = 500;
+const SLOW_DETECT_MS = 10_000;
 
 /**
  * Finds out which product runs at the endpoints. The first probe that identifies one wins. Returns null if none does.
@@ -15,15 +18,23 @@ export async function detectKind(
   connection: Connection,
   own: (kind: ClusterKind) => Connection | null = () => null,
 ): Promise<ClusterKind | null> {
-  const probes = PRODUCTS.flatMap(({ name, client }) =>
-    [connection, own(name) ?? []].flat().map(async (each) => {
-      const kind = await client.detect(each);
-      if (kind === null) throw new Error(`not ${name}`);
-      return kind;
-    }),
-  );
-  const hasUrl = connection.endpoints.some((endpoint) => /^https?:\/\//i.test(endpoint));
-  return Promise.any(probes).catch(() => kindOfPorts(connection) ?? (hasUrl ? PREFERRED_KIND : null));
+  const probe = (timeoutMs: number): Promise<ClusterKind | null> => {
+    const probes = PRODUCTS.flatMap(({ name, client }) =>
+      [connection, own(name) ?? []].flat().map(async (each) => {
+        const kind = await client.detect(each, timeoutMs);
+        if (kind === null) throw new Error(`not ${name}`);
+        return kind;
+      }),
+    );
+    return Promise.any(probes).catch(() => null);
+  };
+  const startedAt = performance.now();
+  const kind = (await probe(DETECT_MS)) ?? kindOfPorts(connection);
+  if (kind !== null || !connection.endpoints.some((endpoint) => /^https?:\/\//i.test(endpoint))) return kind;
+  // A slow server gets a part of the time that the operator has given.
+  const longerMs = hasTimeLimit() ? withinTimeLimit(3 * SLOW_DETECT_MS) / 3 : 0;
+  const wasSlow = performance.now() - startedAt >= DETECT_MS * 0.9;
+  return (wasSlow && longerMs > DETECT_MS ? await probe(longerMs) : null) ?? PREFERRED_KIND;
 }
 
 /** If no server says what it is, as in an outage, its default port is the best guess. */

@@ -1,6 +1,7 @@
 import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { commandText } from '../../model/command.ts';
+import { isDenied } from '../../live/failures.ts';
+import { commandText, type ConnectionFlags } from '../../model/command.ts';
 
 const KEY = 'raft-inspector/upgrade';
 const ASK_MS = 5000;
@@ -22,6 +23,7 @@ export async function claimCluster(
   planId: string,
   place?: string,
   limitMs = ASK_MS,
+  connection: ConnectionFlags = {},
 ): Promise<void> {
   const timeoutMs = Math.min(limitMs, ASK_MS);
   const [key, own] = [Buffer.from(KEY), claimValue(planId, place)];
@@ -34,13 +36,13 @@ export async function claimCluster(
       throw new RefusedError(
         'upgrade-running',
         `this upgrade is already run with a copy of its plan: ${elsewhere}`,
-        `Continue there. If that run is over: ${commandText('kv delete', [KEY])}`,
+        `Continue there. If that run is over: ${commandText('kv delete', [KEY], connection)}`,
       );
     if (!own.equals(holder))
       throw new RefusedError(
         'upgrade-running',
         `another upgrade of this cluster is under way: plan ${holder.toString()}`,
-        `Wait for it, or end it with upgrade abort. If that plan is lost: ${commandText('kv delete', [KEY])}`,
+        `Wait for it, or end it with upgrade abort. If that plan is lost: ${commandText('kv delete', [KEY], connection)}`,
       );
   } catch (error) {
     if (!isKvUnavailable(error)) throw error;
@@ -85,5 +87,5 @@ export async function readClaim(cluster: LiveCluster, timeoutMs: number): Promis
 }
 
 function isKvUnavailable(error: unknown): boolean {
-  return error instanceof UsageError || (error instanceof RefusedError && error.rule === 'not-authorized');
+  return error instanceof UsageError || isDenied(error);
 }

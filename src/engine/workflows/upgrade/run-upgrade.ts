@@ -35,7 +35,7 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
   const { mostMembers = Infinity } = run;
   let isJudged = false;
   // The claim fails while there is no leader. The loop waits for one, and claims again before the first restart.
-  await claimCluster(cluster, plan.planId, run.journal.place, run.settleMs).catch((error: unknown) => {
+  await claimCluster(cluster, plan.planId, run.journal.place, run.settleMs, run.connection).catch((error: unknown) => {
     if (!mayPass(error)) throw error;
   });
   for (;;) {
@@ -51,7 +51,7 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     const [next] = rest;
     if (next === undefined || list.members.length - rest.length >= mostMembers) return;
     if (!isJudged) {
-      await repeatPreflight(cluster, plan, list);
+      await retry(() => repeatPreflight(upgrade, list), { timeoutMs: run.settleMs, clock: run, retryOn: mayPass });
       await checkServices(plan, list, events, run);
     }
     isJudged = true;
@@ -70,7 +70,7 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
       list = await waitUntilStable(upgrade, 'hand-over');
     // The leader may just have changed, so transient errors are retried.
     const wait = { timeoutMs: run.settleMs, clock: run, retryOn: mayPass };
-    await retry(() => claimCluster(cluster, plan.planId, run.journal.place), wait);
+    await retry(() => claimCluster(cluster, plan.planId, run.journal.place, ASK_MS, run.connection), wait);
     await restart(upgrade, memberOf(list, next.id) ?? next, list);
     if (run.oneStep || list.members.length - rest.length + 1 >= mostMembers) return;
   }
@@ -153,10 +153,12 @@ async function finishRestart(upgrade: Upgrade, member: LiveMember, name: string)
 }
 
 /** The plan may have been edited, and may be days old. @throws {RefusedError} */
-async function repeatPreflight(cluster: LiveCluster, plan: UpgradePlan, list: MemberList): Promise<void> {
-  const { obstacles } = await preflight(cluster, list, plan.to, ASK_MS);
+async function repeatPreflight({ cluster, plan, run }: Upgrade, list: MemberList): Promise<void> {
+  const { obstacles } = await preflight(cluster, list, plan.to, ASK_MS, run.connection);
   const obstacle = obstacles.find(({ rule, canLift }) => !canLift || !plan.overrides.includes(rule));
-  if (obstacle !== undefined) throw new RefusedError(obstacle.rule, obstacle.message, obstacle.hint);
+  if (obstacle === undefined) return;
+  const lift = obstacle.canLift ? `. To do it anyway, plan again with --override ${obstacle.rule}` : '';
+  throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
 }
 
 /** Moves the leadership to a member in the new version, once, where the product allows it. */

@@ -84,7 +84,7 @@ async function checkProgram(
   if (program === null) return;
   const words = [...program, ...kindNamed(product.name).installation.versionArguments];
   const { code, stdout, stderr } = await host.run('cd / && exec "$@"', words, { timeoutMs: VERSION_MS });
-  const version = code === 0 ? /\d+\.\d+\.\d+/.exec(stdout)?.[0] : undefined;
+  const version = code === 0 ? /\d+\.\d+\.\d+(?:-[\w.]+)?/.exec(stdout)?.[0] : undefined;
   if (version !== undefined && compareVersions(version, to) === 0) return;
   const said = stderr.trim().split('\n')[0] || `exit ${code}`;
   const problem = version === undefined ? `does not tell its version (${said})` : `is version ${version}, not ${to}`;

@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { InspectorError, UsageError } from '../../errors.ts';
+import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { clusterChecks, compareStates } from '../../live/cluster-checks.ts';
 import { type LiveMember, type MemberList, nameOf, memberOf } from '../../live/member-list.ts';
-import type { Obstacle, Preflight } from '../../live/upgrade-rules.ts';
+import { joinPreflights, NOTHING_FOUND, type Obstacle, passedCheck, type Preflight } from '../../live/upgrade-rules.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { commandText, helpText } from '../../model/command.ts';
+import { commandText, type ConnectionFlags, helpText } from '../../model/command.ts';
 import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readClaim } from './claim.ts';
-import { checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
+import { asPlanned, checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
 
 const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
 
@@ -84,21 +84,28 @@ export function wantedVersion(list: MemberList, to: string): string {
 type Refusal = Pick<Obstacle, 'rule' | 'hint'>;
 
 /** The refusal for each failed check of the cluster. */
-const OBSTACLES: Readonly<Record<string, Refusal>> = {
-  leader: { rule: 'no-leader', hint: `Bring up a majority of the voters first: ${commandText('member list')}` },
+const refusals = (connection: ConnectionFlags): Readonly<Record<string, Refusal>> => ({
+  leader: {
+    rule: 'no-leader',
+    hint: `Bring up a majority of the voters first: ${commandText('member list', [], connection)}`,
+  },
   members: {
     rule: 'member-down',
     hint: 'An upgrade stops one member at a time, so first start or replace the members that are down',
   },
-  alarms: { rule: 'alarm', hint: `End the alarm first: ${commandText('doctor')}` },
-};
+  alarms: { rule: 'alarm', hint: `End the alarm first: ${commandText('doctor', [], connection)}` },
+});
 
-/** Checks that the cluster can do without each of its members in turn. */
+/**
+ * Checks that the cluster can do without each of its members in turn.
+ * @param connection The flags for the commands in hints.
+ */
 export async function preflight(
   cluster: LiveCluster,
   list: MemberList,
   to: string,
   timeoutMs: number,
+  connection: ConnectionFlags = {},
 ): Promise<Preflight> {
   const { checkCluster } = upgradeRules(cluster.kind);
   const checks: CheckLine[] = [];
@@ -107,12 +114,13 @@ export async function preflight(
     checks.push({ name, ok, detail });
     if (ok === false && obstacle !== undefined) obstacles.push({ ...obstacle, message: detail, canLift: false });
   };
-  const from = sortedVersions(list)[0] ?? to;
+  const versions = sortedVersions(list).map((version) => asPlanned(cluster.kind, version, to));
+  const from = versions[0] ?? to;
   const worksAs = compareVersions(to, from) < 0 ? await newestInUse(cluster, list, timeoutMs) : null;
   const steps = checkVersionChange(cluster.kind, from, to, worksAs);
   obstacles.push(...steps);
-  addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(list, from, to));
-  for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, OBSTACLES[name]);
+  addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(versions, from, to));
+  for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, refusals(connection)[name]);
   const claim = await readClaim(cluster, timeoutMs);
   if (claim !== null)
     addCheck(
@@ -122,8 +130,19 @@ export async function preflight(
     );
   // A cluster without a leader cannot answer, and is refused anyway.
   if (checkCluster === null || list.leader === null) return { checks, obstacles };
-  const more = await checkCluster(cluster, { from, to }, timeoutMs);
-  return { checks: [...checks, ...more.checks], obstacles: [...obstacles, ...more.obstacles] };
+  return joinPreflights({ checks, obstacles }, await checkCluster({ cluster, list, step: { from, to }, timeoutMs }));
+}
+
+/** A plan may be made with fewer rights than its run needs, so this only warns. The run refuses before it stops a member. */
+export async function checkRights(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<Preflight> {
+  try {
+    if (list.leader !== null) await cluster.checkMayOperate?.({ timeoutMs });
+    return NOTHING_FOUND;
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    const detail = error instanceof RefusedError ? `too few for upgrade run (${error.reason}). ${error.hint}` : null;
+    return passedCheck('rights', null, detail ?? `not checked: ${error.message}`);
+  }
 }
 
 /** The newest version that any member operates at, or null unless all of them report it. */
@@ -141,15 +160,14 @@ async function newestInUse(cluster: LiveCluster, list: MemberList, timeoutMs: nu
  */
 export async function compareData(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<Preflight> {
   const isMixed = new Set(list.members.map(({ version }) => version)).size > 1;
-  const nothing = { checks: [], obstacles: [] };
-  if (cluster.stateHashes === undefined || isMixed || list.leader === null) return nothing;
+  if (cluster.stateHashes === undefined || isMixed || list.leader === null) return NOTHING_FOUND;
   const hashes = await cluster.stateHashes(null, { timeoutMs }).catch((error: unknown) => {
     if (!(error instanceof InspectorError)) throw error;
     return error; // not permitted, or not in time
   });
   if (hashes instanceof InspectorError)
     return { checks: [{ name: 'state', ok: null, detail: `not checked: ${hashes.message}` }], obstacles: [] };
-  if (hashes.length < 2) return nothing;
+  if (hashes.length < 2) return NOTHING_FOUND;
   const { verdict, detail } = compareStates(list, hashes);
   const hint = `Replace the member that differs from the others first: ${helpText('member replace')}`;
   return {
@@ -158,16 +176,16 @@ export async function compareData(cluster: LiveCluster, list: MemberList, timeou
   };
 }
 
-function describeStep({ members }: MemberList, from: string, to: string): string {
+function describeStep(versions: readonly string[], from: string, to: string): string {
   if (compareVersions(from, to) !== 0) return `${from} to ${to} is one step`;
-  const isSame = members.every(({ version }) => version === null || version === to);
+  const isSame = versions.every((version) => version === to);
   return isSame ? `all run ${to} already, and are restarted in it` : `some still run ${to}: the others go back to it`;
 }
 
 export type PlanFacts = Omit<UpgradePlan, 'format' | 'clusterId' | 'from' | 'members' | 'wayBack'>;
 
 export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, to, ...facts }: PlanFacts): UpgradePlan {
-  const versions = sortedVersions(list);
+  const versions = sortedVersions(list).map((version) => asPlanned(kind, version, to));
   // When a half-finished upgrade is reverted, `from` is the newer version.
   const from =
     versions.find((version) => compareVersions(version, to) !== 0) ?? versions.find((version) => version !== to) ?? to;

@@ -1,5 +1,6 @@
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
+import type { ConnectionFlags } from '../../model/command.ts';
 import type { UpgradeJournal } from './upgrade-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { EarlierMoment, Presence } from './watch-presence.ts';
@@ -21,6 +22,8 @@ export interface ServiceRestarts {
 
 export interface UpgradeRun extends Clock {
   readonly journal: UpgradeJournal;
+  /** The flags for the commands in hints. */
+  readonly connection?: ConnectionFlags;
   /** The timeouts for a member to come back, and for the cluster to become stable. */
   readonly restartMs: number;
   readonly settleMs: number;

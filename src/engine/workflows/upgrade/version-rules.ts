@@ -7,7 +7,7 @@ import {
   type VersionStep,
   type WayBack,
 } from '../../live/upgrade-rules.ts';
-import { compareVersions, parseVersion } from '../../model/version.ts';
+import { compareVersions, parseVersion, releaseOf } from '../../model/version.ts';
 import { productNamed } from '../../products/index.ts';
 
 /** @throws {RefusedError} `not-supported`, for a product without upgrade rules. */
@@ -21,8 +21,14 @@ export function upgradeRules(kind: ClusterKind): UpgradeRules {
   );
 }
 
+/** Returns `to` in place of a reported version that cannot be told from it, because the product drops suffixes. */
+export function asPlanned(kind: ClusterKind, reported: string, to: string): string {
+  return productNamed(kind).upgrade?.reportsSuffixes === false && reported === releaseOf(to) ? to : reported;
+}
+
 /** Whether a member runs the target version. Two builds or editions with the same numbers are told apart by their text. */
-export function isTargetVersion(version: string, { from, to }: VersionStep): boolean {
+export function isTargetVersion(reported: string, { kind, from, to }: VersionStep & { kind: ClusterKind }): boolean {
+  const version = asPlanned(kind, reported, to);
   return compareVersions(from, to) === 0 ? version === to : compareVersions(version, to) === 0;
 }
 

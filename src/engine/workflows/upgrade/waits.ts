@@ -7,12 +7,12 @@ import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
 import type { UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { upgradeRules, isTargetVersion } from './version-rules.ts';
-import { commandText } from '../../model/command.ts';
+import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { type Clock, retry, waitUntil } from '../../system/wait.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { forgetCommand } from '../steps/command-once.ts';
 import type { Presence, ProcessSign } from './watch-presence.ts';
-import { mayPass } from '../../live/failures.ts';
+import { isDenied, mayPass } from '../../live/failures.ts';
 import { trialKey } from './claim.ts';
 import { majorMinor } from '../../model/version.ts';
 
@@ -114,7 +114,7 @@ export async function waitUntilStable(
     let list: MemberList | null = null;
     try {
       list = await cluster.memberList({ timeoutMs: ASK_MS });
-      trouble = findMissingMember(list, plan) ?? findTrouble(list);
+      trouble = findMissingMember(list, plan, run.connection) ?? findTrouble(list);
       if (trouble !== null || list.term !== (term ?? list.term)) since = run.nowMs();
       term = list.term;
       if (trouble === null && run.nowMs() - since >= stableMs) return list;
@@ -174,7 +174,7 @@ export function isAllWell({ members, unreadEndpoints }: MemberList): boolean {
  * and restore its vote some time after it is back.
  * @throws {RefusedError} `membership-moved`, for any other difference from the plan.
  */
-function findMissingMember(list: MemberList, plan: UpgradePlan): string | null {
+function findMissingMember(list: MemberList, plan: UpgradePlan, connection: ConnectionFlags = {}): string | null {
   const { joinsByItself } = productNamed(plan.kind).membership;
   const moved = plan.members.find(({ id, role }) => {
     const now = memberOf(list, id)?.role;
@@ -190,7 +190,7 @@ function findMissingMember(list: MemberList, plan: UpgradePlan): string | null {
   throw new RefusedError(
     'membership-moved',
     'the members have changed since the plan was made',
-    `Compare ${commandText('member list')} with the plan, and find out who changed them. Then plan again`,
+    `Compare ${commandText('member list', [], connection)} with the plan, and find out who changed them. Then plan again`,
   );
 }
 
@@ -227,8 +227,7 @@ async function writeAndReadBack(
     await kv.put(key, value, { timeoutMs: ASK_MS });
   } catch (error) {
     // The product has no keys, or this user may not write them. All that can be checked is that the leader answers.
-    const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
-    if (!(error instanceof UsageError) && !isDenied) throw error;
+    if (!(error instanceof UsageError) && !isDenied(error)) throw error;
     await cluster.probe({ timeoutMs: ASK_MS });
     return true;
   }
@@ -237,8 +236,8 @@ async function writeAndReadBack(
     .get(key, { level: { kind: 'stale' }, timeoutMs: ASK_MS })
     .then(({ found }) => found !== null && Buffer.from(value).equals(found.value))
     .catch(async (error: unknown) => {
-      if (own === null || !(error instanceof UnreachableError)) throw error;
-      // The member's client address is not reachable from here, so the leader's view of it has to do.
+      if (!isDenied(error) && (own === null || !(error instanceof UnreachableError))) throw error;
+      // The key cannot be read from this member, so the leader's view of it has to do.
       const member = memberOf(await cluster.memberList({ timeoutMs: ASK_MS }), id);
       return member?.healthy === true && (member.matchIndex ?? 0) >= commitIndex;
     });

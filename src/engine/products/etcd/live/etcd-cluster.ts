@@ -8,6 +8,7 @@ import type {
   Contents,
   FeatureLevel,
   LiveCluster,
+  ServerSetup,
   SnapshotOffer,
   StateHash,
   Maintenance,
@@ -22,7 +23,7 @@ import type { Connection } from '../../../live/connection.ts';
 import { parseEtcdEndpoint, EtcdClient, EtcdCallError } from './etcd-client.ts';
 import { isPermissionDenied, isTransient, mayTryAnotherEndpoint, toEtcdFailure } from './etcd-failures.ts';
 import { EtcdKv } from './etcd-kv.ts';
-import { readFeatureLevels, isTurnedAway, readUptimeMs } from './http-api.ts';
+import { readFeatureLevels, isTurnedAway, readSetups, readUptimeMs } from './http-api.ts';
 import {
   type EtcdMember,
   type EtcdStatus,
@@ -240,6 +241,10 @@ class EtcdCluster implements LiveCluster {
     );
   }
 
+  async serverSetups(options: CallOptions): Promise<ServerSetup[]> {
+    return readSetups((await this.readState(options)).statuses, this.connection, options.timeoutMs);
+  }
+
   async alarms(options: CallOptions): Promise<string[]> {
     const { alarms } = await this.callAny('alarms', METHODS.alarm, { action: 0, memberId: '0', alarm: 0 }, options);
     const { members } = alarms.length === 0 ? { members: [] } : await this.readState(options);
@@ -316,7 +321,7 @@ class EtcdCluster implements LiveCluster {
         }
       }
     } while (isTransient(failure) && performance.now() < electedBy);
-    throw toEtcdFailure(failure, what, method.effect, READ_IT_BACK);
+    throw toEtcdFailure(failure, what, method.effect, READ_IT_BACK, method.path);
   }
 
   /**

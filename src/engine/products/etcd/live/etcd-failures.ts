@@ -2,6 +2,7 @@ import { status } from '@grpc/grpc-js';
 import { InspectorError, RefusedError, UnreachableError, type RuleId } from '../../../errors.ts';
 import { refusalHint, OutcomeUnknownError, toUnreachable } from '../../../live/failures.ts';
 import { EtcdCallError } from './etcd-client.ts';
+import { METHODS } from './methods.ts';
 import { commandText } from '../../../model/command.ts';
 
 /**
@@ -39,19 +40,23 @@ const MEANINGS: readonly (readonly [
   [/has been compacted/, { refused: 'compacted' }],
   [/future revision/, { refused: 'future-revision' }],
   [
-    /authentication failed|permission denied|invalid auth token|user name is empty|auth store is old/,
+    /authentication failed|permission denied|invalid auth token|user name is empty|user not found|auth store is old/,
     { refused: 'not-authorized' },
   ],
   [/unknown service|unknown method/, { refused: 'not-supported' }],
 ];
 
-/** The permissions for the calls on keys, by the first word of the call. All other calls are kept for the root role. */
-const KEY_RIGHTS: Readonly<Record<string, string>> = { get: 'read', put: 'write', delete: 'write', cas: 'readwrite' };
+/** The permissions for the calls on keys. All other calls are kept for the root role. */
+const KEY_RIGHTS: Readonly<Record<string, string>> = {
+  [METHODS.range.path]: 'read',
+  [METHODS.put.path]: 'write',
+  [METHODS.deleteRange.path]: 'write',
+  [METHODS.txn.path]: 'readwrite',
+};
 
-function nameRight({ message }: EtcdCallError, what: string): string {
+function nameRight(path: string): string {
   const how = 'ETCDCTL_USER=<name>:<password>, or --cacert, --cert, --key';
-  if (/authentication failed/.test(message)) return `Check the name and the password: ${how}`;
-  const right = KEY_RIGHTS[what.split(' ')[0] ?? ''];
+  const right = KEY_RIGHTS[path];
   if (right === undefined) return `Authenticate as a user with the root role: ${how}`;
   return `Authenticate as a user who may ${right === 'readwrite' ? 'read and write' : right} the key: ${how}. To allow it: etcdctl role grant-permission <role> ${right} <key>`;
 }
@@ -64,8 +69,15 @@ export function isPermissionDenied(error: unknown): boolean {
 /**
  * Converts a failed call to the error that a command exits with. An unknown outcome is never reported as a failure.
  * @param what The call in the operator's words, such as `add n2`.
+ * @param path The method, if it is a call on keys.
  */
-export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'possible', howToFindOut: string): Error {
+export function toEtcdFailure(
+  error: unknown,
+  what: string,
+  effect: 'none' | 'possible',
+  howToFindOut: string,
+  path = '',
+): Error {
   if (error instanceof InspectorError) return error;
   if (!(error instanceof EtcdCallError)) return toUnreachable(error, what);
   const problem = error.trouble?.says ?? `${describeError(error)} (${error.endpoint})`;
@@ -82,7 +94,7 @@ export function toEtcdFailure(error: unknown, what: string, effect: 'none' | 'po
     return new RefusedError(
       meaning.refused,
       message,
-      meaning.refused === 'not-authorized' ? nameRight(error, what) : refusalHint(meaning.refused),
+      meaning.refused === 'not-authorized' ? nameRight(path) : refusalHint(meaning.refused),
       options,
     );
   if (meaning !== undefined && 'transient' in meaning)
@@ -101,7 +113,7 @@ function describeError({ code, message }: EtcdCallError): string {
 function hintFor({ code, trouble }: EtcdCallError): string {
   if (trouble !== null) return trouble.check;
   if (code === status.UNIMPLEMENTED)
-    return 'This endpoint does not speak the etcd v3 API, or is older than the call: check that it is the client port';
+    return 'This endpoint does not speak the etcd v3 API, or is older than the call: check that it is the client port, and --cluster-kind';
   return 'Check that the members run and that the endpoints are client URLs, not peer URLs';
 }
 
@@ -125,7 +137,7 @@ export function mayTryAnotherEndpoint(error: unknown): boolean {
 
 const DENIALS = [
   [/no leader$/, 'no-leader'],
-  [/authentication failed|invalid auth token|user name is empty/, 'login'],
+  [/authentication failed|invalid auth token|user name is empty|user not found/, 'login'],
   [/permission denied/, 'rights'],
 ] as const;
 

@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import type { FeatureLevel } from '../../../live/cluster.ts';
+import type { FeatureLevel, ServerSetup } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 import { HttpClient } from '../../../system/http.ts';
 import { parseEtcdEndpoint } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
@@ -22,10 +23,8 @@ export async function readFeatureLevels(
   const client = new HttpClient({ tls, route, serverName });
   const levels = await Promise.all(
     statuses.map(async ({ endpoint, memberId }): Promise<FeatureLevel[]> => {
-      const { authority, isSecure } = parseEtcdEndpoint(endpoint);
-      const scheme = (isSecure ?? tls !== null) ? 'https' : 'http';
       try {
-        const { body } = await client.ask(`${scheme}://${authority}/version`, { timeoutMs });
+        const { body } = await client.ask(`${toUrl(endpoint, tls)}/version`, { timeoutMs });
         const { etcdcluster, storage } = VERSIONS.parse(JSON.parse(body));
         return [{ member: memberId, versions: [etcdcluster, ...(storage === undefined ? [] : [storage])] }];
       } catch {
@@ -34,6 +33,45 @@ export async function readFeatureLevels(
     }),
   );
   return levels.flat();
+}
+
+function toUrl(endpoint: string, tls: Connection['tls']): string {
+  const { authority, isSecure } = parseEtcdEndpoint(endpoint);
+  return `${(isSecure ?? tls !== null) ? 'https' : 'http'}://${authority}`;
+}
+
+/** `GET /debug/vars` has the command line of the process. */
+const VARIABLES = z.object({ cmdline: z.array(z.string()) });
+/** `GET /v2/keys/` lists the top of the v2 store, or says that it needs a user. */
+const V2_KEYS = z.union([
+  z
+    .object({ action: z.literal('get'), node: z.object({ nodes: z.array(z.object({ key: z.string() })).default([]) }) })
+    .transform(({ node }) => node.nodes.map(({ key }) => key)),
+  z.object({ errorCode: z.number() }).transform(() => []),
+]);
+
+/** Reads how each member was started. Only the names of flags are kept, because their values may be secret. */
+export function readSetups(
+  statuses: readonly EtcdStatus[],
+  { tls, route, serverName = null }: Connection,
+  timeoutMs: number,
+): Promise<ServerSetup[]> {
+  const client = new HttpClient({ tls, route, serverName });
+  const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> => {
+    const answer = await client.ask(url, { timeoutMs }).catch(() => null);
+    return schema.safeParse(tryParseJson(answer?.body ?? '')).data ?? null;
+  };
+  return Promise.all(
+    statuses.map(async ({ endpoint, memberId }) => {
+      const url = toUrl(endpoint, tls);
+      const [variables, legacyKeys] = await Promise.all([
+        read(`${url}/debug/vars`, VARIABLES),
+        read<string[]>(`${url}/v2/keys/`, V2_KEYS),
+      ]);
+      const flags = variables?.cmdline.flatMap((word) => /^--?([a-z][a-z\d-]*)(?:=|$)/.exec(word)?.[1] ?? []);
+      return { member: memberId, flags: flags ?? null, legacyKeys };
+    }),
+  );
 }
 
 /**

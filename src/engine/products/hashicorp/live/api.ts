@@ -3,27 +3,42 @@ import { z } from 'zod';
 import type { MemberId } from '../../../raft/core/types.ts';
 import { type HttpRequest, HttpClient } from '../../../system/http.ts';
 import type { Scope, Connection } from '../../../live/connection.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
 import { DETECT_MS } from '../../../live/client-conventions.ts';
 
 export type HashicorpKind = 'consul' | 'nomad' | 'vault';
 
-type Call = Pick<HttpRequest, 'method' | 'body'> & { readonly path: string };
+export type Call = Pick<HttpRequest, 'method' | 'body'> & { readonly path: string };
+
+/** A call, and how to find one fact in its answer. `read` returns null if the answer does not have it. */
+export interface Question<T> {
+  readonly path: string;
+  readonly read: (answer: unknown) => T | null;
+}
 
 /** The HTTP API of one product. All three use the same Raft and autopilot libraries, under different paths. */
 export interface HashicorpApi {
   readonly title: string;
   readonly tokenHeader: string;
   readonly tokenVariable: string;
-  /** The permission that a token needs for reading. */
-  readonly right: string;
+  /** The token that a call needs, as in "It needs …". */
+  readonly right: (call: Call) => string;
   readonly configuration: string;
   /** Reports the last index, health and version of each server. */
   readonly health: string;
   readonly snapshot: string;
-  /** A request without effect that only an elected leader answers. */
+  /** A request without effect that only an elected leader answers. It needs no other right than `configuration`. */
   readonly probe: string;
-  /** The call that returns the name of the cluster, and how to extract it. */
-  readonly identity: { readonly path: string; readonly read: (answer: unknown) => string | null };
+  /** The calls that return the name of the cluster. The first one that a token may make is used. */
+  readonly identity: readonly [Question<string>, ...Question<string>[]];
+  /** Needs no token, and returns the address of the leader. */
+  readonly leader: Question<string>;
+  /** The calls that may show whether the servers run an Enterprise edition. */
+  readonly edition: readonly Question<boolean>[];
+  /** The settings of autopilot. */
+  readonly autopilot: string;
+  /** Asks whether the token may hand over the leadership. Null if listing the members or upgrading needs no less. */
+  readonly mayHandOver: (Question<boolean> & Call) | null;
   /** A call that needs no token and tells clusters apart, by their id or by the addresses of their servers. */
   readonly anonymous: { readonly path: string; readonly tells: 'id' | 'peers' };
   readonly remove: (id: MemberId) => Call;
@@ -37,17 +52,67 @@ export interface HashicorpApi {
 const operator = '/v1/operator';
 const byId = (path: string, id: MemberId): string => `${path}?id=${encodeURIComponent(id)}`;
 
+const STATUS_LEADER: Question<string> = { path: '/v1/status/leader?stale', read: (address) => stringAt(address) };
+const ALLOWED = z.tuple([z.object({ allow: z.boolean() })]);
+const VAULT_EDITION = z.object({ enterprise: z.boolean().optional(), version: z.string() });
+
+function consulRight({ path, method = 'GET' }: Call): string {
+  if (path.startsWith('/v1/snapshot')) return 'a token with acl = "write", such as a management token';
+  if (path.startsWith('/v1/kv/')) return 'a token with policy = "read" for the key';
+  if (path.startsWith('/v1/txn')) return 'a token with policy = "write" for the key';
+  return `a token with operator = "${method === 'GET' ? 'read' : 'write'}"`;
+}
+
+function nomadRight({ path }: Call): string {
+  if (path.startsWith(`${operator}/snapshot`))
+    return 'a management token or, in newer releases, one with operator { capabilities = ["snapshot-save"] }';
+  return path.startsWith(`${operator}/autopilot/`) ? 'a token with operator { policy = "read" }' : 'a management token';
+}
+
+function vaultRight({ path, method = 'GET' }: Call): string {
+  const { configuration, health } = APIS.vault;
+  const capabilities = method === 'GET' ? '"read"' : path === '/v1/sys/step-down' ? '"update", "sudo"' : '"update"';
+  // The member list takes both calls.
+  const paths = [configuration, health].includes(path) ? [configuration, health] : [path];
+  const rules = paths.map((each) => `path "${each.replace('/v1/', '')}" { capabilities = [${capabilities}] }`);
+  return `a token with ${rules.join(' ')}`;
+}
+
 export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
   consul: {
     title: 'Consul',
     tokenHeader: 'X-Consul-Token',
     tokenVariable: 'CONSUL_HTTP_TOKEN',
-    right: 'operator:read',
+    right: consulRight,
     configuration: `${operator}/raft/configuration`,
     health: `${operator}/autopilot/health`,
     snapshot: '/v1/snapshot',
-    probe: '/v1/kv/raft-inspector/probe?consistent',
-    identity: { path: '/v1/agent/self', read: (self) => stringAt(self, 'config', 'datacenter') },
+    // The catalog leaves out what a token may not read, whereas a key would be refused.
+    probe: '/v1/catalog/service/raft-inspector-probe?consistent',
+    identity: [
+      { path: '/v1/agent/self', read: (self) => stringAt(self, 'config', 'datacenter') },
+      // This needs no right. The list is sorted by distance, so it begins with the agent's own datacenter.
+      { path: '/v1/catalog/datacenters', read: (names) => (Array.isArray(names) ? stringAt(names[0]) : null) },
+    ],
+    leader: STATUS_LEADER,
+    edition: [
+      {
+        path: '/v1/agent/self',
+        read: (self) =>
+          [
+            stringAt(self, 'config', 'version'),
+            ...['config', 'debugconfig'].map((part) => stringAt(self, part, 'versionmetadata')),
+          ].some((text) => /\bent\b/.test(text ?? '')) || null,
+      },
+      { path: `${operator}/license`, read: (answer) => stringAt(answer, 'license', 'licenseid') !== null || null },
+    ],
+    autopilot: `${operator}/autopilot/configuration`,
+    mayHandOver: {
+      method: 'POST',
+      path: '/v1/internal/acl/authorize',
+      body: JSON.stringify([{ Resource: 'operator', Access: 'write' }]),
+      read: (answer) => ALLOWED.safeParse(answer).data?.[0].allow ?? null,
+    },
     anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'POST', path: byId(`${operator}/raft/transfer-leader`, to) }),
@@ -58,12 +123,18 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
     title: 'Nomad',
     tokenHeader: 'X-Nomad-Token',
     tokenVariable: 'NOMAD_TOKEN',
-    right: 'operator:read',
+    right: nomadRight,
     configuration: `${operator}/raft/configuration`,
     health: `${operator}/autopilot/health`,
     snapshot: `${operator}/snapshot`,
     probe: `${operator}/raft/configuration`,
-    identity: { path: '/v1/agent/members', read: (members) => stringAt(members, 'serverregion') },
+    identity: [{ path: '/v1/agent/members', read: (members) => stringAt(members, 'serverregion') }],
+    leader: STATUS_LEADER,
+    edition: [
+      { path: `${operator}/license`, read: (answer) => stringAt(answer, 'license', 'licenseid') !== null || null },
+    ],
+    autopilot: `${operator}/autopilot/configuration`,
+    mayHandOver: null,
     anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
     remove: (id) => ({ method: 'DELETE', path: byId(`${operator}/raft/peer`, id) }),
     handOver: (to) => ({ method: 'PUT', path: byId(`${operator}/raft/transfer-leadership`, to) }),
@@ -74,12 +145,24 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
     title: 'Vault',
     tokenHeader: 'X-Vault-Token',
     tokenVariable: 'VAULT_TOKEN',
-    right: 'read on sys/storage/raft',
+    right: vaultRight,
     configuration: '/v1/sys/storage/raft/configuration',
     health: '/v1/sys/storage/raft/autopilot/state',
     snapshot: '/v1/sys/storage/raft/snapshot',
     probe: '/v1/sys/storage/raft/configuration',
-    identity: { path: '/v1/sys/health', read: (health) => stringAt(health, 'clusterid') },
+    identity: [{ path: '/v1/sys/health', read: (health) => stringAt(health, 'clusterid') }],
+    leader: { path: '/v1/sys/leader', read: (leader) => stringAt(leader, 'leaderaddress') },
+    edition: [
+      {
+        path: '/v1/sys/health',
+        read(health) {
+          const { data } = VAULT_EDITION.safeParse(health);
+          return data === undefined ? null : data.enterprise === true || data.version.includes('+ent');
+        },
+      },
+    ],
+    autopilot: '/v1/sys/storage/raft/autopilot/configuration',
+    mayHandOver: null,
     anonymous: { path: '/v1/sys/health', tells: 'id' },
     remove: (id) => ({
       method: 'POST',
@@ -92,26 +175,31 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
   },
 };
 
+/** Nothing that is read lies deeper in an answer. */
+const MAX_DEPTH = 16;
+
 /**
  * Converts keys to lower case without underscores, because products and versions write `LastIndex`, `last_index` or
  * `lastIndex`.
  */
-export function normalizeKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(normalizeKeys);
+export function normalizeKeys(value: unknown, depth = 0): unknown {
   if (value === null || typeof value !== 'object') return value;
+  if (depth >= MAX_DEPTH) return null;
+  if (Array.isArray(value)) return value.map((inner) => normalizeKeys(inner, depth + 1));
   return Object.fromEntries(
-    Object.entries(value).map(([key, inner]) => [key.replaceAll('_', '').toLowerCase(), normalizeKeys(inner)]),
+    Object.entries(value).map(([key, inner]) => [
+      key.replaceAll('_', '').toLowerCase(),
+      normalizeKeys(inner, depth + 1),
+    ]),
   );
 }
 
 /** Parses an answer and normalizes its keys. Returns null if it is not JSON. */
 export function parseAnswer(body: string): unknown {
-  try {
-    return normalizeKeys(JSON.parse(body));
-  } catch {
-    return null;
-  }
+  return normalizeKeys(tryParseJson(body) ?? null);
 }
+
+const count = z.number().nonnegative();
 
 const server = z
   .object({
@@ -128,7 +216,7 @@ const server = z
     return { ...rest, id: given, name: node === undefined || node === '(unknown)' ? given : node };
   });
 
-const configuration = z.object({ servers: z.array(server).nullable(), index: z.number().default(0) });
+const configuration = z.object({ servers: z.array(server).nullable(), index: count.default(0) });
 
 /** The Raft configuration, as any of the products returns it. Vault wraps its answers in `data`. */
 export const CONFIGURATION = z.union([
@@ -144,8 +232,8 @@ const health = z
     serfstatus: z.string().optional(),
     nodestatus: z.string().optional(),
     lastcontact: z.string().optional(),
-    lastterm: z.number(),
-    lastindex: z.number(),
+    lastterm: count,
+    lastindex: count,
   })
   .transform(({ id, healthy, version, lastindex, lastterm, ...seen }) => {
     // A server that did not answer the leader is reported with term 0, even if gossip still calls it alive.
@@ -176,6 +264,16 @@ const healths = z.object({
 
 export const HEALTH = z.union([healths, z.object({ data: healths }).transform(({ data }) => data)]);
 
+const migration = z.object({ disableupgrademigration: z.boolean() });
+
+/** Whether autopilot's settings leave upgrade migration on. */
+export const MIGRATES = z
+  .union([migration, z.object({ data: migration }).transform(({ data }) => data)])
+  .transform(({ disableupgrademigration }) => !disableupgrademigration);
+
+/** The answer to `probe`. */
+export const PROBED = z.union([z.array(z.object({})), CONFIGURATION]);
+
 const gossip = z.array(
   z.object({ status: z.union([z.string(), z.number()]), tags: z.object({ id: z.string().optional() }) }),
 );
@@ -199,6 +297,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 
 /** Parses a Go duration such as `25.5ms` or `1m2.5s`. Returns null for anything else. */
 function goDurationMs(text: string): number | null {
+  if (text.length > 64) return null;
   const parts = [...text.matchAll(/([\d.]+)(ns|us|µs|ms|s|m|h)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join('') !== text.replace(/^-/, '')) return null;
   return Math.round(parts.reduce((sum, [, count, unit]) => sum + Number(count) * (UNITS_MS[unit ?? ''] ?? 0), 0));
@@ -215,19 +314,24 @@ function stringAt(value: unknown, ...keys: string[]): string | null {
 /** Creates the HTTP client for a product, and the URLs of the endpoints. This is the only place that adds a token. */
 export function openApi(
   kind: HashicorpKind,
-  { endpoints, tls, token, serverName, route }: Omit<Connection, 'clusterId'>,
+  { endpoints, tls, token, user, serverName, route }: Omit<Connection, 'clusterId'>,
   lookup?: LookupFunction,
 ): { client: HttpClient; urls: string[] } {
   const hasScheme = (endpoint: string): boolean => /^https?:\/\//i.test(endpoint);
   const toUrl = (endpoint: string): string =>
     (hasScheme(endpoint) ? endpoint : `${tls === null ? 'http' : 'https'}://${endpoint}`).replace(/\/+$/, '');
+  const headers = {
+    ...(token != null && { [APIS[kind].tokenHeader]: token }),
+    // For a proxy in front of the servers.
+    ...(user != null && { Authorization: `Basic ${Buffer.from(`${user.name}:${user.password}`).toString('base64')}` }),
+  };
   const client = new HttpClient({
     tls,
     serverName: serverName ?? null,
     route,
-    headers: token == null ? {} : { [APIS[kind].tokenHeader]: token },
+    headers,
     guessed:
-      token == null || tls !== null || route !== undefined
+      (token ?? user) == null || tls !== null || route !== undefined
         ? []
         : endpoints.filter((endpoint) => !hasScheme(endpoint)).map(toUrl),
     ...(lookup === undefined ? {} : { lookup }),
@@ -257,11 +361,15 @@ const SIGNATURES: Readonly<Record<HashicorpKind, readonly (readonly [path: strin
 };
 
 /** Returns `kind` if one of the endpoints runs that product. */
-export function detectOverHttp(kind: HashicorpKind, connection: Connection): Promise<HashicorpKind | null> {
-  const { client, urls } = openApi(kind, { ...connection, token: null });
+export function detectOverHttp(
+  kind: HashicorpKind,
+  connection: Connection,
+  timeoutMs = DETECT_MS,
+): Promise<HashicorpKind | null> {
+  const { client, urls } = openApi(kind, { ...connection, token: null, user: null });
   const probes = urls.flatMap((url) =>
     SIGNATURES[kind].map(async ([path, answer]) => {
-      const { body } = await client.ask(`${url}${path}`, { timeoutMs: DETECT_MS });
+      const { body } = await client.ask(`${url}${path}`, { timeoutMs });
       if (!answer.test(body)) throw new Error(`not ${kind}`);
       return kind;
     }),

@@ -35,6 +35,7 @@ function parse<T>(schema: z.ZodType<T>, answer: HttpAnswer | null): T | null {
 
 function unexpected(kind: HashicorpKind, { status, body }: HttpAnswer): EndpointFacts {
   if (status === 401 || status === 403) return { state: 'denied', problem: 'it does not accept the token' };
+  if (status === 429) return { state: 'denied', problem: 'it is rejecting requests because of a rate limit' };
   if (/HTTP request to an HTTPS server/.test(body))
     return { state: 'denied', problem: 'it speaks TLS: write https://' };
   return { state: 'denied', problem: `it does not answer like ${APIS[kind].title} (HTTP ${status})` };

@@ -1,9 +1,11 @@
-import { RefusedError, UsageError } from '../../../errors.ts';
-import { isRecord } from '../../../model/is-record.ts';
+import { z } from 'zod';
+import { UnreachableError, UsageError } from '../../../errors.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts';
 import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
+import { APIS, parseAnswer } from './api.ts';
+import { toDenial, toForeignAnswer } from './failures.ts';
 
 type Ask = (
   what: string,
@@ -11,9 +13,32 @@ type Ask = (
   request: HttpRequest,
   effect: 'none' | 'possible',
   also?: readonly number[],
-) => Promise<HttpAnswer>;
+) => Promise<HttpAnswer & { readonly endpoint: string }>;
+
+const index = z.number().int().nonnegative();
+const ROW = z.object({ key: z.string(), value: z.base64().nullish(), createindex: index, modifyindex: index });
+const RESULTS = z.object({ results: z.array(z.object({ kv: ROW })).nullable() });
+const ERRORS = z.object({ errors: z.tuple([z.object({ what: z.string() })], z.unknown()) });
+const HEADER = z
+  .string()
+  .regex(/^\d{1,15}$/)
+  .transform(Number);
+
+type Row = z.output<typeof ROW>;
+
+/** The words with which a transaction reports a missing key or another revision. */
+const CONDITION_FAILED = /doesn't exist$|index is stale$/;
+
+/** A URL cannot carry such a key unchanged, because empty segments and dots are resolved on the way. */
+const NO_CLEAN_PATH = /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)|[\s\p{C}]/u;
 
 type Operation = Readonly<Record<string, string | number>>;
+type ReadMode = 'consistent' | 'stale';
+
+interface Found {
+  readonly row: Row | null;
+  readonly headers: HttpAnswer['headers'];
+}
 
 /** Consul's key-value store. Changes are sent as transactions, because those return the new revision. */
 export class ConsulKv implements KvAccess {
@@ -21,17 +46,17 @@ export class ConsulKv implements KvAccess {
 
   async put(key: Uint8Array, value: Uint8Array, time: CallOptions): Promise<KvWritten> {
     const name = keyAsText(key);
-    const rows = await this.transaction(`put ${name}`, [{ Verb: 'set', Key: name, Value: base64(value) }], time);
-    const { CreateIndex: created, ModifyIndex: modified } = rows?.[0] ?? {};
-    return { revision: Number(modified ?? 0), existed: created !== modified };
+    const row = await this.change(`put ${name}`, [{ Verb: 'set', Key: name, Value: base64(value) }], time);
+    if (row === null) throw new UnreachableError(`put ${name}: Consul did not store it`, 'Run it again');
+    return { revision: row.modifyindex, existed: row.createindex !== row.modifyindex };
   }
 
   async delete(key: Uint8Array, time: CallOptions): Promise<KvWritten> {
     const name = keyAsText(key);
     // If the key does not exist, `get` fails and the transaction has no effect.
     const verbs = ['get', 'delete'].map((verb) => ({ Verb: verb, Key: name }));
-    const rows = await this.transaction(`delete ${name}`, verbs, time);
-    return { revision: Number(rows?.[0]?.['ModifyIndex'] ?? 0), existed: rows !== null };
+    const row = await this.change(`delete ${name}`, verbs, time);
+    return { revision: row?.modifyindex ?? 0, existed: row !== null };
   }
 
   async cas(key: Uint8Array, expected: KvExpectation, value: Uint8Array, time: CallOptions): Promise<KvSwapped> {
@@ -40,11 +65,11 @@ export class ConsulKv implements KvAccess {
     const isThere = expected.kind === 'value' && found !== null && Buffer.from(found.value).equals(expected.value);
     if (expected.kind === 'value' && !isThere) return { swapped: false, found };
     // Index 0 means that the key must not exist.
-    const index = expected.kind === 'revision' ? expected.revision : (found?.revision ?? 0);
-    const swap = { Verb: 'cas', Key: name, Value: base64(value), Index: index };
-    const rows = await this.transaction(`cas ${name}`, [swap], time);
-    if (rows === null) return { swapped: false, found: await this.found(key, time) };
-    return { swapped: true, revision: Number(rows[0]?.['ModifyIndex'] ?? 0) };
+    const revision = expected.kind === 'revision' ? expected.revision : (found?.revision ?? 0);
+    const swap = { Verb: 'cas', Key: name, Value: base64(value), Index: revision };
+    const row = await this.change(`cas ${name}`, [swap], time);
+    if (row === null) return { swapped: false, found: await this.found(key, time) };
+    return { swapped: true, revision: row.modifyindex };
   }
 
   async get(
@@ -53,14 +78,13 @@ export class ConsulKv implements KvAccess {
   ): Promise<KvRead> {
     const name = keyAsText(key);
     const mode = level.kind === 'linearizable' ? 'consistent' : 'stale';
-    const path = `/v1/kv/${name.split('/').map(encodeURIComponent).join('/')}?${mode}`;
-    const { status, headers, body } = await this.ask(`get ${name}`, path, { timeoutMs }, 'none', [404]);
-    const [row] = status === 404 ? [] : (JSON.parse(body) as Record<string, unknown>[]);
-    const value = Buffer.from(typeof row?.['Value'] === 'string' ? row['Value'] : '', 'base64');
+    const { row, headers } = await (NO_CLEAN_PATH.test(name)
+      ? this.transaction(`get ${name}`, [{ Verb: 'get', Key: name }], mode, timeoutMs)
+      : this.readByPath(name, mode, timeoutMs));
     return {
-      found: row === undefined ? null : { value, revision: Number(row['ModifyIndex']) },
-      index: Number(headers['x-consul-index'] ?? 0),
-      leaderContactMs: Number(headers['x-consul-lastcontact'] ?? 0),
+      found: row === null ? null : { value: Buffer.from(row.value ?? '', 'base64'), revision: row.modifyindex },
+      index: HEADER.safeParse(headers['x-consul-index']).data ?? row?.modifyindex ?? 0,
+      leaderContactMs: HEADER.safeParse(headers['x-consul-lastcontact']).data ?? 0,
     };
   }
 
@@ -75,27 +99,49 @@ export class ConsulKv implements KvAccess {
     return (await this.get(key, { level: { kind: 'linearizable' }, timeoutMs })).found;
   }
 
-  /** Returns the results, or null if a condition failed and nothing was changed. */
+  private async readByPath(name: string, mode: ReadMode, timeoutMs: number): Promise<Found> {
+    const what = `get ${name}`;
+    const path = `/v1/kv/${name.split('/').map(encodeURIComponent).join('/')}?${mode}`;
+    const { status, headers, body, endpoint } = await this.ask(what, path, { timeoutMs }, 'none', [404]);
+    // Any web server answers 404. Only Consul's own means that there is no such key.
+    if (status === 404 && headers['x-consul-index'] !== undefined) return { row: null, headers };
+    const [row] = z.tuple([ROW]).safeParse(parseAnswer(body)).data ?? [];
+    if (row?.key !== name) throw toForeignAnswer(what, endpoint, APIS.consul);
+    return { row, headers };
+  }
+
+  private async change(what: string, operations: readonly Operation[], time: CallOptions): Promise<Row | null> {
+    return (await this.transaction(what, operations, null, time.timeoutMs)).row;
+  }
+
+  /**
+   * Returns the first result, or no row if a condition failed and nothing was changed.
+   * @param mode Null for a transaction that writes.
+   */
   private async transaction(
     what: string,
     operations: readonly Operation[],
-    { timeoutMs }: CallOptions,
-  ): Promise<Record<string, unknown>[] | null> {
+    mode: ReadMode | null,
+    timeoutMs: number,
+  ): Promise<Found> {
     const body = JSON.stringify(operations.map((operation) => ({ KV: operation })));
-    const answer = await this.ask(what, '/v1/txn', { method: 'PUT', body, timeoutMs }, 'possible', [409]);
-    const { Results: results, Errors: errors } = JSON.parse(answer.body) as {
-      Results?: { KV?: unknown }[] | null;
-      Errors?: { What?: string }[] | null;
-    };
-    const why = errors?.[0]?.What ?? '';
-    if (/permission denied/i.test(why))
-      throw new RefusedError(
-        'not-authorized',
-        `${what}: ${why}`,
-        'It needs a token with key:write: --token-file <file>',
-      );
-    if (answer.status === 409) return null;
-    return (results ?? []).map(({ KV: row }) => (isRecord(row) ? row : {}));
+    const [path, effect] = mode === null ? (['/v1/txn', 'possible'] as const) : ([`/v1/txn?${mode}`, 'none'] as const);
+    const answer = await this.ask(what, path, { method: 'PUT', body, timeoutMs }, effect, [409]);
+    const { headers, endpoint } = answer;
+    const parsed = parseAnswer(answer.body);
+    const why = ERRORS.safeParse(parsed).data?.errors[0].what;
+    const denied = (reason: string) => toDenial(what, reason, APIS.consul, { path: mode === null ? path : '/v1/kv/' });
+    if (why !== undefined) {
+      if (/^permission denied/i.test(why)) throw denied(why);
+      if (CONDITION_FAILED.test(why)) return { row: null, headers };
+      throw new UsageError(`${what}: ${why.slice(0, 200)}`, 'Consul has rejected it, and nothing was changed');
+    }
+    const results = answer.status === 200 ? RESULTS.safeParse(parsed).data?.results : undefined;
+    const row = results?.[0]?.kv;
+    if (row !== undefined) return { row, headers };
+    // Consul leaves out the results that a token may not read.
+    if (results !== undefined && mode !== null) throw denied('');
+    throw toForeignAnswer(what, endpoint, APIS.consul, effect);
   }
 }
 

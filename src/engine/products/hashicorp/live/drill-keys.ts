@@ -89,7 +89,7 @@ export class NomadVariables implements DrillKeyStore {
     private readonly scope: Scope = {},
   ) {
     const right = 'read, write and destroy on the variables raft-inspector/drill/* of the namespace default';
-    this.calls = new Calls({ ...APIS.nomad, right }, client, endpoints);
+    this.calls = new Calls({ ...APIS.nomad, right: () => `a token with ${right}` }, client, endpoints);
   }
 
   async put(key: Uint8Array, value: Uint8Array, { timeoutMs }: CallOptions): Promise<{ revision: number }> {
@@ -131,7 +131,7 @@ export class VaultSecrets implements DrillKeyStore {
     private readonly mount: string,
   ) {
     const right = `create, read and delete on ${mount}/*, which the default policy gives to a service token`;
-    this.calls = new Calls({ ...APIS.vault, right }, client, endpoints);
+    this.calls = new Calls({ ...APIS.vault, right: () => `a token with ${right}` }, client, endpoints);
   }
 
   async put(key: Uint8Array, value: Uint8Array, { timeoutMs }: CallOptions): Promise<{ revision: number }> {

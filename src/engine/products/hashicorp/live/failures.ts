@@ -1,7 +1,7 @@
 import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
-import { OutcomeUnknownError } from '../../../live/failures.ts';
+import { OutcomeUnknownError, RateLimitedError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import type { HashicorpApi } from './api.ts';
+import type { Call, HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 
@@ -21,26 +21,33 @@ const NOT_APPENDED = /not the leader|leadership transfer in progress|rate limit|
  * @param what The call in the operator's words.
  * @param effect Whether the call may have changed something. A leader that is deposed returns an error, but the next
  * leader may still commit its entry.
+ * @param call The call that failed, which decides the right that a refusal names.
  */
 export function toHttpFailure(
   answer: HttpAnswer,
   what: string,
   product: HashicorpApi,
   effect: 'none' | 'possible' = 'none',
+  call: Call = { path: product.configuration },
 ): InspectorError {
   const said = errorText(answer.body);
   const { status } = answer;
   const unreachable = (problem: string, hint: string): UnreachableError =>
     new UnreachableError(`${what}: ${problem}`, hint, { problem });
   if (isLeaderless(answer)) return unreachable('the cluster has no leader', SEE_WHO_IS_UP);
-  if (status === 401 || status === 403)
-    return new RefusedError(
-      'not-authorized',
-      `${what}: ${said || 'permission denied'}`,
-      `It needs a token with ${product.right}: --token-file <file>, or ${product.tokenVariable}`,
+  if (status === 401 || status === 403 || (status === 400 && /missing client token/.test(said)))
+    return toDenial(what, said, product, call);
+  if (status >= 300 && status < 400)
+    return unreachable(
+      `it redirects to ${String(answer.headers.location ?? 'another address').slice(0, SHOWN_CHARACTERS)} (HTTP ${status})`,
+      `Name a server of ${product.title} itself, and not a proxy that asks you to sign in`,
     );
-  if (/sealed/i.test(said)) return unreachable(said, 'Unseal it: vault operator unseal. Or name another member');
-  if (status === 429) return unreachable(`the server is rejecting requests (${said})`, 'Run it again');
+  if (/sealed/i.test(said))
+    return unreachable(said, 'Unseal it: vault operator unseal (OpenBao: bao). Or name another member');
+  if (status === 429) {
+    const problem = `the server is rejecting requests (${said || 'HTTP 429'})`;
+    return new RateLimitedError(`${what}: ${problem}`, 'Run it again in a moment', { problem });
+  }
   if (/not found in the raft configuration/i.test(said))
     return new RefusedError('unknown-member', `${what}: ${said}`, `List the members: ${commandText('member list')}`);
   if (status === 404)
@@ -53,6 +60,28 @@ export function toHttpFailure(
   if (effect === 'possible' && status >= 500 && !NOT_APPENDED.test(said))
     return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, SEE_WHO_IS_UP);
   return unreachable(words, SEE_WHO_IS_UP);
+}
+
+export function toDenial(what: string, said: string, product: HashicorpApi, call: Call): RefusedError {
+  return new RefusedError(
+    'not-authorized',
+    `${what}: ${said || 'permission denied'}`,
+    `It needs ${product.right(call)}: --token-file <file>, or ${product.tokenVariable}`,
+  );
+}
+
+/** An answer with a good status that the product would not send, such as the sign-in page of a proxy. */
+export function toForeignAnswer(
+  what: string,
+  endpoint: string,
+  { title }: HashicorpApi,
+  effect: 'none' | 'possible' = 'none',
+): InspectorError {
+  const problem = `${endpoint} does not answer like ${title}`;
+  const hint = 'Check the address and --cluster-kind';
+  return effect === 'none'
+    ? new RefusedError('not-supported', problem, hint)
+    : new OutcomeUnknownError(`${what}: it may or may not have taken effect (${problem})`, hint);
 }
 
 /** The same for a call that got no answer. */
@@ -76,6 +105,8 @@ export function toNoAnswerFailure(
 /** The beginning of a plain-text body, or of the list that Vault returns under `errors`. */
 function errorText(body: string): string {
   const parsed = tryParseJson(body); // Consul and Nomad answer in plain text
-  const text = isRecord(parsed) && Array.isArray(parsed['errors']) ? parsed['errors'].join('; ') : body;
+  const errors = isRecord(parsed) && Array.isArray(parsed['errors']) ? (parsed['errors'] as unknown[]) : null;
+  const text = errors?.filter((error) => typeof error === 'string').join('; ') ?? body;
+  if (/^\s*<(?:!doctype|html)/i.test(text)) return 'a web page, as from a proxy';
   return text.replaceAll(/\s+/g, ' ').trim().slice(0, SHOWN_CHARACTERS);
 }

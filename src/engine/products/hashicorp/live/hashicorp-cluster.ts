@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
 import type {
@@ -10,6 +10,7 @@ import type {
   KvAccess,
   LiveCluster,
   SnapshotOffer,
+  VoteMigration,
 } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import {
@@ -20,14 +21,16 @@ import {
   nameOf,
   toleranceOf,
 } from '../../../live/member-list.ts';
-import { refusalHint } from '../../../live/failures.ts';
+import { isDenied, refusalHint } from '../../../live/failures.ts';
+import { Patience } from '../../../live/patience.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { openDrillKeyStore } from './drill-keys.ts';
 import { Contacts, isRunning } from './contacts.ts';
-import { isLeaderless, toHttpFailure, toNoAnswerFailure } from './failures.ts';
-import { type HttpAnswer, type HttpClient, type HttpRequest, readAnswer } from '../../../system/http.ts';
+import { isLeaderless, toDenial, toForeignAnswer, toHttpFailure, toNoAnswerFailure } from './failures.ts';
+import { downloadSnapshot } from './snapshot-download.ts';
+import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import {
   openApi,
   parseAnswer,
@@ -37,10 +40,14 @@ import {
   HEALTH,
   type HashicorpApi,
   APIS,
+  MIGRATES,
+  PROBED,
+  type Question,
   type ServerHealth,
   withScope,
 } from './api.ts';
 import { commandText } from '../../../model/command.ts';
+import { compareVersions } from '../../../model/version.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import { membership } from '../membership.ts';
 
@@ -52,7 +59,11 @@ const HEALTH_POLL_MS = 250;
 const PROMPT_MS = 300;
 const SILENT_SERVER = 'it does not answer the other servers';
 
+/** Vault's `sys/health` tells the state of the node by its status. */
+const NODE_STATES = [429, 472, 473];
+
 type Configuration = z.output<typeof CONFIGURATION>;
+type Answer = HttpAnswer & { readonly endpoint: string };
 
 /**
  * A running Consul, Nomad or Vault cluster, reached through the HTTP API of any agent, which forwards requests to the
@@ -61,6 +72,8 @@ type Configuration = z.output<typeof CONFIGURATION>;
 export class HashicorpCluster implements LiveCluster {
   private readonly product: HashicorpApi;
   private readonly contacts = new Contacts();
+  private readonly patience = new Patience(ENDPOINT_MS);
+  private name: string | null = null;
   /** The endpoints that gave the last configuration. They are asked first, so that no call waits for a lost host. */
   private answering: readonly string[] = [];
   readonly choosesLeader: boolean;
@@ -70,6 +83,8 @@ export class HashicorpCluster implements LiveCluster {
     private readonly client: HttpClient,
     private readonly endpoints: readonly string[],
     private readonly named: Pick<Connection, 'scope' | 'isNamed'> = {},
+    /** A client without the token, or null if no other address than the endpoints may be contacted. */
+    private readonly anonymous: HttpClient | null = null,
   ) {
     this.product = APIS[kind];
     this.choosesLeader = this.product.choosesLeader;
@@ -157,7 +172,7 @@ export class HashicorpCluster implements LiveCluster {
     )
       throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
-    await this.askAny(what, path, { ...call, ...left() }, 'possible');
+    await this.change(what, path, { ...call, ...left() });
     return done;
   }
 
@@ -175,7 +190,7 @@ export class HashicorpCluster implements LiveCluster {
       );
     const { path, ...call } = product.handOver(target);
     try {
-      await this.askAny('leader stepdown', path, { ...call, ...left() }, 'possible');
+      await this.change('leader stepdown', path, { ...call, ...left() });
     } catch (error) {
       if (!(error instanceof RefusedError) || error.rule !== 'not-supported') throw error;
       const version = memberOf(list, list.leader)?.version ?? '';
@@ -198,23 +213,59 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async probe(options: CallOptions): Promise<void> {
-    await this.askAny('probe', this.product.probe, options, 'none', [404]);
+    this.read(PROBED, await this.askAny('probe', this.product.probe, options, 'none'));
+  }
+
+  async checkMayOperate(options: CallOptions): Promise<void> {
+    const { product } = this;
+    if (product.mayHandOver === null) return;
+    const { path, read, ...call } = product.mayHandOver;
+    const answer = await this.askAny('rights', path, { ...call, ...options }, 'none').catch((error: unknown) => {
+      // A cluster without access control rejects the question.
+      if (error instanceof RefusedError) return null;
+      throw error;
+    });
+    if (answer === null || read(parseAnswer(answer.body)) !== false) return;
+    const { members } = await this.memberList(options);
+    const canHandOver = members.some(({ version }) => compareVersions(version ?? '0.0', product.handsOverSince) >= 0);
+    if (canHandOver && members.length > 1) throw toDenial('move the leader', '', product, product.handOver(''));
+  }
+
+  voteMigration(): VoteMigration {
+    const { edition, autopilot } = this.product;
+    return {
+      isEnterprise: (options) => this.firstFact('edition', edition, options),
+      isEnabled: async (options) =>
+        this.read(MIGRATES, await this.askAny('settings of autopilot', autopilot, options, 'none')),
+    };
   }
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
-    const { client } = this;
+    const { client, anonymous } = this;
     const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
-    const list = await this.memberList({ timeoutMs });
-    if (list.leader === null)
+    const left = startTimeout(timeoutMs);
+    const leader = await this.findLeader(left());
+    if (leader === null)
       throw new UnreachableError('take a snapshot: the cluster has no leader', commandText('member list'));
     return {
       id: 'of the leader',
-      member: list.leader,
-      memberName: nameOf(list, list.leader),
+      member: leader.id,
+      memberName: leader.name,
       index: null,
       term: null,
-      chunks: () => downloadSnapshot({ client, product, endpoints: this.bestFirst }, timeoutMs),
+      chunks: () => downloadSnapshot({ client, anonymous, product, endpoints: this.bestFirst }, left().timeoutMs),
     };
+  }
+
+  /** A token for backups may not list the members. The leader is then known by its address, which needs no right. */
+  private async findLeader(options: CallOptions): Promise<{ id: MemberId; name: string } | null> {
+    try {
+      return (await this.configuration(options)).servers?.find(({ leader }) => leader) ?? null;
+    } catch (error) {
+      if (!isDenied(error)) throw error;
+      const address = (await this.firstFact('leader', [this.product.leader], options)) ?? 'the leader';
+      return { id: address, name: address };
+    }
   }
 
   kv(): KvAccess {
@@ -239,15 +290,18 @@ export class HashicorpCluster implements LiveCluster {
    * Reads the Raft configuration from the leader or, if there is none, from the servers that answer.
    * @throws {RefusedError} `mixed-clusters`.
    */
-  private async configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
+  private configuration({ timeoutMs }: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
+    return this.patience.ask(timeoutMs, (limitMs) => this.readConfiguration({ timeoutMs: limitMs }));
+  }
+
+  private async readConfiguration(limit: CallOptions): Promise<Configuration & { unread: UnreadEndpoint[] }> {
     const what = 'member list';
     const { anonymous } = this.product;
-    const limit = { timeoutMs: Math.min(timeoutMs, ENDPOINT_MS) };
     const readAt = async (endpoint: string): Promise<Configuration> => {
       const answer = await this.askConfiguration(endpoint, what, limit);
-      if (answer.status === 404) throw this.wrongProduct(endpoint);
+      if (answer.status === 404) throw toForeignAnswer(what, endpoint, this.product);
       if (answer.status !== 200) throw toHttpFailure(answer, what, this.product);
-      return this.read(CONFIGURATION, answer, endpoint);
+      return this.read(CONFIGURATION, { ...answer, endpoint });
     };
     const { endpoints } = this;
     const askAnonymously = (endpoint: string): Promise<HttpAnswer | null> =>
@@ -258,7 +312,8 @@ export class HashicorpCluster implements LiveCluster {
     ]);
     const seen = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const [first] = seen;
-    this.answering = endpoints.filter((_, at) => results[at]?.status === 'fulfilled');
+    const denying = endpoints.filter((_, at) => results[at]?.status === 'rejected' && isDenied(results[at].reason));
+    this.answering = [...endpoints.filter((_, at) => results[at]?.status === 'fulfilled'), ...denying];
     const failure = mostUsefulFailure(results);
     // An endpoint of another product is refused, because it would get requests whenever the others fail.
     const isForeign = failure instanceof RefusedError && failure.rule === 'not-supported';
@@ -299,7 +354,7 @@ export class HashicorpCluster implements LiveCluster {
 
   /** The ids of the servers that gossip has given up on. It needs no leader, but lags behind by up to a minute. */
   private async failedServers({ timeoutMs }: CallOptions): Promise<string[]> {
-    const limit = { timeoutMs: Math.min(timeoutMs, ENDPOINT_MS) };
+    const limit = { timeoutMs: this.patience.limit(timeoutMs) };
     const answer = await this.askAny('gossip', '/v1/agent/members', limit, 'none').catch(() => null);
     return FAILED_SERVERS.safeParse(parseAnswer(answer?.body ?? '')).data ?? [];
   }
@@ -314,7 +369,10 @@ export class HashicorpCluster implements LiveCluster {
         'none',
         [429],
       );
-      return this.read(HEALTH, answer, this.endpoints[0] ?? '').servers;
+      // So does a rate limit, but without a report.
+      if (answer.status === 429 && !HEALTH.safeParse(parseAnswer(answer.body)).success)
+        throw toHttpFailure(answer, 'health of the servers', this.product);
+      return this.read(HEALTH, answer).servers;
     };
     const servers = await waitUntil(readReport, { timeoutMs, intervalMs: HEALTH_POLL_MS, endsEarly: true });
     if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
@@ -326,30 +384,36 @@ export class HashicorpCluster implements LiveCluster {
 
   /** The name that `--confirm` takes: the datacenter, the region, or the cluster id. */
   private async clusterId(options: CallOptions): Promise<string> {
-    const { path, read } = this.product.identity;
     // An agent names its own region, also when it passes requests on to another one.
-    if (this.named.scope?.region != null) return this.named.scope.region;
-    try {
-      // Vault's status code reflects the state of the node that was asked.
-      const answer = await this.askAny('identity', path, options, 'none', [429, 472, 473]);
-      return read(parseAnswer(answer.body)) ?? this.kind;
-    } catch {
-      return this.kind; // a token may list the members and not read the agent
-    }
+    this.name ??= this.named.scope?.region ?? (await this.firstFact('identity', this.product.identity, options));
+    return this.name ?? this.kind;
   }
 
-  private read<T>(schema: z.ZodType<T>, { body }: HttpAnswer, endpoint: string): T {
+  /** Asks in turn until an answer has the fact. A token may lack the right for some of the questions. */
+  private async firstFact<T>(what: string, questions: readonly Question<T>[], options: CallOptions): Promise<T | null> {
+    const left = startTimeout(options.timeoutMs);
+    for (const { path, read } of questions) {
+      try {
+        const fact = read(parseAnswer((await this.askAny(what, path, left(), 'none', NODE_STATES)).body));
+        if (fact !== null) return fact;
+      } catch (error) {
+        if (!(error instanceof InspectorError)) throw error;
+      }
+    }
+    return null;
+  }
+
+  private read<T>(schema: z.ZodType<T>, { body, endpoint }: Answer): T {
     const parsed = schema.safeParse(parseAnswer(body));
     if (parsed.success) return parsed.data;
-    throw this.wrongProduct(endpoint);
+    throw toForeignAnswer('', endpoint, this.product);
   }
 
-  private wrongProduct(endpoint: string): RefusedError {
-    return new RefusedError(
-      'not-supported',
-      `${endpoint} does not answer like ${this.product.title}`,
-      'Check the address and --cluster-kind',
-    );
+  /** The servers confirm a change with JSON or with nothing at all. */
+  private async change(what: string, path: string, request: HttpRequest): Promise<void> {
+    const { body, endpoint } = await this.askAny(what, path, request, 'possible');
+    if (!['', 'null'].includes(body.trim()) && parseAnswer(body) === null)
+      throw toForeignAnswer(what, endpoint, this.product, 'possible');
   }
 
   private get bestFirst(): string[] {
@@ -363,7 +427,7 @@ export class HashicorpCluster implements LiveCluster {
     request: HttpRequest,
     effect: 'none' | 'possible',
     also: readonly number[] = [],
-  ): Promise<HttpAnswer> {
+  ): Promise<Answer> {
     const endsAt = performance.now() + request.timeoutMs;
     let failure: unknown = null;
     for (const [at, endpoint] of this.bestFirst.entries()) {
@@ -371,8 +435,9 @@ export class HashicorpCluster implements LiveCluster {
       const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
       try {
         const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
-        if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status)) return answer;
-        failure = toHttpFailure(answer, what, this.product, effect);
+        if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status))
+          return { ...answer, endpoint };
+        failure = toHttpFailure(answer, what, this.product, effect, { ...request, path });
       } catch (error) {
         failure = error;
       }
@@ -421,82 +486,9 @@ function mostUsefulFailure(results: readonly PromiseSettledResult<unknown>[]): u
 
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
   const { client, urls } = openApi(kind, connection);
-  return new HashicorpCluster(kind, client, urls, connection);
-}
-
-const DOWNLOAD = 'download a snapshot';
-/**
- * hashicorp/raft takes no snapshot between a membership change and the next entry. An idle Nomad writes one a minute.
- */
-const NOT_YET = /cannot take snapshot now/i;
-/** Another attempt, at the same endpoint or the next, is made only if this much time is left. */
-const ATTEMPT_MS = 1000;
-
-interface Servers {
-  readonly client: HttpClient;
-  readonly product: HashicorpApi;
-  readonly endpoints: readonly string[];
-}
-
-/** Streams a snapshot of the leader through the first endpoint that provides one. */
-async function* downloadSnapshot(servers: Servers, timeoutMs: number): AsyncGenerator<Buffer> {
-  const { endpoint, body } = await openFirstSnapshot(servers, performance.now() + timeoutMs);
-  try {
-    yield* body;
-  } catch (error) {
-    throw toNoAnswerFailure(error, DOWNLOAD, endpoint, 'none');
-  }
-}
-
-async function openFirstSnapshot(
-  servers: Servers,
-  endsAt: number,
-): Promise<{ endpoint: string; body: AsyncIterable<Buffer> }> {
-  let failure: InspectorError | undefined;
-  for (const endpoint of servers.endpoints) {
-    try {
-      const body = await waitUntil(() => openSnapshot(servers, `${endpoint}${servers.product.snapshot}`, endsAt), {
-        timeoutMs: endsAt - performance.now(),
-        intervalMs: ATTEMPT_MS,
-        endsEarly: true,
-      });
-      if (body !== null) return { endpoint, body };
-      throw new UnreachableError(
-        `${DOWNLOAD}: the members have just changed, and the server takes no snapshot before its next write`,
-        'Run it again in a minute, or with a longer --timeout',
-      );
-    } catch (error) {
-      // The active node may be among the endpoints under another name than the one in a redirect.
-      const isStandby = error instanceof RefusedError && error.rule === 'not-leader';
-      if (!isStandby && !(error instanceof UnreachableError)) throw error;
-      if (!(failure instanceof RefusedError)) failure = error;
-      if (performance.now() + ATTEMPT_MS >= endsAt) break;
-    }
-  }
-  throw failure;
-}
-
-/** Returns null if the server cannot take a snapshot yet. */
-async function openSnapshot(servers: Servers, url: string, endsAt: number): Promise<AsyncIterable<Buffer> | null> {
-  const silent = (error: unknown): never => {
-    throw toNoAnswerFailure(error, DOWNLOAD, url, 'none');
-  };
-  const response = await servers.client.open(url, { timeoutMs: endsAt - performance.now() }).catch(silent);
-  if (response.statusCode === 200) return response;
-  const answer = await readAnswer(response).catch(silent);
-  // A Vault standby redirects to the active node. The token is sent there only if the operator named that node too.
-  const { location } = answer.headers;
-  const named = servers.endpoints.find((endpoint) => location?.startsWith(`${endpoint}/`) === true);
-  if (answer.status === 307 && location !== undefined && named !== undefined && !url.startsWith(named))
-    return await openSnapshot(servers, location, endsAt);
-  if (location !== undefined)
-    throw new RefusedError(
-      'not-leader',
-      `${DOWNLOAD}: this member is a standby`,
-      `Name the active one: --endpoint ${new URL(location).origin}`,
-    );
-  if (!NOT_YET.test(answer.body)) throw toHttpFailure(answer, DOWNLOAD, servers.product);
-  return null;
+  const anonymous =
+    connection.onlyEndpoints === true ? null : openApi(kind, { ...connection, token: null, user: null }).client;
+  return new HashicorpCluster(kind, client, urls, connection, anonymous);
 }
 
 const PEERS = z.array(z.string());
@@ -517,7 +509,7 @@ function toClusterView(
   const servers = configuration?.servers ?? [];
   return {
     endpoint,
-    clusterId: anonymous.tells === 'id' ? identity.read(answer) : null,
+    clusterId: anonymous.tells === 'id' ? identity[0].read(answer) : null,
     memberIds: servers.map(({ id }) => id),
     addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
     leader: servers.find(({ leader }) => leader)?.id ?? null,
