@@ -6,8 +6,10 @@ import { commandText } from '../../../model/command.ts';
 import { counted, showList, showSize } from '../../../model/measure-words.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
+import { installedServer } from '../../hosts/installed-server.ts';
 import { checkNewIdentity } from '../../hosts/join.ts';
 import type { RunOptions } from '../../recover/run/run.ts';
+import { isConfiguredAs } from '../../recover/run/survey.ts';
 import type { DrillFile } from '../drill-file.ts';
 import { writesKeys } from '../engines.ts';
 import type { Scenario } from '../scenario.ts';
@@ -90,6 +92,10 @@ export async function planHostDrill(
 /** Finds the member of each host. A member without a host could not be stopped before the cluster is rebuilt. */
 async function matchMembers(servers: readonly HostServer[], list: MemberList, access: ClusterAccess) {
   const states = await Promise.all(servers.map((server) => access.ask(server, ASK_MS)));
+  // A standby of Vault does not say who it is, so its settings have to.
+  const configured = await Promise.all(
+    servers.map(async (server) => (await server.product.loadJoinRules()).identity(installedServer(server))),
+  );
   const nameAll = 'Name the host of every member, and no other, with --host';
   const matched = servers.map((server, at) => {
     const { host, data, service } = server;
@@ -100,7 +106,14 @@ async function matchMembers(servers: readonly HostServer[], list: MemberList, ac
         `the server on ${host.name} does not serve (${problem ?? state})`,
         `Check the cluster first: ${commandText('doctor')}`,
       );
-    const member = list.members.find((each) => (memberId === null ? each.name === name : each.id === memberId));
+    const identity = configured[at] as (typeof configured)[number];
+    const member = list.members.find((each) =>
+      memberId !== null
+        ? each.id === memberId
+        : name !== null
+          ? each.name === name
+          : isConfiguredAs({ identity }, each),
+    );
     if (member?.role !== 'voter' || (clusterId !== null && clusterId !== list.clusterId))
       throw new UsageError(`the server on ${host.name} is not a voter of cluster ${list.clusterId}`, nameAll);
     const row = {

@@ -153,7 +153,7 @@ export function findMember({ members }: Pick<MemberList, 'members'>, host: Surve
 
 /** Whether the settings of a host are those of this member. */
 export function isConfiguredAs(
-  { identity }: SurveyedHost,
+  { identity }: Pick<SurveyedHost, 'identity'>,
   member: { readonly id: string; readonly name: string | null; readonly addresses: readonly string[] },
 ): boolean {
   if (identity.address !== null && member.addresses.includes(identity.address)) return true;
