@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { dump } from 'js-yaml';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
+import { limitsOn } from '../../src/engine/workflows/drill/engines.ts';
 import { scenarioNamed } from '../../src/engine/workflows/drill/scenarios/index.ts';
 import { BIN, ensureBuilt, type Envelope } from './cli.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
@@ -20,6 +21,8 @@ const LOAD = { rate: 200, minRate: 1, clients: 32, timeoutMs: 3000 };
 /** Drills in processes of their own, with their scratch where a test can see it. */
 export class DrillRuns {
   root = '';
+  /** Additional environment variables of the tool. */
+  readonly env: Record<string, string> = {};
   private files = 0;
 
   start(): void {
@@ -40,7 +43,7 @@ export class DrillRuns {
     const child = spawn(process.execPath, [BIN, ...args], {
       cwd: this.root,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, NO_COLOR: '1', TMPDIR: path.join(this.root, 'tmp') },
+      env: { ...process.env, ...this.env, NO_COLOR: '1', TMPDIR: path.join(this.root, 'tmp') },
     });
     const out = { stdout: '', stderr: '' };
     let isInterrupted = false;
@@ -60,7 +63,8 @@ export class DrillRuns {
     more: Record<string, unknown> = {},
   ): Promise<{ code: number | null; record: DrillRecord; results: string }> {
     const file = path.join(this.root, `drill-${(this.files += 1)}.yaml`);
-    const { limits, load } = scenarioNamed(scenario);
+    const { load, timing } = scenarioNamed(scenario);
+    const limits = limitsOn((more['engine'] as string | undefined) ?? 'native', scenarioNamed(scenario), timing);
     // Only what the scenario itself measures: an objective that cannot be measured is missed.
     const objectives = Object.fromEntries(
       Object.entries(limits).map(([name, limit]) => [name, PATIENT[name] ?? limit]),

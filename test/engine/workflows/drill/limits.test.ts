@@ -7,14 +7,15 @@ import {
   refuseEngine,
   scenarioNamed,
 } from '../../../../src/engine/workflows/drill/scenarios/index.ts';
-import { drillTemplate } from '../../../../src/engine/workflows/drill/source.ts';
+import { drillTemplate, openDrill } from '../../../../src/engine/workflows/drill/source.ts';
 
 describe('drill: engines', () => {
-  it('have limits that fit them, for elections alone', () => {
+  it('have limits that fit them', () => {
     const loss = scenarioNamed('quorum-loss-3');
     assert.deepEqual(limitsOn('native', loss, 'fast'), loss.limits);
     assert.deepEqual(limitsOn('etcd', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
-    assert.deepEqual(limitsOn('vault', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
+    const { rpoDuplicated: _, ...measurable } = loss.limits;
+    assert.deepEqual(limitsOn('vault', loss, 'calm'), { ...measurable, electionMs: 20_000 });
     assert.deepEqual(limitsOn('consul', loss, 'fast'), { ...loss.limits, electionMs: 5000 });
     assert.deepEqual(limitsOn('consul', loss, 'calm'), { ...loss.limits, electionMs: 20_000 });
     const without = scenarioNamed('follower-stop');
@@ -30,10 +31,18 @@ describe('drill: engines', () => {
       }
   });
 
+  it('all run the drills that lose the majority or every disk, by name', () => {
+    for (const name of ['quorum-loss-3', 'backup-only'])
+      for (const engine of ['native', 'etcd', 'consul', 'nomad', 'vault']) {
+        const { file, text } = openDrill(name, undefined, false, engine);
+        assert.deepEqual([file.engine, parseDrill(text, 'drill.yaml').engine], [engine, engine]);
+      }
+  });
+
   it('refuse what they cannot do, with the list of what they can', () => {
     assert.throws(
       () => refuseEngine(scenarioNamed('partition-3-2'), 'consul'),
-      /partition-3-2 does not run on consul; these drills do: quorum-loss-3, quorum-loss-5, failover, .*majority-stop/,
+      /partition-3-2 does not run on consul; these drills do: quorum-loss-3, quorum-loss-5, backup-only, failover, .*majority-stop/,
     );
     refuseEngine(scenarioNamed('partition-3-2'), 'native');
   });

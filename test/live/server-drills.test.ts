@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
+import { DrillRuns } from '../helpers/drill-runs.ts';
+import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
+import { itWhenLong } from '../helpers/it-when-long.ts';
+import { programMissing, skipWithout } from '../helpers/skip-without.ts';
+
+const ENGINES = ['etcd', 'consul', 'nomad', 'vault'] as const;
+/** The long run has every combination. */
+const IN_SHORT_RUN = ['quorum-loss-3 consul', 'quorum-loss-3 nomad', 'backup-only vault'];
+/** A Vault token, or an unseal key in base64. */
+const VAULT_SECRET = /\bhvs\.|[\w+/]{43}=/;
+
+describe('live: practice drills on real servers', function () {
+  this.timeout(300_000);
+  const drills = new DrillRuns();
+  before(() => drills.start());
+  after(() => drills.end());
+
+  async function runPassing(context: Mocha.Context, scenario: string, engine: (typeof ENGINES)[number]) {
+    if (engine === 'etcd') skipWithout(context, programMissing('etcd', '--version'));
+    else {
+      const found = hashicorpBinary(engine);
+      if ('missing' in found) skipWithout(context, found.missing);
+      else drills.env[`${engine.toUpperCase()}_BINARY`] = found.binary;
+    }
+    const { code, record, results } = await drills.run(scenario, { engine });
+    assert.deepEqual([code, record.verdict, record.problem, record.engine], [0, 'pass', null, engine]);
+    assert.ok(record.rpo.acknowledged > 0 && record.rtoMs !== null && record.rtoMs > 0);
+    // Vault shows neither the index of a write nor the state of a standby, and the drill must not claim otherwise.
+    const isShown = engine !== 'vault';
+    assert.equal(record.rpo.duplicated, isShown ? 0 : null);
+    for (const name of ['all 3 members hold the same state', 'the order of the log is the order clients saw'])
+      assert.equal(checkNamed(record, name), isShown ? true : null, name);
+    for (const file of engine === 'vault' ? fs.readdirSync(results) : [])
+      assert.doesNotMatch(fs.readFileSync(path.join(results, file), 'utf8'), VAULT_SECRET, file);
+    assert.deepEqual(drills.left(), [], 'nothing is left behind');
+    return record;
+  }
+
+  for (const engine of ENGINES) {
+    const test = (scenario: string) => (IN_SHORT_RUN.includes(`${scenario} ${engine}`) ? it : itWhenLong);
+
+    test('quorum-loss-3')(`${engine}: the loss of the majority loses no acknowledged write`, async function () {
+      const record = await runPassing(this, 'quorum-loss-3', engine);
+      assert.equal(record.rpo.lost, 0);
+      assert.notEqual(record.electionMs, null);
+      for (const name of [
+        'the verdict on the loss agrees with the truth',
+        'with every disk the pick proves that nothing is lost, and it is so',
+        'the rebuilt cluster is verified',
+        'the history is linearizable',
+      ])
+        assert.equal(checkNamed(record, name), true, name);
+    });
+
+    test('backup-only')(
+      `${engine}: the loss of every disk loses only what is newer than the backup`,
+      async function () {
+        const record = await runPassing(this, 'backup-only', engine);
+        const { lost, acknowledged } = record.rpo;
+        assert.ok(lost !== null && lost > 0 && lost < acknowledged, `lost ${lost} of ${acknowledged}`);
+        for (const name of [
+          'the restored cluster is as made',
+          'the backup holds what was acknowledged before it was made',
+          'nothing but the backup was restored',
+          'every acknowledged write is read back',
+        ])
+          assert.equal(checkNamed(record, name), true, name);
+      },
+    );
+  }
+});
+
+function checkNamed({ checks }: DrillRecord, name: string): boolean | null | undefined {
+  return checks.find((check) => check.name === name)?.ok;
+}
