@@ -102,6 +102,15 @@ export function toNoAnswerFailure(
   });
 }
 
+/** A refusal says the most, and a server that answers says more than one that is down. */
+export function mostUsefulFailure<Failure>(failures: readonly Failure[]): Failure | undefined {
+  return (
+    failures.find((failure) => !(failure instanceof UnreachableError)) ??
+    failures.find((failure) => !((failure as UnreachableError).cause instanceof NoAnswerError)) ??
+    failures[0]
+  );
+}
+
 /** The beginning of a plain-text body, or of the list that Vault returns under `errors`. */
 function errorText(body: string): string {
   const parsed = tryParseJson(body); // Consul and Nomad answer in plain text

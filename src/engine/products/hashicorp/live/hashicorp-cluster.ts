@@ -28,7 +28,14 @@ import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoi
 import { ConsulKv } from './consul-kv.ts';
 import { openDrillKeyStore } from './drill-keys.ts';
 import { Contacts, isRunning } from './contacts.ts';
-import { isLeaderless, toDenial, toForeignAnswer, toHttpFailure, toNoAnswerFailure } from './failures.ts';
+import {
+  isLeaderless,
+  mostUsefulFailure,
+  toDenial,
+  toForeignAnswer,
+  toHttpFailure,
+  toNoAnswerFailure,
+} from './failures.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import {
@@ -314,7 +321,9 @@ export class HashicorpCluster implements LiveCluster {
     const [first] = seen;
     const denying = endpoints.filter((_, at) => results[at]?.status === 'rejected' && isDenied(results[at].reason));
     this.answering = [...endpoints.filter((_, at) => results[at]?.status === 'fulfilled'), ...denying];
-    const failure = mostUsefulFailure(results);
+    const failure = mostUsefulFailure(
+      results.flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : [])),
+    );
     // An endpoint of another product is refused, because it would get requests whenever the others fail.
     const isForeign = failure instanceof RefusedError && failure.rule === 'not-supported';
     if (isForeign) throw failure;
@@ -429,7 +438,7 @@ export class HashicorpCluster implements LiveCluster {
     also: readonly number[] = [],
   ): Promise<Answer> {
     const endsAt = performance.now() + request.timeoutMs;
-    let failure: unknown = null;
+    const failures: unknown[] = [];
     for (const [at, endpoint] of this.bestFirst.entries()) {
       const leftMs = Math.max(1, endsAt - performance.now());
       const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
@@ -437,13 +446,13 @@ export class HashicorpCluster implements LiveCluster {
         const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
         if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status))
           return { ...answer, endpoint };
-        failure = toHttpFailure(answer, what, this.product, effect, { ...request, path });
+        failures.push(toHttpFailure(answer, what, this.product, effect, { ...request, path }));
       } catch (error) {
-        failure = error;
+        failures.push(error);
       }
-      if (!(failure instanceof UnreachableError)) break;
+      if (!(failures.at(-1) instanceof UnreachableError)) break;
     }
-    throw failure;
+    throw mostUsefulFailure(failures);
   }
 
   private ask(
@@ -476,12 +485,6 @@ function describeProblem(
   if (health === undefined) return hasLeader ? 'the leader does not know it' : 'not known without a leader';
   if (!health.isAlive) return SILENT_SERVER;
   return lag !== null && lag > 0 ? `it is ${lag} entries behind` : 'its leader calls it unhealthy';
-}
-
-/** A refusal is more useful than a missing answer. */
-function mostUsefulFailure(results: readonly PromiseSettledResult<unknown>[]): unknown {
-  const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
-  return failures.find((failure) => !(failure instanceof UnreachableError)) ?? failures[0];
 }
 
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {
