@@ -30,35 +30,6 @@ describe('live: doctor on etcd members in trouble', function () {
     return { ...ran, check };
   }
 
-  it('well; then without a leader; then without an answer', async () => {
-    trio = await EtcdTrio.start('3.5');
-    const well = doctor();
-    assert.equal(well.code, 0, JSON.stringify(well.envelope));
-    assert.match(well.check('agreement')?.detail ?? '', /^3 endpoints see the same leader$/);
-    assert.equal(well.check('links')?.ok, true);
-
-    await Promise.all([trio.kill('n2'), trio.kill('n3')]);
-    let ill = doctor();
-    while (ill.check('leader')?.ok !== false) ill = doctor();
-    assert.equal(ill.code, 3);
-    assert.deepEqual(
-      ill.envelope.data.checks.slice(0, 4).map(({ name, ok }) => [name, ok]),
-      [
-        ['leader', false],
-        ['members', false],
-        ['majority', false],
-        ['term', null],
-      ],
-    );
-    assert.match(ill.check('members')?.detail ?? '', /^n2: http:\S+ refuses connections; n3: http/);
-    assert.deepEqual(ill.envelope.next, ['sudo raft-inspector doctor host']);
-
-    await trio.kill('n1');
-    const gone = doctor();
-    assert.equal(gone.code, 6);
-    assert.match(gone.envelope.error?.message ?? '', /^no member answers: (?:http:\S+ refuses connections(?:; )?){3}$/);
-  });
-
   it('takes the endpoint from the settings of a server on this machine', async () => {
     trio = await EtcdTrio.start('3.5');
     const file = path.join(trio.root, 'etcd.env');

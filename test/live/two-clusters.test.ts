@@ -108,13 +108,6 @@ describe('live: two clusters that look alike', function () {
     assert.equal(verify('copy.snap').data.snapshots[0]?.takenAt, good.data.snapshots[0]?.takenAt);
   });
 
-  it('Consul: tells them apart although the token is not valid in one of them', async function () {
-    const acl = 'acl { enabled = true default_policy = "deny" tokens { master = "of-the-other" } }';
-    const [own, other] = await startTwo(this, 'consul', ['', acl]);
-    await healthy(['--endpoint', own.url]);
-    assertMixed([own.url, other.url]);
-  });
-
   it('Nomad: works on the region that is asked for, and a plan keeps it', async function () {
     const [us, eu] = await startTwo(this, 'nomad', ['region = "us"', 'region = "eu"']);
     await fetch(`${us.url}/v1/agent/join?address=${eu.gossip}`, { method: 'POST' });

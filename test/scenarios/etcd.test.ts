@@ -1,0 +1,4 @@
+import { etcd } from './clusters/etcd.ts';
+import { walk } from './walk.ts';
+
+walk('etcd', etcd);

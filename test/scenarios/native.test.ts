@@ -1,0 +1,4 @@
+import { native } from './clusters/native.ts';
+import { walk } from './walk.ts';
+
+walk('native', native);

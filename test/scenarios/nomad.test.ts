@@ -1,0 +1,4 @@
+import { hashicorp } from './clusters/hashicorp.ts';
+import { walk } from './walk.ts';
+
+walk('nomad', hashicorp('nomad'));
