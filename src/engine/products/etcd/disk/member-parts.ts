@@ -1,5 +1,6 @@
 import type { Backend } from './backend.ts';
 import type { DataDir } from './data-dir.ts';
+import type { ChangedRow } from './db-against-log.ts';
 import type { LogReading } from './log-reading.ts';
 import type { LogSurvey } from './log-survey.ts';
 import type { SnapFile } from './snap-file.ts';
@@ -21,6 +22,8 @@ export interface MemberParts {
    */
   across: LogSurvey | null;
   broken: BrokenCopy[];
+  /** Empty unless the whole db was read. */
+  changedRows: ChangedRow[];
 }
 
 /**

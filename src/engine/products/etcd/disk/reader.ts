@@ -2,8 +2,9 @@ import { UnreadableError } from '../../../errors.ts';
 import type { MemberReading, ReadOptions, StoreReader } from '../../../model/reading.ts';
 import { pendingBackend, readBackend } from './backend.ts';
 import { findDataDir } from './data-dir.ts';
+import { type ChangedRow, COMPARED_ENTRIES, findChangedRows } from './db-against-log.ts';
 import { readAcross, readLog, readRecords } from './log-reading.ts';
-import { assemble, provenCommitIndex } from './report.ts';
+import { assemble, holdsEverything, provenCommitIndex } from './report.ts';
 import type { MemberParts } from './member-parts.ts';
 import { readSnapDirectory, usableSnaps } from './snap-file.ts';
 import { readBroken } from './wal-broken.ts';
@@ -60,7 +61,19 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
   const broken = readBroken(directory.segments, survey.run.termRuns, provenCommitIndex({ backend, usable, log }));
   const isSound = backend.problem === null && backend.findings.every(({ severity }) => severity !== 'error');
   const across = readAcross(directory.segments, log, isSound ? backend.db : null);
-  return { place, directory, backend, snaps, usable, log, across, broken };
+  const parts = { place, directory, backend, snaps, usable, log, across, broken, changedRows: [] };
+  return isSound ? { ...parts, changedRows: compareWithLog(parts) } : parts;
+}
+
+function compareWithLog(parts: MemberParts): ChangedRow[] {
+  const { directory, backend, log } = parts;
+  const { db } = backend;
+  const applied = db?.consistentIndex ?? 0;
+  if (db?.scan == null || db.revision === null || directory.db?.name !== backend.name) return [];
+  if (applied > log.survey.run.last) return [];
+  const from = Math.max(log.survey.run.first, applied - COMPARED_ENTRIES + 1);
+  const records = readRecords(directory.segments, log.survey, log.ends, { from, to: applied });
+  return findChangedRows(directory.db, db.revision, records, from === 1 && holdsEverything(parts));
 }
 
 const BOLT_MAGIC = 0xed0cdaed;

@@ -5,6 +5,7 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
+import { changedRowFindings } from './db-against-log.ts';
 import { type EtcdDb, membersByRole } from './db/index.ts';
 import { type MemberParts, mayBeOutdated } from './member-parts.ts';
 import {
@@ -30,7 +31,7 @@ import { brokenFindings } from './wal-broken.ts';
  * Whether the log contains everything that the cluster ever wrote. After a restore it does not, because the restored
  * keys were put directly into the db.
  */
-function holdsEverything(parts: MemberParts): boolean {
+export function holdsEverything(parts: MemberParts): boolean {
   const { run, metadataConflict, termFall } = parts.log.survey;
   const isFromFirst = parts.directory.segments[0]?.firstIndex === 0 && run.first === 1 && !run.isEmpty;
   return isFromFirst && !metadataConflict && !termFall && !isRestored(parts);
@@ -96,6 +97,7 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
     ...missingParts(directory),
     ...snapshotFindings(parts, missing?.file ?? null, starts),
     ...backend.findings,
+    ...(own && running === null ? changedRowFindings(parts.changedRows, backend.name, isComplete) : []),
     ...fitFindings(report, parts).filter(({ rule }) => foreign.db === null || rule !== 'db-ahead-of-log'),
     ...foreign.findings,
     ...restoredFindings(report, parts),
@@ -113,13 +115,16 @@ function stateReport({ revision, liveKeys, hash, compactRevision }: EtcdDb, byte
 }
 
 /** The last entry of the log, or of the newest usable snapshot if that is later. */
-function lastPosition({ log, usable, snaps, backend, directory }: MemberParts): LogPosition {
+function lastPosition(parts: MemberParts): LogPosition {
+  const { log, usable, snaps, backend, directory } = parts;
   if (directory.segments.length === 0) return positionWithoutLog(snaps, backend);
   const { run } = log.survey;
   const last = { term: run.lastTerm, index: run.last };
   const newest = usable[0]?.position;
-  if (newest && comparePositions(newest, last) > 0) return { ...newest };
-  return last;
+  if (!newest || comparePositions(newest, last) <= 0) return last;
+  // A snapshot holds no keys. Without a db that has applied it, a recovery gets only as far as the log.
+  const isApplied = backend.problem === null && (backend.db?.consistentIndex ?? 0) >= newest.index;
+  return isApplied || run.isEmpty || whyNotStartable(parts, holdsEverything(parts)) !== null ? { ...newest } : last;
 }
 
 /** Before 3.5 the db stores no term. The term of an earlier snapshot is a lower bound for it. */

@@ -30,14 +30,14 @@ const HARMLESS: Readonly<Record<'kept' | 'rebuilt', ReadonlySet<PageFault>>> = {
  * Returns why the member's db cannot be kept or rebuilt, as `use` requests, or null if it can. The whole file is read,
  * because a server would crash when it reached a bad page, and lose everything that it had accepted until then.
  */
-export function dbFault(
-  { dataDir, reading }: SourceDirectory,
-  { backend }: Pick<MemberParts, 'backend'>,
-  use: 'kept' | 'rebuilt',
-): string | null {
+export function dbFault(source: SourceDirectory, parts: MemberParts, use: 'kept' | 'rebuilt'): string | null {
+  const [{ dataDir, reading }, { backend }] = [source, parts];
   if (backend.db === null || backend.name === null || backend.problem !== null)
     return backend.problem ?? 'there is no db';
   const foreign = reading.findings.find(({ rule }) => rule === 'db-of-other-cluster');
+  // A db with a wrong value is still the best there is, unless the log can replace it.
+  const differs = reading.findings.find(({ rule }) => rule === 'db-differs-from-log');
+  if (differs !== undefined && whyIncomplete(source, parts) === null) return differs.message;
   return foreign?.message ?? findPageDamage(dataDir, backend.name, use);
 }
 
