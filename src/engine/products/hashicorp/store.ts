@@ -24,6 +24,10 @@ export const findingEffects: FindingEffects = {
     isNotWhole: true,
     whyNotCounted: 'its log is lost: what it acknowledged after its snapshot is not on it',
   },
+  'log-older-than-snapshot': {
+    isNotWhole: true,
+    whyNotCounted: 'its log is an older copy: what it acknowledged after its snapshot is not on it',
+  },
   'bolt-commit-lost': { whyNotCounted: 'its newest entries are lost with a page of its log' },
   'vault-state-missing': { isStateLost: true, namesWayOut: true },
   'vault-state-unreadable': { isStateLost: true, namesWayOut: true },

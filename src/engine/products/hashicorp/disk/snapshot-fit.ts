@@ -40,7 +40,7 @@ export function fitTogether(
     history: configurationHistory(scan, snapshots),
     isBornAlone,
     spare: spareSnapshots(program, snapshots, scan),
-    findings: contradictionFindings(contradicted, usable, log),
+    findings: [...contradictionFindings(contradicted, usable, log), ...olderLogFindings(program, scan, usable, log)],
   };
 }
 
@@ -110,6 +110,26 @@ function contradictionFindings(
   const fix =
     'A leader overwrites them. Alone, the server would take them for its own: a recovery from this member has to cut them off';
   return [finding('log-contradicts-snapshot', 'warn', message, { file, fix })];
+}
+
+/**
+ * The only server of a cluster takes its snapshots itself, of entries that are in its log. Only an older copy of the
+ * log ends before one. Vault's state is no such snapshot: it holds what the missing entries wrote.
+ */
+function olderLogFindings(
+  program: Program,
+  { last, damagedPlaces }: ScannedLog,
+  usable: FileSnapshot | undefined,
+  file: string,
+): Finding[] {
+  if (program === 'vault' || usable?.servers?.length !== 1) return [];
+  if (last === null || last.index >= usable.index || damagedPlaces > 0) return [];
+  const message =
+    `the log ends at ${last.index}, before the snapshot that this server took at ${usable.index}: it is an older ` +
+    'copy, and what was written after the snapshot is not in it';
+  const fix =
+    'Look for the newer log before you start the server. Without it, recover plan continues from the snapshot';
+  return [finding('log-older-than-snapshot', 'warn', message, { file, fix })];
 }
 
 /** The first configuration is written in term 1, so the first election is in term 2. */

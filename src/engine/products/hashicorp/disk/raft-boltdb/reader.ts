@@ -14,7 +14,7 @@ import type { EntryRange, LogRecord, LogDamage } from '../../../../model/reading
 import type { CellVisit } from '../../../../formats/bbolt/walk.ts';
 import { decodeMsgpackLog } from '../msgpack-log.ts';
 import { toLogEntry, toLogDamage } from '../raft-log.ts';
-import { ELEMENT_BYTES, LEAF_FLAG, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
+import { ELEMENT_BYTES, LEAF_FLAG, type Page, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
 import type { LogPosition } from '../../../../raft/core/types.ts';
 
 const LOGS_BUCKET = 'logs';
@@ -62,6 +62,8 @@ class BoltLog implements LogStore {
       return this.damage(index, page.byteOffset, `the entry under key ${index} does not decode: ${log}`);
     if (log.index !== index)
       return this.damage(index, page.byteOffset, `the entry under key ${index} says index ${log.index}`);
+    const zeroed = page.overflow > 1 ? findZeroedPage(page, cell.valueStart, cell.end) : null;
+    if (zeroed !== null) return this.damage(index, zeroed, `a page inside entry ${index} is overwritten with zeros`);
     return toLogEntry(log, this.newestFile, page.byteOffset, times);
   }
 
@@ -77,6 +79,24 @@ class BoltLog implements LogStore {
     const toIndex = end === null || end <= fromIndex ? null : end - 1;
     return toLogDamage(this.newestFile, error.byteOffset, [fromIndex, toIndex], error.problem);
   }
+}
+
+const ZEROS = Buffer.alloc(4096);
+
+/**
+ * The offset in the file of lost pages inside a large value, where no header shows the loss. A value may hold zeros, but
+ * hardly a run that begins and ends exactly with a page.
+ */
+function findZeroedPage({ bytes, byteOffset }: Page, from: number, to: number): number | null {
+  const size = ZEROS.length;
+  const isZeros = (at: number): boolean => at + size < to && bytes.compare(ZEROS, 0, size, at, at + size) === 0;
+  for (let at = (Math.floor(from / size) + 1) * size; at + size < to; at += size) {
+    if (bytes[at] !== 0 || bytes[at - 1] === 0 || !isZeros(at)) continue;
+    const start = at;
+    while (isZeros(at)) at += size;
+    if (bytes[at] !== 0) return byteOffset + start;
+  }
+  return null;
 }
 
 function decodeIndex(key: Buffer): number | null {
