@@ -103,7 +103,7 @@ function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'
     running,
     whyNotStartable,
     ...(salvage && { salvage: toSalvageReport(salvage) }),
-    serverStarts: running === null ? whyNotStartable === null && !state.isDamaged : null,
+    serverStarts: running === null ? predictStart(parts, findings, whyNotStartable) : null,
   });
   findings.push(...startableFindings(report));
   return { report, findings };
@@ -165,6 +165,24 @@ function findStartFault(
   if (worst !== undefined) return `${worst.message}${worst.file === null ? '' : ` (${worst.file})`}`;
   if (last.index === 0) return 'it holds no entry and no snapshot: it has not joined its cluster yet';
   return configuration === undefined ? 'no configuration is in its log or snapshots' : null;
+}
+
+/**
+ * The engine reads a snapshot only when its state is behind the start of the log. With a bad one it may therefore start,
+ * and fail later, when it has to send that snapshot.
+ */
+function predictStart(
+  { log, state, snapshots }: MemberParts,
+  findings: readonly Finding[],
+  whyNotStartable: string | null,
+): boolean | null {
+  if (state.isDamaged) return false;
+  if (whyNotStartable === null) return true;
+  const errors = findings.filter(({ severity }) => severity === 'error');
+  const usable = snapshots.filter((snapshot) => isUsable(snapshot, true)).map(({ position }) => position.index);
+  const hasState = Math.max(state.appliedIndex ?? 0, ...usable) >= (log?.records.base.value?.index ?? Infinity);
+  const isOnlySnapshots = errors.every(({ rule }) => rule === 'snapshot-bad' || rule === 'snapshot-gap');
+  return errors.length > 0 && isOnlySnapshots && hasState ? null : false;
 }
 
 /** Which recovery or restore a member descends from; undefined where its data names none. */

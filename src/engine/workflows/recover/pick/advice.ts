@@ -139,6 +139,12 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
         : 'Start them with the names and addresses they had, on other machines if need ' +
             `be. ${adviceIfMoved(surveyed(start[0] ?? '')?.evidence.report.store)}`,
     );
+  const [only] = start.length === 1 && running.length === 0 ? start : [];
+  if (only !== undefined && surveyed(only)?.evidence.report.checked === 'structure')
+    advice.push(
+      `Not all files of ${only} have checksums, and there is no other member to compare it with: a changed bit in a ` +
+        'value may go unnoticed',
+    );
   const apart = labels(outcome.surveys.filter((survey) => survey.isApart === true && survey.member.barred !== null));
   if (apart.length > 0) advice.push(`Do not start ${apart.join(' and ')}: its data differs from that of the others`);
   const alarms = new Set([...start, ...running].flatMap((label) => surveyed(label)?.evidence.report.alarms ?? []));
@@ -244,6 +250,9 @@ function remainingOptions({ surveys, resort }: Omit<PickOutcome, 'report'>): str
   ways.push(...surveys.flatMap(adviceFromFindings));
   const isSalvageable = surveys.some(({ evidence }) => evidence.report.salvage !== undefined);
   if (ways.length === 0 && surveys.length > 0 && resort === null && !isSalvageable)
-    ways.push('Without another disk or a backup, no member can be rebuilt from these files');
+    ways.push(
+      'Without another disk or a backup, no member can be rebuilt from these files. Keep them, and restore a backup ' +
+        `into a new directory: ${helpText('snapshot restore')}`,
+    );
   return [...others, ...ways];
 }

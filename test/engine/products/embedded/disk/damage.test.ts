@@ -278,6 +278,14 @@ describe('native reader on damaged members', () => {
     );
   });
 
+  it('a bad snapshot is an error, but a member whose state is intact may start', () => {
+    const copy = copyOf(sample, 'bad-snapshot');
+    const [newest] = read(copy).report.snapshots;
+    fs.truncateSync(path.join(copy, newest?.file ?? ''), 100);
+    const { report } = read(copy);
+    assert.deepEqual([report.health, report.serverStarts], ['damaged', null]);
+  });
+
   it('a damaged state store is a warning: log and snapshots build it anew', () => {
     const copy = copyOf(sample, 'bad-state');
     const file = path.join(copy, 'state/data.mdb');
