@@ -63,8 +63,6 @@ describe('live: Consul 1.8.7 starts what was written for a damaged or moved serv
   const cases: { damage: keyof typeof DAMAGE; last: string; given?: Partial<Decision> }[] = [
     { damage: 'freelist', last: 'key-80' },
     { damage: 'hiddenSnapshot', last: 'key-80' },
-    { damage: 'missing', last: 'key-55' },
-    { damage: 'empty', last: 'key-55' },
     { damage: 'gap', last: 'key-55', given: { inDoubt: 'drop', keepTo: SNAPSHOT_INDEX } },
     { damage: 'noNodeId', last: 'key-80' },
     { damage: 'upperCaseId', last: 'key-80' },

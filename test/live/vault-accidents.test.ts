@@ -155,9 +155,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
   }
 
   const ACCIDENTS: Record<string, (file: string) => void> = {
-    'a page is zeros': (file) => zeroEveryCopyOf(file, 'core/keyring', 0),
     'a page inside a large secret is zeros': (file) => zeroEveryCopyOf(file, `/k${LARGE}\0\0\0\u0001\u0002`, 300_000),
-    'the file is missing': (file) => fs.rmSync(file),
     'the file is from before a rekey': (file) => fs.copyFileSync(at('early/vault.db'), file),
   };
 

@@ -1,0 +1,98 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
+import { orElse } from '../../src/engine/system/or-else.ts';
+import { pause } from '../helpers/pause.ts';
+import { KEYS, writesIn } from './history.ts';
+import { type Member, nameOf, type Secrets, type Subject } from './subject.ts';
+
+const POLL_MS = 250;
+/** Ends the wait for a server that never becomes idle. */
+const LIMIT_MS = 120_000;
+const PROBE = 'probe';
+
+/** What a real server did on its data. */
+export type Behaviour =
+  /** It took a write, and then showed the result of this many writes. Null is a state that the cluster never had. */
+  | { readonly did: 'serves'; readonly writes: number | null }
+  /** `lacks a majority`: it ran when too many of the others had exited. */
+  | { readonly did: 'exits' | 'waits' | 'lacks a majority'; readonly said: string };
+
+/** The processes of some members. */
+export class Cluster {
+  private readonly servers = new Map<number, ChildServer>();
+
+  constructor(
+    private readonly subject: Subject,
+    private readonly binary: string,
+    private readonly secrets: Secrets,
+  ) {}
+
+  start(member: Member): void {
+    const env = { PATH: process.env['PATH'], HOME: path.dirname(member.directory) };
+    const words = this.subject.configure(member);
+    this.servers.set(member.at, ChildServer.start(nameOf(member.at), this.binary, words, { env }));
+  }
+
+  async kill(members: readonly number[] = [...this.servers.keys()]): Promise<void> {
+    await Promise.all(members.map(async (at) => this.servers.get(at)?.kill()));
+    for (const at of members) this.servers.delete(at);
+  }
+
+  /** Waits until every member serves or has exited, or until the members have been idle for `patienceMs`. */
+  async observe(quorum: number, patienceMs: number): Promise<Map<number, Behaviour>> {
+    const seen = new Map<number, Behaviour>();
+    const watch = { isOver: false };
+    const asking = [...this.servers].map(async ([at, server]) => {
+      const probe = crypto.randomUUID();
+      while (!watch.isOver && !server.hasEnded && !seen.has(at)) {
+        // A busy server is most likely still starting, and a call would only take the processor from it.
+        for (let polls = 1; polls === 1 || (polls <= 6 && isBusy(server.pid)); polls++) await pause(POLL_MS);
+        const writes = await this.served(at, probe).catch(() => undefined);
+        if (writes !== undefined && !watch.isOver) seen.set(at, { did: 'serves', writes });
+      }
+    });
+    const running = (): [number, ChildServer][] => [...this.servers].filter(([, server]) => !server.hasEnded);
+    const deadline = performance.now() + LIMIT_MS;
+    // On a busy machine a server may wait long for a processor. Only the time in which none wants one is counted.
+    for (let idleMs = 0; idleMs < patienceMs && performance.now() < deadline;) {
+      if (running().length < quorum || running().every(([at]) => seen.has(at))) break;
+      await pause(POLL_MS);
+      if (!running().some(([, server]) => isBusy(server.pid))) idleMs += POLL_MS;
+    }
+    watch.isOver = true;
+    const rest = running().length < quorum ? 'lacks a majority' : 'waits';
+    for (const [at, server] of this.servers)
+      if (server.hasEnded) seen.set(at, { did: 'exits', said: complaint(server) });
+      else if (!seen.has(at)) seen.set(at, { did: rest, said: complaint(server) });
+    await this.kill();
+    await Promise.all(asking);
+    return seen;
+  }
+
+  /** A member that shows a new write has applied everything before it. */
+  private async served(at: number, probe: string): Promise<number | null | undefined> {
+    const { subject, secrets } = this;
+    const key = `${PROBE}-${at}`;
+    await subject.open?.(at, secrets);
+    await subject.write(at, key, probe, secrets);
+    if ((await subject.read(at, [key], secrets)).get(key) !== probe) return undefined;
+    const values = [...(await subject.read(at, KEYS, secrets))].filter(([name]) => !name.startsWith(PROBE));
+    return writesIn(new Map(values));
+  }
+}
+
+/** Whether a thread of the process runs, waits for a processor or waits for the disk. */
+function isBusy(pid: number): boolean {
+  const isActive = (task: string): boolean =>
+    /\) [RD] /.test(fs.readFileSync(`/proc/${pid}/task/${task}/stat`, 'utf8'));
+  return orElse(() => fs.readdirSync(`/proc/${pid}/task`).some(isActive), false);
+}
+
+/** The line of the server's log that is most likely to say what is wrong. For people only. */
+function complaint(server: ChildServer): string {
+  const lines = server.outputTail().trim().split('\n');
+  const line = lines.find((text) => /panic|fatal/i.test(text)) ?? lines.findLast((text) => /error|warn/i.test(text));
+  return (line ?? lines.at(-1) ?? '').slice(0, 300);
+}
