@@ -12,6 +12,7 @@ export interface LoneServer {
   readonly gossip: string;
   /** Vault's root token. */
   readonly token: string;
+  readonly unsealKey: string;
   readonly server: ChildServer;
 }
 
@@ -50,7 +51,7 @@ api_addr = "${url}"\ncluster_addr = "https://127.0.0.1:${rpc}"`,
     fetch(`${url}/v1/${route}`, body === undefined ? {} : { method: 'PUT', body: JSON.stringify(body) }).catch(
       () => null,
     );
-  let token = '';
+  let [token, unsealKey] = ['', ''];
   try {
     if (product === 'vault') {
       await until('an answer of Vault', async () => (await ask('sys/health')) !== null, 90_000);
@@ -58,7 +59,7 @@ api_addr = "${url}"\ncluster_addr = "https://127.0.0.1:${rpc}"`,
         root_token: string;
         keys: string[];
       };
-      token = made.root_token;
+      [token, unsealKey] = [made.root_token, made.keys[0] ?? ''];
       await ask('sys/unseal', { key: made.keys[0] });
     }
     const route = product === 'vault' ? 'sys/health' : 'status/leader';
@@ -71,5 +72,5 @@ api_addr = "${url}"\ncluster_addr = "https://127.0.0.1:${rpc}"`,
     await server.kill();
     throw error;
   }
-  return { url, directory, gossip: `127.0.0.1:${serf}`, token, server };
+  return { url, directory, gossip: `127.0.0.1:${serf}`, token, unsealKey, server };
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
+import type { SnapshotRehearsal } from '../../src/engine/model/verify-report.ts';
 import { startNativeMember } from '../../src/engine/products/embedded/server.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
@@ -120,6 +121,15 @@ describe('live: members that encrypt their data', function () {
     assert.equal(json(...restore).exit.code, 4);
     assert.equal(json(...restore, '--encryption-key-file', 'all.keys').exit.code, 0);
     await assertServes('restored', 'r1', 'all.keys');
+  });
+
+  it('give a backup that is proven only with the key', () => {
+    const rehearse = (...words: string[]) => json<SnapshotRehearsal>('snapshot', 'rehearse', 'backup.snap', ...words);
+    const locked = rehearse();
+    assert.deepEqual([locked.exit.code, locked.data.server], [11, null]);
+    const { exit, data } = rehearse('--encryption-key-file', 'all.keys');
+    const checks = data.checks.map(({ name, ok }) => `${name} ${ok}`);
+    assert.deepEqual([exit.code, checks], [0, ['state true', 'write true']], data.detail);
   });
 
   it('are recovered without any key, and serve every acknowledged write with it', async () => {

@@ -51,8 +51,8 @@ Only run, apply, undo, fence and bootstrap change data, and only with --execute 
     order: 'member log membership timeline fsck',
   },
   snapshot: {
-    intro: 'Take snapshots and backups, inspect and verify them, and restore them.',
-    order: 'list inspect verify save restore',
+    intro: 'Take snapshots and backups, inspect and verify them, prove them on a real server, and restore them.',
+    order: 'list inspect verify rehearse save restore',
   },
   member: {
     intro: `Show and change the members of a running cluster. Changes are previewed unless you add --execute. They are

@@ -5,6 +5,7 @@ import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
 import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';
+import { asSentence } from '../../engine/model/measure-words.ts';
 import { showDuration, showSize } from '../flags/measure.ts';
 import { warningLines, capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
@@ -32,6 +33,7 @@ export function* rehearseLines(report: RehearsalReport, plan: RecoveryPlan, styl
   yield* steps(style, shown);
   yield* checks(style, report.checks);
   if (verdict !== 'pass') yield* hang(style, '  ', detail);
+  if (report.isolation?.kind === 'settings') yield* hang(style, '  ', asSentence(report.isolation.detail));
   yield style.dim('  The source was only read; the copy has been removed.');
 }
 

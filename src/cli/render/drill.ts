@@ -34,7 +34,8 @@ type Measure = (typeof MEASURES)[number];
 export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], style: Style): Lines {
   const { scenario, engine, nodes, seed, drillId, objectives, cluster } = record;
   const members = cluster === null ? `${nodes} processes` : `${nodes} members of ${cluster.id}`;
-  const context = `${engine}, ${members}, seed ${seed}, ${showDuration(record.durationMs)}`;
+  const subject = record.backup?.path ?? `${members}, seed ${seed}`;
+  const context = `${engine}, ${subject}, ${showDuration(record.durationMs)}`;
   yield* head(style, capitals(record.verdict), `${style.strong(scenario)}  drill ${drillId}`, context);
   yield* paragraphs(style, [['problem', record.problem, style.bad]]);
   if (record.verdict === 'could-not-run') {
@@ -63,7 +64,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
     },
     { header: '', cell: (name) => style.dim(measureNote(record, name)), drop: 1 },
   ]);
-  yield* bars(record, style);
+  if (record.backup === undefined) yield* bars(record, style);
   const hadNoWrites = record.timeline.counts === 'requests';
   const whole = record.checks.find(({ name, ok }) => name === STARTED_AGAIN && ok === true);
   yield* paragraphs(style, [

@@ -18,7 +18,8 @@ import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/workflows/drill/page.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
-import { command, type Command, type CommandFlags, commandText } from '../../engine/model/command.ts';
+import { SNAPSHOT_REHEARSAL } from '../../engine/model/drill-names.ts';
+import { command, type Command, type CommandFlags, commandText, placeholder } from '../../engine/model/command.ts';
 
 /** The fields of a record that the list of runs includes. */
 const RUN_FIELDS = [
@@ -51,7 +52,7 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
   static override summary = 'Show past drills, their trends, and which ones are due';
   static override description = `A drill is due if it has never passed, or if it last passed more than --max-age ago.
 You get a warning if a measured time is more than 50% above the median of earlier runs, even if it is within its
-limit.`;
+limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.`;
   static override examples = [
     '<%= config.bin %> drill history',
     '<%= config.bin %> drill history --due --scenario quorum-loss-3 --max-age 30d',
@@ -96,7 +97,10 @@ limit.`;
         );
     const late = standings.filter(({ isDue }) => isDue);
     const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
-    const run = (drill: string): Command => command('drill run', [drill], kept);
+    const run = (drill: string): Command =>
+      drill === SNAPSHOT_REHEARSAL
+        ? command('snapshot rehearse', [placeholder('snapshot')], kept)
+        : command('drill run', [drill], kept);
     // A drill that used other servers or another size than the built-in one is repeated from its record.
     const isNamed = ({ scenario, engine, nodes }: DrillSummary): boolean =>
       engine === PRACTICE_ENGINE && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);

@@ -109,6 +109,7 @@ and 9 if there is no data to recover from.`;
       binary: flags.binary,
       encryption: parseKeySource(flags),
       user: clientEnvironment('etcd', process.env).user,
+      unsealCommand: flags['unseal-command'],
     };
     return prepareRun({
       ...opened,

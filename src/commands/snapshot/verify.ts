@@ -5,11 +5,12 @@ import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/places/open.ts';
+import { SNAPSHOT_FORMATS } from '../../engine/products/index.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
 import { MEMBER_NOT_WHOLE, UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
-import { command } from '../../engine/model/command.ts';
+import { command, type Command } from '../../engine/model/command.ts';
 
 export interface SnapshotsData {
   snapshots: SnapshotFileReport[];
@@ -19,9 +20,9 @@ export interface SnapshotsData {
 const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
-  static override summary = 'Check that a snapshot is intact and can be restored';
+  static override summary = 'Check that a snapshot is intact';
   static override description = `Reads the whole snapshot and checks its checksums, structure and content. It writes
-nothing.
+nothing and starts no server. To prove that a server can run on it, use snapshot rehearse.
 
 The age is taken from the snapshot itself, because the file time of a copy is too recent. An etcd snapshot has a time
 only if snapshot save took it, or if its name contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.
@@ -38,7 +39,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
     against: textFlag('<place>', 'Also check that the snapshot has the same cluster id and log history as this member'),
-    'trial-restore': Flags.boolean({ summary: 'Also decode the whole content, as a restore would' }),
+    'trial-restore': Flags.boolean({ summary: 'Also decode every record; this starts no server' }),
     ...encryptionFlags,
   };
 
@@ -65,13 +66,22 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
     notes.push(...new Set(findings.flatMap(({ rule, fix }) => (rule === 'snapshot-age-unknown' ? [fix] : []))));
-    // `snapshot inspect` suggests --trial-restore, so nothing follows that.
-    const good = flags['trial-restore'] ? undefined : reports.find((report) => report.verdict === 'verified');
+    const good = reports.find((report) => report.verdict === 'verified');
+    const given = givenFlags(encryptionFlags, flags);
+    const next: Command[] =
+      good === undefined || flags['trial-restore'] ? [] : [command('snapshot inspect', [good.path], given)];
+    if (good !== undefined && flags['trial-restore']) {
+      notes.push('The content was decoded, but not restored. To start a real server on it, use snapshot rehearse');
+      // A server's own snapshot file may hold only a part of its state.
+      const format = SNAPSHOT_FORMATS.get(good.format);
+      if (format?.product != null && (!format.isKeptByServer || good.state !== null))
+        next.push(command('snapshot rehearse', [good.path], given));
+    }
     return {
       data: { snapshots: reports },
       findings,
       exits,
-      next: good === undefined ? [] : [command('snapshot inspect', [good.path], givenFlags(encryptionFlags, flags))],
+      next,
       screen: (style) => [...unreadLines(findings, style), ...verifyScreen(reports, notes, style)],
     };
   }

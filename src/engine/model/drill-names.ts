@@ -16,3 +16,6 @@ export function growPhase(members: readonly string[]): string {
 export function isGrowPhase(name: string): boolean {
   return name.startsWith(GROW);
 }
+
+/** The scenario under which `snapshot rehearse` appears in the history. */
+export const SNAPSHOT_REHEARSAL = 'snapshot-rehearsal';

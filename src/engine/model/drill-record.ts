@@ -129,6 +129,8 @@ export const drillRecordSchema = z.object({
   nodes: z.int().min(1),
   /** The operator's own cluster, and the command that ran the drill there; null: one that was made for the drill. */
   cluster: z.object({ id: z.string(), command: z.string() }).nullable().default(null),
+  /** Set for the rehearsal of a snapshot. `cluster` then holds its label and its command. */
+  backup: z.object({ path: z.string(), bytes: count, takenAt: maybeText }).optional(),
   electionMs: z.number().nullable(),
   /**
    * Set if the leader was stopped gracefully, or by a command of the operator's. It may then have handed its role over,

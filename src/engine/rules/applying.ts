@@ -101,6 +101,13 @@ export const RESTORING = {
       remedy: 'Use a snapshot that can be verified, if you have one.',
       overrideNote: 'not recorded',
     },
+    'not-isolated': {
+      cause:
+        'A rehearsal does not unseal Vault on a machine that allows no network namespace, because the copy could ' +
+        'revoke real leases.',
+      remedy: 'Rehearse on Linux, with `unshare` and `ip` installed, as root or with user namespaces enabled.',
+      overrideNote: 'only on a machine without a network',
+    },
     'no-restore': {
       cause: 'This tool cannot make a data directory from a snapshot of this format.',
       remedy: "Start an empty server and use the product's own restore command.",

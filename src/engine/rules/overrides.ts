@@ -9,10 +9,11 @@ const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
 export const OVERRIDES = {
   'recover plan': PLAN,
   'recover apply': APPLY,
-  'recover rehearse': APPLY,
+  'recover rehearse': [...APPLY, 'not-isolated'],
   'recover bootstrap': [...PLAN, ...APPLY],
   'recover run': ['certain-loss', 'quorum-present', 'others-unidentified', 'unverified-snapshot'],
   'recover undo': ['data-moved-on'],
+  'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot'],
   'leader stepdown': ['target-lagging'],
   'upgrade plan': [

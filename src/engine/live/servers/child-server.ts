@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import { UnreachableError, UsageError } from '../../errors.ts';
 import { run } from '../../system/process.ts';
+import { listFiles } from '../../system/tree.ts';
 import { waitUntil } from '../../system/wait.ts';
 
 const OUTPUT_TAIL_BYTES = 16 * 1024;
@@ -10,6 +12,12 @@ const STOP_MS = 10_000;
 const READY_INTERVAL_MS = 50;
 /** Vault's program has 400 MB, which a cold disk takes long to read. */
 const VERSION_MS = 30_000;
+const START_MS = 60_000;
+/** Allows a slow disk to read all the data several times. */
+const BYTES_PER_MS = 5000;
+/** No server listens on this port, so a request that is sent there goes nowhere. */
+const DEAD_PROXY = 'http://127.0.0.1:1';
+const ENDING_SIGNALS = ['SIGTERM', 'SIGHUP'] as const;
 const LOG_HINT = "See the end of the server's log, above";
 
 /** This tool itself, which is also the server of the embedded engine. */
@@ -51,6 +59,18 @@ export function withoutVariables(names: RegExp): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !names.test(name)));
 }
 
+/** Go programs send HTTP requests for other machines through the proxy in their environment. This one leads nowhere. */
+export function withDeadProxy(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const kept = Object.entries(env).filter(([name]) => !/^(?:https?|no|all)_proxy$/i.test(name));
+  return { ...Object.fromEntries(kept), HTTP_PROXY: DEAD_PROXY, HTTPS_PROXY: DEAD_PROXY };
+}
+
+/** How long a server may take to start on the data in a directory. */
+export function startTimeoutMs(directory: string): number {
+  const bytes = listFiles(directory).reduce((sum, file) => sum + file.facts.allocatedBytes, 0);
+  return START_MS + Math.round(bytes / BYTES_PER_MS);
+}
+
 /**
  * Starts the process of a server, either directly or cut off from the network.
  * @param options.ports The loopback ports at which this process has to reach the server.
@@ -75,7 +95,7 @@ export class ChildServer {
   private readonly exited: Promise<void>;
   private failure: Error | null = null;
 
-  private constructor(
+  constructor(
     private readonly child: ChildProcess,
     private readonly name: string,
   ) {
@@ -182,11 +202,22 @@ export async function withScratch<T>(
     throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
   }
   const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  process.once('exit', remove);
+  const onExit = (): void => {
+    // A server that still ran would create its files again.
+    killRunning();
+    remove();
+  };
+  // Node runs no exit handlers when it dies of a signal. A command that handles the signal ends in its own way.
+  const onSignal = (signal: (typeof ENDING_SIGNALS)[number]): void => {
+    if (process.listenerCount(signal) === 1) process.exit(128 + os.constants.signals[signal]);
+  };
+  process.once('exit', onExit);
+  for (const signal of ENDING_SIGNALS) process.on(signal, onSignal);
   try {
     return await work(directory);
   } finally {
-    process.off('exit', remove);
+    process.off('exit', onExit);
+    for (const signal of ENDING_SIGNALS) process.off(signal, onSignal);
     remove();
   }
 }

@@ -1,8 +1,6 @@
-import type { RecoveryPlan } from '../../model/plan.ts';
-import type { KeySource } from '../../raft/node/key-source.ts';
-import type { DrillKeyStore, LiveCluster } from '../cluster.ts';
-import type { Connection } from '../connection.ts';
+import type { DrillKeyStore } from '../cluster.ts';
 import type { StartedServer, Tool } from './child-server.ts';
+import type { BackupRules, NotRehearsable, Rehearsable, ServerCopy } from './rehearsal.ts';
 import type { BenchSettings } from '../../model/bench-record.ts';
 import type { RaftClient } from '../../raft/client/raft-client.ts';
 
@@ -40,45 +38,14 @@ export interface BenchCluster {
 export interface ServerDriver {
   /** The environment variable that names the server's program. Null if this tool is the server. */
   readonly binaryVariable: string | null;
-  /** Checks whether a server can be started on a recovered copy. It starts nothing yet. */
-  prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable>;
+  /** Checks whether a server can be started on a recovered or restored copy. It starts nothing yet. */
+  prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable>;
+  /** Loads the checks that compare a restored server with its snapshot. */
+  loadBackupRules(): Promise<BackupRules>;
   /** Resolves to null if the program is not installed. Null if drills do not start servers through this driver. */
   readonly openDrill: (() => Promise<DrillDriver | null>) | null;
   /** Resolves to null if the program is not installed. Null if the product cannot be benchmarked. */
   readonly openBench: ((tool: Tool) => Promise<StartBench | null>) | null;
-}
-
-/** The operator's choices for the server of a rehearsal. */
-export interface RehearsalServerOptions {
-  readonly program: Tool['program'];
-  /** The server's program. By default it is taken from the driver's variable, and then from PATH. */
-  readonly binary?: string | undefined;
-  readonly env?: NodeJS.ProcessEnv | undefined;
-  /** How long the server may take to start. The default can depend on the size of the data. */
-  readonly startMs?: number | undefined;
-  /** Needed to read and write if authentication is enabled in the data. */
-  readonly user?: Connection['user'] | undefined;
-  /** The source of the keys for an encrypted member. */
-  readonly encryption?: KeySource | undefined;
-}
-
-/** A disposable copy of a data directory to which the plan has been applied. */
-export interface RecoveredCopy extends RehearsalServerOptions {
-  readonly plan: RecoveryPlan;
-  readonly directory: string;
-  /** A directory for configuration files. The caller removes it. */
-  readonly scratch: string;
-}
-
-export interface Rehearsable {
-  /** The name and version of the server, such as `etcd 3.4.23`. */
-  readonly software: string;
-  /** Starts the server and connects to it. The connection must reach no other address. */
-  start(): Promise<{ readonly server: StartedServer; readonly cluster: LiveCluster }>;
-}
-
-export interface NotRehearsable {
-  readonly why: string;
 }
 
 /** `fast` has short election timeouts. `calm` suits slow links and busy machines. */

@@ -54,7 +54,7 @@ export interface CommandTable<Arg> {
   'recover lint': { args: readonly [Arg?]; switches: never; options: 'case' };
   'recover pick': { args: readonly Arg[]; switches: 'explain' | 'allow-learner' | 'allow-removed'; options: 'max-loss' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
   'recover plan': { args: readonly Arg[]; switches: 'allow-learner' | 'allow-removed'; options: 'source' | 'in-doubt' | 'new-cluster-id' | 'bump-revision' | 'self-address' | 'new-address' | 'raft-protocol' | 'target-members' | 'output' | 'o' | 'case' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
-  'recover rehearse': { args: readonly [Arg?]; switches: never; options: 'data' | 'scratch' | 'binary' | 'case' | 'encryption-key-file' | 'encryption-key-command' };
+  'recover rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'data' | 'case' | 'scratch' | 'binary' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'recover report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'case' };
   'recover run': { args: readonly []; switches: 'skip-rehearsal' | 'execute'; options: 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'snapshot' | 'keep' | 'replace' | 'target-members' | 'bump-revision' | 'binary' | 'case' | 'confirm' | 'endpoint' | 'profile' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'recover show': { args: readonly [Arg?]; switches: never; options: 'case' };
@@ -66,6 +66,7 @@ export interface CommandTable<Arg> {
   'snapshot diff': { args: readonly [Arg?, Arg?]; switches: never; options: 'limit' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot inspect': { args: readonly Arg[]; switches: never; options: 'encryption-key-file' | 'encryption-key-command' };
   'snapshot list': { args: readonly Arg[]; switches: never; options: 'wal-dir' | 'encryption-key-file' | 'encryption-key-command' };
+  'snapshot rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'check' | 'history' | 'label' | 'scratch' | 'binary' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot restore': { args: readonly [Arg?]; switches: 'execute'; options: 'into' | 'name' | 'id' | 'address' | 'bump-revision' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot save': { args: readonly []; switches: never; options: 'output' | 'o' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'snapshot verify': { args: readonly Arg[]; switches: 'trial-restore'; options: 'max-age' | 'against' | 'encryption-key-file' | 'encryption-key-command' };

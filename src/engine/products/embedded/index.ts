@@ -84,6 +84,7 @@ const product: Product = {
   server: {
     binaryVariable: null,
     prepareRehearsal: async (copy) => (await import('./server.ts')).prepareRehearsal(copy),
+    loadBackupRules: async () => (await import('./backup.ts')).backupRules,
     // Drills run on the practice cluster, which can also inject faults into links, disks and clocks.
     openDrill: null,
     openBench: async (tool) => (await import('./bench.ts')).openBench(tool),

@@ -1,7 +1,14 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { ChildServer, type StartedServer, type Tool } from '../../live/servers/child-server.ts';
-import type { NotRehearsable, RecoveredCopy, Rehearsable } from '../../live/servers/driver.ts';
+import {
+  ChildServer,
+  type Launch,
+  type StartedServer,
+  startTimeoutMs,
+  type Tool,
+} from '../../live/servers/child-server.ts';
+import { isolate, withoutNamespace } from '../../live/servers/isolation.ts';
+import type { NotRehearsable, Rehearsable, ServerCopy } from '../../live/servers/rehearsal.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { isBuiltIn } from '../../raft/native/machine-names.ts';
@@ -26,11 +33,12 @@ export interface NativeMemberOptions {
   readonly port?: number | undefined;
   readonly timing?: 'fast' | 'calm' | undefined;
   readonly readyMs?: number | undefined;
+  readonly launch?: Launch | undefined;
 }
 
-export function prepareRehearsal(copy: RecoveredCopy): Rehearsable | NotRehearsable {
-  const { plan, directory: dataDir, program, scratch } = copy;
-  const [clusterId, id] = [plan.outcome.clusterId ?? plan.cluster.clusterId, plan.outcome.memberId];
+export function prepareRehearsal(copy: ServerCopy): Rehearsable | NotRehearsable {
+  const { directory: dataDir, program, scratch } = copy;
+  const { clusterId, id, generation } = copy.member;
   if (clusterId === null || id === null) return { why: 'the plan names no cluster and member to start' };
   const keys = copy.encryption && { keys: readKeyring(copy.encryption) };
   const { report } = nativeReader.read(dataDir, { depth: 'log', ...keys });
@@ -42,20 +50,28 @@ export function prepareRehearsal(copy: RecoveredCopy): Rehearsable | NotRehearsa
   return {
     software: 'embedded engine',
     start: async () => {
+      const encryption = report.encryption && copy.encryption;
+      // A member connects only to the members of its configuration, and this one is alone in it.
+      const { isolation, launch } =
+        encryption && 'keyCommand' in encryption
+          ? withoutNamespace('its key command may need the network')
+          : await isolate(scratch);
       const server = await startNativeMember({
         program,
         dataDir,
         scratch,
         clusterId,
-        generation: plan.outcome.generation ?? 1,
+        generation: generation ?? 1,
         member: { id },
         machine,
-        encryption: report.encryption && copy.encryption,
-        readyMs: copy.startMs,
+        encryption,
+        readyMs: copy.startMs ?? startTimeoutMs(dataDir),
+        launch,
       });
       // The configuration in the data has the address of the real host, so every call is redirected to this server.
       const dial = (): string => `127.0.0.1:${server.port}`;
-      return { server, cluster: await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial }) };
+      const cluster = await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial });
+      return { server, cluster, isolation, variables: {}, seal: null, checkWrite: null };
     },
   };
 }
@@ -85,7 +101,11 @@ export async function startNativeMember(
   };
   const configFile = path.join(scratch, `${member.id}.yaml`);
   fs.writeFileSync(configFile, dump(config), { mode: 0o600 });
-  const child = await runNativeMember(options.program, configFile, options.readyMs ?? READY_MS);
+  const { launch = ChildServer.launch } = options;
+  const child = await runNativeMember(options.program, configFile, options.readyMs ?? READY_MS, {
+    launch,
+    ports: [port],
+  });
   return Object.assign(child, { endpoints: [address], port });
 }
 
@@ -100,11 +120,12 @@ export async function runNativeMember(
   [file, ...args]: Tool['program'],
   configFile: string,
   readyMs: number,
+  { launch, ports }: { launch: Launch; ports: readonly number[] } = { launch: ChildServer.launch, ports: [] },
 ): Promise<ChildServer> {
   const readyFile = `${configFile}.ready`;
   fs.rmSync(readyFile, { force: true });
   const words = [...args, 'node', 'start', '--config', configFile, '--ready-file', readyFile];
-  const child = ChildServer.start('the member', file, words);
+  const child = await launch('the member', file, words, { env: process.env, ports });
   await child.ready(async () => fs.existsSync(readyFile), readyMs);
   return child;
 }

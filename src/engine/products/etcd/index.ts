@@ -86,6 +86,7 @@ const product: Product = {
   server: {
     binaryVariable: 'ETCD_BINARY',
     prepareRehearsal: async (copy) => (await import('./rehearsal.ts')).prepareRehearsal(copy),
+    loadBackupRules: async () => (await import('./backup.ts')).backupRules,
     openDrill: async () => (await import('./drill.ts')).openDrill(),
     openBench: async () => (await import('./bench.ts')).openBench(),
   },

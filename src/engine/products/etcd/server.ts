@@ -1,5 +1,13 @@
 import type { Connection, PemTexts } from '../../live/connection.ts';
-import { ChildServer, findProgram, type FoundProgram, type StartedServer } from '../../live/servers/child-server.ts';
+import {
+  ChildServer,
+  findProgram,
+  type FoundProgram,
+  type Launch,
+  type StartedServer,
+  withDeadProxy,
+  withoutVariables,
+} from '../../live/servers/child-server.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { HttpClient } from '../../system/http.ts';
 import { EtcdClient } from './live/etcd-client.ts';
@@ -8,8 +16,6 @@ import { METHODS } from './live/methods.ts';
 const READY_MS = 30_000;
 const STATUS_MS = 1000;
 const NEEDS_USER = /user name is empty|permission denied|authentication failed|invalid auth token/;
-/** No server listens on this port, so a request that is sent there goes nowhere. */
-const DEAD_PROXY = 'http://127.0.0.1:1';
 
 export type StartedEtcd = StartedServer & {
   readonly clientUrl: string;
@@ -37,6 +43,7 @@ export interface EtcdOptions {
   readonly user?: Connection['user'] | undefined;
   /** The client's certificates, if the server uses TLS for clients and peers. Pass the server's own in `extra`. */
   readonly tls?: PemTexts | null | undefined;
+  readonly launch?: Launch | undefined;
 }
 
 /** Looks for `binary`, then for `ETCD_BINARY`, then on PATH. */
@@ -64,8 +71,9 @@ export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
     '--initial-cluster': options.initialCluster ?? `${name}=${peerUrl}`,
     '--initial-cluster-state': options.state ?? 'new',
   };
-  const env = isolatedEnvironment(process.env);
-  const child = ChildServer.start('etcd', binary, [...Object.entries(flags).flat(), ...extra], { env });
+  const { launch = ChildServer.launch } = options;
+  const args = [...Object.entries(flags).flat(), ...extra];
+  const child = await launch('etcd', binary, args, { env: isolatedEnvironment(), ports: [client, peer] });
   const statusClient = new EtcdClient({ tls, user });
   try {
     await child.ready(async () => {
@@ -99,10 +107,6 @@ async function isHealthy(clientUrl: string): Promise<boolean> {
  * running must not hear from a copy that claims to be one of them. etcd sends every request for another machine through
  * the proxy in its environment, so the proxy is set to an address that leads nowhere.
  */
-function isolatedEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const kept = Object.entries(env).filter(
-    ([name]) =>
-      (!name.startsWith('ETCD_') || name === 'ETCD_UNSUPPORTED_ARCH') && !/^(?:https?|no|all)_proxy$/i.test(name),
-  );
-  return { ...Object.fromEntries(kept), HTTP_PROXY: DEAD_PROXY, HTTPS_PROXY: DEAD_PROXY };
+function isolatedEnvironment(): NodeJS.ProcessEnv {
+  return withDeadProxy(withoutVariables(/^ETCD_(?!UNSUPPORTED_ARCH$)/));
 }

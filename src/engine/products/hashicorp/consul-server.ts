@@ -1,31 +1,19 @@
-import fs from 'node:fs';
-import path from 'node:path';
 import { UnreachableError } from '../../errors.ts';
-import type { CallOptions } from '../../live/cluster.ts';
-import type { MemberList } from '../../live/member-list.ts';
 import {
   ChildServer,
   findProgram,
   type FoundProgram,
-  programMissing,
+  type Launch,
   type StartedServer,
+  withoutVariables,
 } from '../../live/servers/child-server.ts';
-import type {
-  DrillMember,
-  NotRehearsable,
-  RecoveredCopy,
-  Rehearsable,
-  ServerStatus,
-} from '../../live/servers/driver.ts';
-import { freePorts } from '../../raft/adapters/free-ports.ts';
+import type { DrillMember, ServerStatus } from '../../live/servers/driver.ts';
 import { HttpClient, readAnswer } from '../../system/http.ts';
-import { HashicorpCluster } from './live/hashicorp-cluster.ts';
 
 const READY_MS = 60_000;
 const STATUS_MS = 1000;
 /** A drill reads all of its keys in one response. Node cannot hold a much longer string. */
 const MAX_ANSWER_BYTES = 500 * 1024 * 1024;
-const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 interface ConsulOptions extends FoundProgram, DrillMember {
   /** Additional command-line arguments. */
@@ -33,6 +21,7 @@ interface ConsulOptions extends FoundProgram, DrillMember {
   /** False for the servers of a new cluster, which have no leader until a majority of them runs. */
   readonly awaitLeader: boolean;
   readonly readyMs?: number | undefined;
+  readonly launch?: Launch | undefined;
 }
 
 interface AgentSelf {
@@ -52,7 +41,7 @@ export function findConsul(binary?: string, env = process.env): Promise<FoundPro
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startConsul(options: ConsulOptions): Promise<StartedServer> {
-  const { ports } = options;
+  const { ports, launch = ChildServer.launch } = options;
   const [major = 0, minor = 0] = options.version.split('.').map(Number);
   const flags = {
     '-data-dir': options.dataDir,
@@ -68,12 +57,13 @@ export async function startConsul(options: ConsulOptions): Promise<StartedServer
     '-grpc-port': '-1',
     ...((major > 1 || minor >= 14) && { '-grpc-tls-port': '-1' }),
   };
-  const child = ChildServer.start(
+  const child = await launch(
     'consul',
     options.binary,
     // Without this setting, Consul asks HashiCorp whether there is a newer version.
     ['agent', '-server', '-hcl=disable_update_check = true', ...Object.entries(flags).flat(), ...options.extra],
-    { env: Object.fromEntries(Object.entries(process.env).filter(([variable]) => !variable.startsWith('CONSUL_'))) },
+    // An Enterprise server needs its licence.
+    { env: withoutVariables(/^CONSUL_(?!LICENSE)/), ports: [ports.client] },
   );
   const url = `http://127.0.0.1:${ports.client}`;
   await child.ready(async () => {
@@ -81,50 +71,6 @@ export async function startConsul(options: ConsulOptions): Promise<StartedServer
     return leader !== null && (leader !== '' || !options.awaitLeader);
   }, options.readyMs ?? READY_MS);
   return Object.assign(child, { endpoints: [url] });
-}
-
-export async function prepareRehearsal(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable> {
-  const { plan, directory } = copy;
-  const found = await findConsul(copy.binary, copy.env);
-  if (found === null) return { why: programMissing('consul', copy.binary) };
-  if (!fs.existsSync(path.join(directory, 'raft')))
-    return { why: 'the plan covers only the raft directory, and Consul needs its whole data directory to start' };
-  return {
-    software: `Consul ${found.version}`,
-    start: async () => {
-      // The gossip state lists the other nodes, and the server would try to reach them.
-      fs.rmSync(path.join(directory, 'serf'), { recursive: true, force: true });
-      const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
-      const id = plan.outcome.memberId ?? '';
-      const server = await startConsul({
-        ...found,
-        dataDir: directory,
-        name: plan.source,
-        ports: { client, peer, gossip },
-        extra: UUID.test(id) ? ['-node-id', id] : [],
-        awaitLeader: true,
-        readyMs: copy.startMs,
-      });
-      return { server, cluster: new RehearsedConsul(server.endpoints[0] ?? '') };
-    },
-  };
-}
-
-/**
- * A single server that runs on a copy. The Raft configuration marks the leader by comparing addresses, and it still has
- * the address of the real host, so no server is marked. The leader, term and commit index are read from the agent.
- */
-class RehearsedConsul extends HashicorpCluster {
-  constructor(private readonly url: string) {
-    super('consul', new HttpClient(), [url]);
-  }
-
-  override async memberList(options: CallOptions): Promise<MemberList> {
-    const list = await super.memberList(options);
-    const { role, term, commitIndex } = await readRaftStatus(this.url, options.timeoutMs);
-    const leader = role === 'leader' ? (list.members.find((member) => member.role === 'voter')?.id ?? null) : null;
-    return { ...list, leader, term: term ?? 0, commitIndex: commitIndex ?? 0 };
-  }
 }
 
 /** `leader` is the leader's Raft address. @throws {UnreachableError} */

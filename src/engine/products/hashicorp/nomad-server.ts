@@ -47,7 +47,7 @@ export async function startNomad(options: NomadOptions): Promise<StartedServer> 
     `ports { http = ${ports.client} rpc = ${ports.peer} serf = ${ports.gossip} }`,
     'advertise { http = "127.0.0.1" rpc = "127.0.0.1" serf = "127.0.0.1" }',
     // By default, Nomad registers with the Consul agent of this machine, and joins the servers that it finds there.
-    'consul { auto_advertise = false server_auto_join = false client_auto_join = false }',
+    'consul { address = "127.0.0.1:1" auto_advertise = false server_auto_join = false client_auto_join = false }',
     'server {',
     'enabled = true',
     ...(options.serverSettings ?? []),

@@ -2,21 +2,24 @@ import type { DrillProfile, ServerDriver } from '../../live/servers/driver.ts';
 
 const consulServer: ServerDriver = {
   binaryVariable: 'CONSUL_BINARY',
-  prepareRehearsal: async (copy) => (await import('./consul-server.ts')).prepareRehearsal(copy),
+  prepareRehearsal: async (copy) => (await import('./rehearsal/consul.ts')).prepareRehearsal(copy),
+  loadBackupRules: async () => (await import('./rehearsal/consul.ts')).backupRules,
   openDrill: async () => (await import('./consul-drill.ts')).openDrill(),
   openBench: null,
 };
 
 const nomadServer: ServerDriver = {
   binaryVariable: 'NOMAD_BINARY',
-  prepareRehearsal: () => Promise.resolve({ why: 'this tool does not start Nomad on a copy' }),
+  prepareRehearsal: async (copy) => (await import('./rehearsal/nomad.ts')).prepareRehearsal(copy),
+  loadBackupRules: async () => (await import('./rehearsal/nomad.ts')).backupRules,
   openDrill: async () => (await import('./nomad-drill.ts')).openDrill(),
   openBench: null,
 };
 
 const vaultServer: ServerDriver = {
   binaryVariable: 'VAULT_BINARY',
-  prepareRehearsal: () => Promise.resolve({ why: 'this tool does not start Vault on a copy' }),
+  prepareRehearsal: async (copy) => (await import('./rehearsal/vault.ts')).prepareRehearsal(copy),
+  loadBackupRules: async () => (await import('./rehearsal/vault.ts')).backupRules,
   openDrill: async () => (await import('./vault-drill.ts')).openDrill(),
   openBench: null,
 };

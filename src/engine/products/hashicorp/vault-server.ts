@@ -48,7 +48,7 @@ export type SealStatus = z.output<typeof SEAL_STATUS>;
 export async function findVault(binary?: string, env = process.env): Promise<FoundVault | null> {
   const named = binary ?? (env['VAULT_BINARY'] || env['BAO_BINARY'] || null);
   for (const program of named === null ? ['vault', 'bao'] : [named]) {
-    const found = await findProgram(program, ['version'], /((?:Vault|OpenBao) v?\d+\.\d+\.\d+\S*)/, env);
+    const found = await findProgram(program, ['version'], /((?:Vault|OpenBao) v?\d+\.\d+\.\d+[\w.+-]*)/, env);
     if (found === null) continue;
     const [title, version = ''] = found.version.split(/ v?/);
     return { binary: program, version, title: title === 'OpenBao' ? title : 'Vault' };

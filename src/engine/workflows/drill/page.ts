@@ -1,3 +1,4 @@
+import { SNAPSHOT_REHEARSAL } from '../../model/drill-names.ts';
 import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
 import type { ReportPage, ReportTile } from '../../model/report-page.ts';
 import { DEFAULT_KIND } from '../../products/index.ts';
@@ -10,7 +11,7 @@ import {
   RPO_TITLE,
   RTO_TITLE,
 } from '../../report/words.ts';
-import { counted, showTime } from '../../model/measure-words.ts';
+import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
@@ -40,14 +41,14 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       { name: 'service', value: record.service },
       { name: 'environment', value: record.environment },
       { name: 'engine', value: `${record.engine}, ${describeSize(record)}` },
-      { name: 'cluster', value: record.cluster?.id ?? null },
+      { name: record.backup === undefined ? 'cluster' : 'label', value: record.cluster?.id ?? null },
       { name: 'run by', value: record.provenance.find(({ name }) => name === 'initiator')?.value ?? null },
-      { name: 'seed', value: record.seed },
+      { name: 'seed', value: record.seed || null },
     ].flatMap(({ name, value }) => (value === null ? [] : [{ name, value }])),
     failure: describeFailure(record),
     tiles: buildTiles(record, before),
     statement: record.statement,
-    measures: describeMeasures(record),
+    measures: record.backup === undefined ? describeMeasures(record) : [],
     ...(record.hosts !== undefined && { hosts: record.hosts }),
     ...(record.events !== undefined && { events: record.events }),
     ...(record.leaderLoss !== undefined && { leaderLoss: record.leaderLoss }),
@@ -60,13 +61,13 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     trend: buildTrend([...earlier, record], record),
     provenance: record.provenance,
     artefacts: record.artefacts,
-    source: { name: 'Drill file', text: record.drillFile },
+    source: record.backup === undefined ? { name: 'Drill file', text: record.drillFile } : null,
     controls: record.controls,
   };
 }
 
-function describeSize({ nodes, cluster }: DrillRecord): string {
-  return cluster === null
+function describeSize({ nodes, cluster, backup }: DrillRecord): string {
+  return cluster === null || backup !== undefined
     ? `${counted(nodes, 'process', 'processes')} on one machine`
     : `your own ${counted(nodes, 'member')}`;
 }
@@ -131,12 +132,23 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
       change: measured === null || last === null ? null : changeWords(name, measured, last),
     };
   };
+  if (record.backup !== undefined) return [tile('rtoMs', (run) => run.rtoMs), ...backupTiles(record, record.backup)];
   return [
     tile('rtoMs', (run) => run.rtoMs),
     tile('rpoLost', (run) => run.rpo.lost),
     tile('electionMs', (run) => run.electionMs),
     tile('replicaLag', (run) => run.replicaLag),
   ];
+}
+
+/** The age of the snapshot is how much a restore at that moment would have lost. */
+function backupTiles({ startedAt, checks }: DrillRecord, backup: NonNullable<DrillRecord['backup']>): ReportTile[] {
+  const ageMs = Date.parse(startedAt) - Date.parse(backup.takenAt ?? '');
+  return Object.entries({
+    'Age of the snapshot': ageMs >= 0 ? showDuration(ageMs) : NOT_MEASURED,
+    'Size of the snapshot': showSize(backup.bytes),
+    'Checks passed': `${checks.filter(({ ok }) => ok === true).length} of ${checks.length}`,
+  }).map(([name, measured]) => ({ name, measured, limit: null, ratio: null, ok: null, change: null }));
 }
 
 /** Returns the follow-ups of this drill, and the open ones of the previous drill that it no longer lists. */
@@ -197,7 +209,7 @@ export function isSameDrill(a: DrilledOn, b: DrilledOn): boolean {
 
 /** For example `quorum-loss-3`, `quorum-loss-3 (etcd)`, or `failover (etcd 51ae4641)` on the operator's cluster. */
 export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'>): string {
-  const id = cluster?.id.slice(0, 8);
+  const id = scenario === SNAPSHOT_REHEARSAL ? cluster?.id : cluster?.id.slice(0, 8);
   const where = [engine === DEFAULT_KIND && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
 }

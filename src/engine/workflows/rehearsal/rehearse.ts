@@ -3,7 +3,14 @@ import path from 'node:path';
 import { DriftError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
-import type { NotRehearsable, RecoveredCopy, Rehearsable, RehearsalServerOptions } from '../../live/servers/driver.ts';
+import {
+  type NotRehearsable,
+  type Rehearsable,
+  type RehearsalServerOptions,
+  type RunningCopy,
+  type ServerCopy,
+  UnprovenError,
+} from '../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
@@ -19,7 +26,7 @@ import { findPlanWorkArea } from '../recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../recover/apply/world.ts';
 import { memberOps } from '../recover/plan/data-directory.ts';
 import { whyRehearsedOffline } from '../recover/plan-product.ts';
-import { NO_STATE, type Verification, verifyRecovery } from './verify.ts';
+import { NO_STATE, type Verification, type VerifyOptions, verifyRecovery } from './verify.ts';
 
 export interface RehearseOptions extends RehearsalServerOptions {
   /** The source's data directory on this machine, which is only read. Defaults to the one in the plan. */
@@ -28,7 +35,6 @@ export interface RehearseOptions extends RehearsalServerOptions {
   readonly result?: string | undefined;
   /** The copy is made in a temporary directory below this one. Defaults to the system's temporary directory. */
   readonly scratch?: string | undefined;
-  readonly overrides?: readonly string[] | undefined;
   readonly verifyMs?: number | undefined;
   readonly progress?: Progress | undefined;
   /** Called when a phase begins. */
@@ -40,7 +46,7 @@ type CopyChecks = Pick<Verification, 'checks' | 'stateHash' | 'revision' | 'comp
 const NOT_CHECKED: CopyChecks = { checks: [], ...NO_STATE };
 const VERIFY_MS = 60_000;
 /** Room for the files that the started server writes, in addition to the data. */
-const SPARE_BYTES = 128 * 1024 * 1024;
+export const SPARE_BYTES = 128 * 1024 * 1024;
 
 /**
  * Copies the source, applies the plan to the copy in place, starts a server on it, verifies the server with a write, and
@@ -56,18 +62,24 @@ export async function rehearse(plan: RecoveryPlan, options: RehearseOptions): Pr
 }
 
 /** Asks the product's driver whether it can start a server on the copy. */
-export async function prepareServer(copy: RecoveredCopy): Promise<Rehearsable | NotRehearsable> {
-  const why = whyRehearsedOffline(copy.plan);
-  const driver = findProduct(copy.plan)?.server ?? null;
+export async function prepareServer({
+  plan,
+  ...copy
+}: Omit<ServerCopy, 'member'> & { readonly plan: RecoveryPlan }): Promise<Rehearsable | NotRehearsable> {
+  const why = whyRehearsedOffline(plan);
+  const driver = findProduct(plan)?.server ?? null;
   if (why !== null || driver === null) return { why: why ?? 'this tool cannot start the server' };
-  return driver.prepareRehearsal(copy);
+  const { memberId: id, clusterId, generation } = plan.outcome;
+  const name = plan.cluster.members.find((member) => member.id === id)?.name ?? null;
+  const member = { id, name, clusterId: clusterId ?? plan.cluster.clusterId, generation };
+  return driver.prepareRehearsal({ ...copy, member, quotaBytes: plan.quotaBytes });
 }
 
 /** The operator's own checks are left out: they are written for the real cluster, and could contact any address. */
 export async function verifyCopy(
   plan: RecoveryPlan,
   cluster: LiveCluster,
-  options: { readonly timeoutMs: number; readonly endpoints: readonly string[] },
+  options: Pick<VerifyOptions, 'timeoutMs' | 'endpoints' | 'checkWrite'>,
 ): Promise<CopyChecks> {
   try {
     return await verifyRecovery({ ...plan, checks: [] }, cluster, { ...options, isIsolated: true });
@@ -86,7 +98,7 @@ class Rehearsal {
   private readonly phases: RehearsedPhase[] = [];
   private readonly startedAt = performance.now();
   private software: string | null = null;
-  private running: Awaited<ReturnType<Rehearsable['start']>> | null = null;
+  private running: RunningCopy | null = null;
   private checked = NOT_CHECKED;
 
   constructor(
@@ -107,7 +119,13 @@ class Rehearsal {
     const prepared = await prepareServer({ ...options, plan, directory, scratch: this.root });
     if ('why' in prepared) return this.report('unverifiable', `${prepared.why}. Only the offline check was made`);
     this.software = prepared.software;
-    return this.report(...(await this.startAndVerify(prepared).finally(() => this.stop())));
+    try {
+      return this.report(...(await this.startAndVerify(prepared).finally(() => this.stop())));
+    } catch (error) {
+      if (!(error instanceof UnprovenError)) throw error;
+      const before = this.running === null ? '' : `${prepared.software} started on the result, but `;
+      return this.report('unverifiable', `${before}${error.message}`);
+    }
   }
 
   private async apply(dataDir: string): Promise<string> {
@@ -138,10 +156,15 @@ class Rehearsal {
       return `pid ${this.running.server.pid}`;
     });
     if (this.running === null) return ['fail', `${software} does not start on the result`];
-    const { server, cluster } = this.running;
+    const { server, cluster, seal, checkWrite } = this.running;
+    if (seal !== null) {
+      this.checked = { ...NOT_CHECKED, checks: [seal.check] };
+      if (seal.check.ok === false || !(await this.phase('unseal', () => seal.unseal())))
+        return ['fail', `${software} started on the result, and cannot be unsealed`];
+    }
     const isVerified = await this.phase('verify', async () => {
       const timeoutMs = this.options.verifyMs ?? VERIFY_MS;
-      this.checked = await verifyCopy(this.plan, cluster, { timeoutMs, endpoints: server.endpoints });
+      this.checked = await verifyCopy(this.plan, cluster, { timeoutMs, endpoints: server.endpoints, checkWrite });
       const { checks } = this.checked;
       const failed = checks.filter((check) => check.ok === false);
       if (failed.length > 0) throw new PhaseFailed(failed.map((line) => `${line.name}: ${line.detail}`).join('; '));
@@ -194,6 +217,7 @@ class Rehearsal {
       verdict,
       server: this.software,
       detail,
+      ...(this.running !== null && { isolation: this.running.isolation }),
       phases: this.phases,
       checks,
       stateHash,
@@ -239,7 +263,7 @@ async function copyTree(from: string, to: string, ops: FileOps, progress: Progre
 }
 
 /** Whether the operating system reported the error, as for a full disk or a missing permission. */
-function isSystemError(error: unknown): error is NodeJS.ErrnoException {
+export function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
 }
 

@@ -224,6 +224,8 @@ export interface VerifyOptions extends CheckOptions {
   readonly dataDir?: string | null;
   /** True for a server that no member can have joined, so that any member beyond the planned voters is a failure. */
   readonly isIsolated?: boolean;
+  /** Replaces the write of a key, for a product that has none. */
+  readonly checkWrite?: ((options: CallOptions) => Promise<CheckLine>) | null | undefined;
   readonly clock?: Clock;
 }
 
@@ -261,7 +263,7 @@ export async function verifyRecovery(
     await guarded('write', () =>
       leader.ok === false && list.leader !== null
         ? Promise.resolve({ name: 'write', ok: null, detail: 'nothing was written: this is not the planned cluster' })
-        : writeCheck(plan, cluster, left),
+        : (options.checkWrite?.(left()) ?? writeCheck(shortPlanId(plan), cluster, left)),
     ),
     await guarded('fences', () => fencesCheck(plan, list, cluster, left)),
     await guarded('alarms', () => alarmsCheck(cluster, options.dataDir ?? null, left)),
@@ -429,9 +431,9 @@ async function fencesCheck(
 }
 
 /** Writes a new key, reads it back and deletes it. */
-async function writeCheck(plan: RecoveryPlan, cluster: LiveCluster, left: () => CallOptions): Promise<CheckLine> {
+export async function writeCheck(label: string, cluster: LiveCluster, left: () => CallOptions): Promise<CheckLine> {
   const name = 'write';
-  const key = Buffer.from(`${VERIFY_PREFIX}${shortPlanId(plan)}-${crypto.randomBytes(4).toString('hex')}`);
+  const key = Buffer.from(`${VERIFY_PREFIX}${label}-${crypto.randomBytes(4).toString('hex')}`);
   const value = Buffer.from(crypto.randomUUID());
   let kv: KvAccess;
   try {
@@ -453,7 +455,11 @@ async function writeCheck(plan: RecoveryPlan, cluster: LiveCluster, left: () => 
   };
 }
 
-async function alarmsCheck(cluster: LiveCluster, dataDir: string | null, left: () => CallOptions): Promise<CheckLine> {
+export async function alarmsCheck(
+  cluster: LiveCluster,
+  dataDir: string | null,
+  left: () => CallOptions,
+): Promise<CheckLine> {
   const name = 'alarms';
   const alarms = cluster.alarms === undefined ? [] : await cluster.alarms(left());
   const free = freeBytes(dataDir);
@@ -474,7 +480,7 @@ function freeBytes(dataDir: string | null): number | null {
  * A check fails if the cluster does not answer or refuses it, because clients would see the same. If the cluster only
  * asks for credentials, nothing is wrong with it, and the check is reported as not made.
  */
-async function guarded(name: string, check: () => Promise<CheckLine>): Promise<CheckLine> {
+export async function guarded(name: string, check: () => Promise<CheckLine>): Promise<CheckLine> {
   try {
     return await check();
   } catch (error) {

@@ -286,8 +286,8 @@ function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
     isResumable: true,
     expect: 'PASSED, exit 0',
     otherwise:
-      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with: ' +
-      'decide whether that is enough',
+      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with, or ' +
+      'that it stayed sealed: decide whether that is enough',
   };
   const why = whyRehearsedOffline(plan);
   if (why === null) return step;

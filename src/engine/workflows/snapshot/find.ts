@@ -11,7 +11,7 @@ import { type Packed, detectPacking, detectFormat, type Signature } from '../../
 import type { UnpackDirectory } from '../../formats/archives/unpack.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { STORES } from '../../products/index.ts';
-import { FileSource, isDirectory, listDirectory } from '../../system/file-source.ts';
+import { FileSource, isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
 import { isText } from './stranger.ts';
 
 /** Backups without an extension, as k3s and cron jobs name them: `etcd-snapshot-cp1-1643147887`, `backup-2026-12-18`. */
@@ -23,6 +23,14 @@ interface Identified {
   readonly signature: Signature;
   readonly type: SnapshotFileType | null;
   readonly packed: Packed | null;
+}
+
+/** Whether a file begins like a snapshot, or like an archive that may hold one. */
+export async function isSnapshotPath(file: string): Promise<boolean> {
+  if (!isFile(file)) return false;
+  using source = FileSource.open(file);
+  const { type, packed } = (await SnapshotFinder.load()).identify(source);
+  return type !== null || packed !== null;
 }
 
 /** Finds snapshots and tells their format, using the snapshot readers of all stores. */

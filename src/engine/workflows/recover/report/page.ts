@@ -423,7 +423,7 @@ function whatIsProven({ plan, verification, rehearsal }: CaseRecord, moments: Mi
 const REHEARSED: Readonly<Record<NonNullable<CaseRecord['rehearsal']>['verdict'], string>> = {
   pass: 'The rehearsal on a copy passed.',
   fail: 'The rehearsal on a copy failed.',
-  unverifiable: 'The rehearsal on a copy could not start a server.',
+  unverifiable: 'The rehearsal on a copy could not get a server to serve.',
 };
 
 function whatIsNotProven({ plan, rehearsal, verification }: CaseRecord, moments: Milestones): string {
@@ -448,7 +448,12 @@ function whatIsNotProven({ plan, rehearsal, verification }: CaseRecord, moments:
     );
   }
   if (rehearsal === null) parts.push('The plan was not rehearsed.');
-  else if (rehearsal.verdict === 'unverifiable') parts.push('No server was started on a copy first.');
+  else if (rehearsal.verdict === 'unverifiable')
+    parts.push(
+      rehearsal.server === null
+        ? 'No server was started on a copy first.'
+        : 'The server on the copy did not get as far as serving.',
+    );
   const open = verification?.checks.filter(({ ok }) => ok === null).map(({ name }) => name) ?? [];
   if (open.length > 0) parts.push(`These checks could not be made: ${open.join(', ')}.`);
   parts.push('No restore from a backup was tried. Application owners still have to check their own data.');

@@ -186,18 +186,19 @@ export const UNVERIFIED = 'unverified-snapshot';
 /**
  * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost, so
  * `recover plan` keeps more if a member's data directory still exists.
+ * @param request With `verified`, the caller has verified the file already.
  * @param target Where to build it, if it is moved to `request.into` afterwards.
  * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `no-restore`, `not-empty`.
  * @throws {UsageError} If a required id or address is missing.
  */
 export async function restoreSnapshot(
-  request: RestoreRequest,
+  request: RestoreRequest & { readonly verified?: SnapshotFileReport },
   ops: FileOps = REAL_FILES,
   target = request.into,
 ): Promise<RestoreReport> {
   if (!request.act) refuseTaken(target, ops);
   else cleanUpInterruptedRestore(target, ops);
-  const snapshot = await verifyForRestore(request);
+  const snapshot = request.verified ?? (await verifyForRestore(request));
   using plain = await openSnapshot(request.file, snapshot);
   const recipe = await findRecipe(snapshot, request, plain.path);
   const report = {

@@ -1,5 +1,5 @@
 import type { Host } from '../../../hosts/host.ts';
-import type { RehearsalServerOptions } from '../../../live/servers/driver.ts';
+import type { RehearsalServerOptions } from '../../../live/servers/rehearsal.ts';
 import type { Progress } from '../../../model/reading.ts';
 import type { RunEvent } from '../../../model/run-report.ts';
 import type { OpenOptions } from '../../../places/open.ts';

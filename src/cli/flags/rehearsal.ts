@@ -1,0 +1,42 @@
+import type { RehearsalServerOptions } from '../../engine/live/servers/rehearsal.ts';
+import { clientEnvironment, readToken } from '../cluster/client-environment.ts';
+import { toolProgram } from '../practice/lab-frame.ts';
+import { showInstruction } from '../render/new-member.ts';
+import { flagsIn, textFlag, type Values } from './common.ts';
+import { encryptionFlags, parseKeySource } from './encryption.ts';
+
+const vault = flagsIn('VAULT');
+
+/** The flags of commands that start a server on a copy. The value of `--unseal-command` may hold keys: never repeat it. */
+export const rehearsalFlags = {
+  scratch: textFlag('<dir>', 'Where to make the copy (default: the directory for temporary files)'),
+  binary: textFlag('<file>', 'Server program to start (default: ETCD_BINARY and its like, then PATH)'),
+  'unseal-command': vault.text('<command>', 'Shell command that unseals the copy at $VAULT_ADDR'),
+  'unseal-by-hand': vault.toggle('Show the address of the copy, and wait until you have unsealed it'),
+  'token-file': vault.text('<file>', "Token to read and write the copy with (default: that of Vault's own client)"),
+  ...encryptionFlags,
+};
+
+/** @throws {UnreadableError} When the token file cannot be read, which is better known before the keys are fetched. */
+export function rehearsalOptions(
+  flags: Values<typeof rehearsalFlags>,
+  run: { readonly root: string; readonly timeoutMs: number | undefined; readonly clearProgress: () => void },
+): RehearsalServerOptions & { readonly scratch: string | undefined } {
+  const given = readToken(flags['token-file'], null);
+  return {
+    program: toolProgram(run.root),
+    scratch: flags.scratch,
+    binary: flags.binary,
+    encryption: parseKeySource(flags),
+    startMs: run.timeoutMs,
+    user: clientEnvironment('etcd', process.env).user,
+    token: (kind) => given ?? readToken(undefined, clientEnvironment(kind, process.env)),
+    unsealCommand: flags['unseal-command'],
+    askToUnseal: !flags['unseal-by-hand']
+      ? undefined
+      : (step) => {
+          run.clearProgress();
+          showInstruction(step);
+        },
+  };
+}

@@ -1,0 +1,112 @@
+import path from 'node:path';
+import { Args } from '@oclif/core';
+import { givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
+import { keysFrom } from '../../cli/flags/encryption.ts';
+import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
+import { type Answer, BaseCommand, type EarlyEnd } from '../../cli/frame/base-command.ts';
+import { historyFlag } from '../../cli/practice/drill-session.ts';
+import { describeRegression } from '../../cli/render/drill.ts';
+import { snapshotRehearsalLines } from '../../cli/render/rehearsal.ts';
+import { findingLines } from '../../cli/render/screen.ts';
+import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
+import { command, commandText, formatCommand, placeholder } from '../../engine/model/command.ts';
+import { finding } from '../../engine/model/finding.ts';
+import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
+import { withLocalCopies } from '../../engine/places/ssh.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
+import { recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
+import { rehearseSnapshot } from '../../engine/workflows/rehearsal/rehearse-snapshot.ts';
+
+/** `drillId` names the record in the history. It is null if the product of a damaged file is unknown. */
+export type SnapshotRehearseData = SnapshotRehearsal & { drillId: string | null };
+
+const DEFAULT_LABEL = 'backup';
+
+export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData> {
+  static override summary = 'Prove a backup: restore it, and start a real server on it';
+  static override description = `Restores the snapshot into a temporary directory, starts the product's own server there,
+compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything is
+removed afterwards. The result goes into the drill history, where drill history --due watches it.
+
+etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
+only that Vault opens the restored storage. No key is stored.
+
+Exits 0 if the backup is proven, 3 if it is damaged or does not serve, and 11 if the proof is incomplete, for example
+because the server program is not installed or Vault stayed sealed.`;
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> night.snap',
+    '<%= config.bin %> <%= command.id %> etcd.db --binary /opt/etcd-3.5.16/etcd --scratch /mnt/big --label prod',
+    "<%= config.bin %> <%= command.id %> vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
+  ];
+  static override args = {
+    snapshot: Args.string({ required: true, description: 'Snapshot file: path or [user@]host:path' }),
+  };
+  static override flags = {
+    check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy; may be repeated"),
+    history: historyFlag('Directory of past drills, where the result is stored'),
+    label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
+    ...rehearsalFlags,
+  };
+
+  private endedBy: InspectorError | null = null;
+
+  protected async execute(): Promise<Answer<SnapshotRehearseData>> {
+    const { args, flags } = await this.parse(SnapshotRehearse);
+    const overrides = [...this.checkOverrides(OVERRIDES['snapshot rehearse'])];
+    const { label = DEFAULT_LABEL } = flags;
+    if (!/^[\w.-]{1,64}$/.test(label))
+      throw new UsageError('--label is not a valid name', 'Use up to 64 letters, digits, dots and hyphens');
+    const run = { root: this.config.root, timeoutMs: this.globals.timeout, clearProgress: () => this.clearProgress() };
+    const options = { ...rehearsalOptions(flags, run), ...keysFrom(flags), overrides, checks: flags.check };
+    const past = readHistory(flags.history);
+    makeDirectory(flags.history, '--history');
+
+    const isLocal = parseHostPath(args.snapshot) === null;
+    const found = await withLocalCopies([args.snapshot], ([file]) =>
+      rehearseSnapshot({ ...options, file, progress: this.progress }),
+    );
+    // Ctrl-C also reaches the server, and its end must not be recorded as a failure of the backup.
+    if (this.endedBy !== null) throw this.endedBy;
+    const report = isLocal ? found : { ...found, snapshot: { ...found.snapshot, path: args.snapshot } };
+
+    const hidden = (given: string | undefined) => (given === undefined ? undefined : placeholder('command'));
+    const again = command('snapshot rehearse', [isLocal ? path.resolve(args.snapshot) : args.snapshot], {
+      ...givenFlags(SnapshotRehearse.flags, flags),
+      'unseal-command': hidden(flags['unseal-command']),
+      'encryption-key-command': hidden(flags['encryption-key-command']),
+      override: overrides,
+    });
+    const stored = { label, command: formatCommand(again), tool: this.config.version };
+    const record = recordOfRehearsal(report, stored, past.records);
+    const recordFile = record === null ? null : keepRecord(flags.history, record);
+    const kept = givenFlags({ history: SnapshotRehearse.flags.history }, flags);
+    const warnings = [
+      ...past.findings,
+      ...(record === null ? [] : findRegressions(record, past.records)).map((regression) =>
+        finding('drill-regression', 'warn', describeRegression(regression), {
+          fix: commandText('drill history', [], kept),
+        }),
+      ),
+    ];
+    const fix = 'Do not rely on this snapshot until you know the cause. Rehearse an earlier one, and take a new one';
+    return {
+      data: { ...report, drillId: record?.drillId ?? null },
+      findings: [
+        ...(report.verdict === 'fail' ? [finding('rehearsal-failed', 'error', report.detail, { fix })] : []),
+        ...warnings,
+      ],
+      exits: report.verdict === 'unverifiable' ? [EXIT.unverifiable] : [],
+      next:
+        recordFile === null
+          ? [command('snapshot verify', [args.snapshot])]
+          : [command('drill report', [recordFile], { ...kept, o: 'report.html' })],
+      screen: (style) => [...snapshotRehearsalLines(report, recordFile, style), ...findingLines(warnings, style)],
+    };
+  }
+
+  protected override earlyError(reason: EarlyEnd): InspectorError {
+    return (this.endedBy = super.earlyError(reason));
+  }
+}

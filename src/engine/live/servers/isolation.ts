@@ -1,0 +1,229 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import net from 'node:net';
+import os from 'node:os';
+import path from 'node:path';
+import type { Isolation } from '../../model/verify-report.ts';
+import { orElse } from '../../system/or-else.ts';
+import { run } from '../../system/process.ts';
+import { listTree } from '../../system/tree.ts';
+import { ChildServer, type Launch, withDeadProxy } from './child-server.ts';
+
+const PROBE_MS = 30_000;
+/** Searched after PATH, which is short under cron, and has no sbin for ordinary users. */
+const SYSTEM_DIRECTORIES = ['/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+/** What a program needs in order to be loaded. */
+const RUNTIME_DIRECTORIES = ['/lib', '/lib64', '/usr/lib', '/usr/lib64', '/nix/store', '/proc'];
+
+/**
+ * Runs inside the namespace, beside the server. It receives connections that were accepted outside, and joins them to
+ * the server's ports. Nothing leads the other way. It ends the server if this tool dies. In a private root, it also
+ * stands in for syslog, and discards what it gets.
+ */
+const RELAY = `
+const net = require('node:net');
+const [server, root] = process.argv.slice(1);
+process.on('SIGINT', () => {});
+process.on('message', (port, outer) => {
+  if (!outer) return;
+  const inner = net.connect({ port, host: '127.0.0.1', noDelay: true });
+  for (const [from, to] of [[inner, outer], [outer, inner]]) from.on('error', () => to.destroy()).pipe(to);
+});
+const end = () => {
+  if (process.ppid === Number(server)) process.kill(process.ppid, 'SIGKILL');
+  process.exit();
+};
+process.on('disconnect', end);
+if (!process.connected) end();
+if (root) {
+  process.chdir(root);
+  net.createServer((socket) => socket.on('error', () => {}).resume()).listen('dev/log');
+}`;
+
+/** Arguments: the search path, the private root or '', the paths to bind into it, `--`, and the command. */
+const ENTER = `set -e
+own=$PATH; PATH=$1; root=$2; shift 2
+ip link set lo up
+while [ "$1" != -- ]; do mount --rbind "$1" "$root$1"; shift; done; shift
+if [ -n "$root" ]; then set -- "$(command -v chroot)" "$root" "$@"; fi
+if [ -n "$RAFT_INSPECTOR_RELAY" ]; then NODE_OPTIONS= "$RAFT_INSPECTOR_NODE" -e "$RAFT_INSPECTOR_RELAY" $$ "$root" >/dev/null 2>&1 & fi
+unset RAFT_INSPECTOR_RELAY RAFT_INSPECTOR_NODE NODE_CHANNEL_FD NODE_CHANNEL_SERIALIZATION_MODE
+PATH=$own
+exec "$@" 3>&-`;
+
+/** Keeps the server of a rehearsal from reaching anything else. */
+export interface Isolator {
+  readonly isolation: Isolation;
+  readonly launch: Launch;
+}
+
+/** The only files that a server may see. */
+export interface Confinement {
+  readonly program: string;
+  /** Arguments with which the program exits 0 at once. They show whether it runs without the other files. */
+  readonly probe: readonly string[];
+  /** Absolute paths that exist. */
+  readonly paths: readonly string[];
+}
+
+/** How a namespace is entered. */
+interface Entry {
+  readonly unshare: string;
+  readonly flags: readonly string[];
+  readonly root: string;
+  readonly binds: readonly string[];
+}
+
+/**
+ * Gives the server a network namespace that has only a loopback interface, if this machine allows one. Otherwise the
+ * server only gets a proxy that leads nowhere, and its driver has to turn off whatever else would connect.
+ * @param scratch Holds all the files of the server.
+ */
+export async function isolate(scratch: string, confinement?: Confinement): Promise<Isolator> {
+  const entry = await findEntry();
+  if (typeof entry === 'string') return withoutNamespace(entry);
+  // In a user namespace, root loses its rights to the files of other users, and a copy keeps the owners of its source.
+  if (entry.flags.includes('--user') && process.getuid?.() === 0)
+    for (const file of listTree(scratch)) fs.lchownSync(path.join(scratch, file.path), 0, process.getgid?.() ?? 0);
+  const confined = confinement === undefined ? null : await confine(entry, scratch, confinement);
+  const files =
+    confinement === undefined
+      ? ''
+      : confined === null
+        ? `. It could see the files of this machine, because ${confinement.program} does not run without them`
+        : ', and saw no files of this machine but its program and libraries';
+  return {
+    isolation: { kind: 'namespace', detail: `the server ran in a network namespace without any way out${files}` },
+    launch: (name, file, args, options) =>
+      launchInside(confined?.entry ?? entry, name, [confined?.program ?? file, ...args], options),
+  };
+}
+
+/** @param reason Completes "because ". */
+export function withoutNamespace(reason: string): Isolator {
+  return {
+    isolation: {
+      kind: 'settings',
+      detail: `only its settings kept the server from other machines. It had no network namespace, because ${reason}`,
+    },
+    launch: (name, file, args, { env, ports }) =>
+      ChildServer.launch(name, file, args, { env: withDeadProxy(env), ports }),
+  };
+}
+
+/** Whether this machine has an address from which another one could be reached. */
+export function hasNetwork(): boolean {
+  const addresses = Object.values(os.networkInterfaces()).flatMap((list) => list ?? []);
+  return addresses.some(({ internal, address }) => !internal && !/^fe80:/i.test(address));
+}
+
+function searchPath(): string[] {
+  return [...(process.env['PATH'] ?? '').split(path.delimiter).filter(Boolean), ...SYSTEM_DIRECTORIES];
+}
+
+function locate(program: string): string | null {
+  const candidates = program.includes('/') ? [program] : searchPath().map((directory) => path.join(directory, program));
+  const isProgram = (file: string): boolean => fs.statSync(file).isFile() && (fs.statSync(file).mode & 0o111) !== 0;
+  const found = candidates.find((file) => orElse(() => isProgram(file), false));
+  return found === undefined ? null : path.resolve(found);
+}
+
+/** Tries as root, and then in a user namespace, which needs no privileges. Returns the reason if neither works. */
+async function findEntry(): Promise<Entry | string> {
+  if (process.platform !== 'linux') return 'only Linux has them';
+  const unshare = locate('unshare');
+  if (unshare === null) return 'unshare (util-linux) is not installed';
+  if (locate('ip') === null) return 'ip (iproute2) is not installed';
+  let problem = '';
+  for (const rights of [...(process.getuid?.() === 0 ? [[]] : []), ['--user', '--map-root-user']]) {
+    const entry = { unshare, flags: [...rights, '--net'], root: '', binds: [] };
+    const { code, stderr } = await run(unshare, enter(entry, ['true']), { timeoutMs: PROBE_MS });
+    if (code === 0) return entry;
+    problem = stderr.trim().split('\n')[0] ?? '';
+  }
+  return `this machine does not allow one${problem === '' ? '' : ` (${problem})`}`;
+}
+
+function enter({ flags, root, binds }: Entry, command: readonly string[]): string[] {
+  return [...flags, '/bin/sh', '-c', ENTER, 'sh', searchPath().join(path.delimiter), root, ...binds, '--', ...command];
+}
+
+/**
+ * Prepares a root directory in `scratch`, so that files which the data names are created there, and sockets are not
+ * found. The mounts exist only in the server's own mount namespace. Returns null if the program does not run in it.
+ */
+async function confine(outer: Entry, scratch: string, { program, probe, paths }: Confinement) {
+  const located = locate(program);
+  if (located === null) return null;
+  const real = fs.realpathSync(located);
+  const root = path.join(scratch, 'root');
+  const needed = [...RUNTIME_DIRECTORIES, '/dev/null', '/dev/urandom', real, ...paths];
+  const binds = needed.filter((file) => fs.existsSync(file));
+  fs.mkdirSync(path.join(root, 'tmp'), { recursive: true });
+  for (const file of binds) {
+    const isDirectory = fs.statSync(file).isDirectory();
+    fs.mkdirSync(path.join(root, isDirectory ? file : path.dirname(file)), { recursive: true });
+    if (!isDirectory) fs.writeFileSync(path.join(root, file), '');
+  }
+  const entry = { ...outer, flags: [...outer.flags, '--mount', '--propagation', 'private'], root, binds };
+  const { code } = await run(entry.unshare, enter(entry, [real, ...probe]), { timeoutMs: PROBE_MS });
+  return code === 0 ? { entry, program: real } : null;
+}
+
+/** The shell replaces itself with the server, so the child's pid is the server's. */
+async function launchInside(
+  entry: Entry,
+  name: string,
+  command: readonly string[],
+  { env, ports }: Parameters<Launch>[3],
+): Promise<ChildServer> {
+  let child: ChildProcess | null = null;
+  const listeners = ports.map((port) =>
+    net.createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
+      if (child?.connected === true && isOwnConnection(socket)) child.send(port, socket, () => socket.destroy());
+      else socket.destroy();
+    }),
+  );
+  const close = (): void => {
+    for (const listener of listeners) listener.close();
+    if (child?.connected === true) child.disconnect();
+  };
+  try {
+    await Promise.all(listeners.map((listener, at) => once(listener.listen(ports[at], '127.0.0.1'), 'listening')));
+  } catch (error) {
+    close();
+    throw error;
+  }
+  child = spawn(entry.unshare, enter(entry, command), {
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    env: { ...withDeadProxy(env), RAFT_INSPECTOR_RELAY: RELAY, RAFT_INSPECTOR_NODE: process.execPath },
+  });
+  child.once('exit', close).once('error', close);
+  return new ChildServer(child, name);
+}
+
+/**
+ * The server holds production data and may ask for no credentials, so other users of this machine are turned away. The
+ * kernel lists each socket with its owner.
+ */
+function isOwnConnection({ localPort = 0, remotePort = 0 }: net.Socket): boolean {
+  const suffix = (port: number): string => `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
+  const findOwner = (table: string): string | undefined =>
+    orElse(() => fs.readFileSync(table, 'latin1'), '')
+      .split('\n')
+      .filter((line) => line.includes(suffix(remotePort)))
+      .map((line) => line.trim().split(/\s+/))
+      // State 01 is an established connection.
+      .find(
+        ([, from, to, state]) =>
+          from?.endsWith(suffix(remotePort)) && to?.endsWith(suffix(localPort)) && state === '01',
+      )?.[7];
+  // A row can be skipped when the table changes while it is read.
+  for (const table of ['/proc/net/tcp', '/proc/net/tcp6', '/proc/net/tcp']) {
+    const owner = findOwner(table);
+    if (owner !== undefined) return owner === '0' || owner === String(process.geteuid?.());
+  }
+  // Some sandboxes do not list sockets at all, not even the listener.
+  return !orElse(() => fs.readFileSync('/proc/net/tcp', 'latin1'), '').includes(suffix(localPort));
+}

@@ -1,0 +1,303 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { z } from 'zod';
+import { UnreachableError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { ProtobufReader } from '../../../formats/protobuf.ts';
+import type { CallOptions } from '../../../live/cluster.ts';
+import { programMissing, type StartedServer, startTimeoutMs } from '../../../live/servers/child-server.ts';
+import { hasNetwork, isolate } from '../../../live/servers/isolation.ts';
+import {
+  type BackupRules,
+  KeysRejectedError,
+  NOT_ISOLATED,
+  type NotRehearsable,
+  type Rehearsable,
+  type RunningCopy,
+  type ServerCopy,
+  UnprovenError,
+  UNUSED_ADDRESS,
+} from '../../../live/servers/rehearsal.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import { counted } from '../../../model/measure-words.ts';
+import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
+import type { Isolation } from '../../../model/verify-report.ts';
+import { freePorts } from '../../../raft/adapters/free-ports.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
+import { type HttpRequest, HttpClient } from '../../../system/http.ts';
+import { runShell } from '../../../system/process.ts';
+import { waitUntil } from '../../../system/wait.ts';
+import { layoutAt } from '../disk/layout.ts';
+import { DATA_BUCKET } from '../disk/vault-pages.ts';
+import { readVaultState } from '../disk/vault-state.ts';
+import { APIS, parseAnswer } from '../live/api.ts';
+import { SealSettings } from '../snapshot/vault-seal.ts';
+import { findVault, type FoundVault, readSealStatus, type SealStatus, startVault } from '../vault-server.ts';
+import { call, CallFailedError, LoneCluster } from './lone-server.ts';
+import { SetDigest } from './records.ts';
+
+const STATE_FILE = 'vault.db';
+/** Several people may have to be fetched to unseal a server. */
+const KEYS_MS = 30 * 60_000;
+const STATUS_MS = 5000;
+const POLL_MS = 100;
+/** The exit codes with which a shell says that it could not run a program. */
+const NOT_RUN = [126, 127];
+/** What Vault logs when it has the right keys, and still cannot use its data. */
+const DATA_FAILURE = /^.*\[ERROR\].*(?:post-unseal setup failed|raft|failed to load).*$/im;
+
+const LEADER = z.object({ isself: z.boolean().default(false), raftcommittedindex: z.number().default(0) });
+
+export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
+  const { member, directory } = copy;
+  const found = await findVault(copy.binary, copy.env);
+  if (found === null) return { why: programMissing('vault', copy.binary) };
+  if (!isFile(path.join(directory, STATE_FILE)) || member.id === null)
+    return { why: `the plan does not cover ${STATE_FILE}, which Vault needs to start` };
+  const seal = readSeal(directory);
+  if (seal?.kind === 'auto-unseal')
+    return {
+      why:
+        `the data is sealed by a key service (${seal.provider}). ${found.title} does not start without that service, ` +
+        'and a rehearsed server may not reach another machine',
+    };
+  const { id } = member;
+  return { software: `${found.title} ${found.version}`, start: () => start(copy, found, id) };
+}
+
+function readSeal(directory: string): SnapshotNeed | undefined {
+  using source = FileSource.open(path.join(directory, STATE_FILE));
+  const key = Buffer.from('core/seal-config');
+  const settings = new SealSettings();
+  settings.read(key, Buffer.from(BoltFile.open(source).bucket(DATA_BUCKET)?.get(key) ?? []));
+  return settings.needs()[0];
+}
+
+async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<RunningCopy> {
+  const { directory, scratch } = copy;
+  const configFile = path.join(scratch, 'vault.hcl');
+  fs.writeFileSync(configFile, '', { mode: 0o600 });
+  // Once it is unsealed, Vault writes to the files and sockets of the audit devices in its data.
+  const hasKeys = copy.unsealCommand !== undefined || copy.askToUnseal !== undefined;
+  const licence = process.env['VAULT_LICENSE_PATH'];
+  const paths = [directory, configFile, ...(licence ? [path.resolve(licence)] : [])];
+  const { isolation, launch } = await isolate(
+    scratch,
+    hasKeys ? { program: found.binary, probe: ['version'], paths } : undefined,
+  );
+  const [client = 0, peer = 0] = await freePorts(2);
+  const readyMs = copy.startMs ?? startTimeoutMs(directory);
+  const server = await startVault({
+    binary: found.binary,
+    name: id,
+    dataDir: directory,
+    ports: { client, peer, gossip: 0 },
+    configFile,
+    storageSettings: [
+      'performance_multiplier = 1',
+      ...(layoutAt(directory)?.store === 'raft-wal' ? ['raft_wal = "true"'] : []),
+    ],
+    readyMs,
+    launch,
+  });
+  const [url = ''] = server.endpoints;
+  const status = await readSealStatus(url, readyMs);
+  const variables = clientVariables(url);
+  const program = found.title === 'OpenBao' ? 'bao' : 'vault';
+  return {
+    server,
+    cluster: new LoneVault(url, directory),
+    isolation,
+    variables,
+    seal: {
+      check: checkSeal(status),
+      async unseal() {
+        if (!hasKeys)
+          throw new UnprovenError(
+            'it stayed sealed, so nothing was decrypted, read or written. To go on, add --unseal-command',
+          );
+        refuseUnisolated(isolation, copy.overrides ?? []);
+        await giveKeys(copy, server, variables, `${program} operator unseal -address=${url}`);
+        await awaitActive(server, readyMs);
+        return 'it is unsealed and active';
+      },
+    },
+    checkWrite: (options) => withToken('write', copy, url, options, checkWrite),
+  };
+}
+
+/** The clients prefer the address of an agent or a proxy, which could lead to the real cluster. */
+function clientVariables(url: string): Record<string, string> {
+  const variables = { ADDR: url, AGENT_ADDR: '', PROXY_ADDR: '', HTTP_PROXY: '', NAMESPACE: '' };
+  return Object.fromEntries(
+    ['VAULT', 'BAO'].flatMap((prefix) =>
+      Object.entries(variables).map(([name, value]) => [`${prefix}_${name}`, value]),
+    ),
+  );
+}
+
+function checkSeal(status: SealStatus | null): CheckLine {
+  if (status?.initialized !== true)
+    return { name: 'seal', ok: false, detail: 'the server finds no initialised Vault in the data' };
+  const keys = `${status.threshold} of ${counted(status.shares, 'unseal key')}`;
+  return { name: 'seal', ok: true, detail: `the server opens the storage, and asks for ${keys}` };
+}
+
+/** No setting stops an unsealed Vault from revoking leases and rotating passwords in the systems that its data names. */
+function refuseUnisolated({ kind }: Isolation, overrides: readonly string[]): void {
+  if (kind === 'namespace' || (overrides.includes(NOT_ISOLATED) && !hasNetwork())) return;
+  throw new UnprovenError(
+    `it was not unsealed (${NOT_ISOLATED}): without a network namespace, it could revoke leases and change passwords ` +
+      `in your real systems. Use a Linux machine that allows one, or a machine without any network and --override ${NOT_ISOLATED}`,
+  );
+}
+
+/** The keys go from the operator's command straight to the server. Its output is dropped, because it may hold them. */
+async function giveKeys(copy: ServerCopy, server: StartedServer, env: Record<string, string>, byHand: string) {
+  const { unsealCommand, askToUnseal, startMs: timeoutMs = KEYS_MS } = copy;
+  const [url = ''] = server.endpoints;
+  const isOver = async (): Promise<boolean> => server.hasEnded || (await readSealStatus(url))?.sealed === false;
+  if (unsealCommand === undefined) {
+    askToUnseal?.({ text: 'The copy is sealed. Type this in another terminal, once for each key:', command: byHand });
+    if (await waitUntil(isOver, { timeoutMs })) return;
+    throw new UnprovenError('it was not unsealed in time, so nothing was decrypted, read or written');
+  }
+  const { code, timedOut } = await runShell(unsealCommand, { env: { ...env, RAFT_INSPECTOR_HOST: '' }, timeoutMs });
+  if (await waitUntil(isOver, { timeoutMs: code === 0 ? STATUS_MS : 0 })) return;
+  throwDataFailure(server);
+  const { progress = 0, threshold = 0 } = (await readSealStatus(url)) ?? {};
+  const ending = timedOut ? 'did not end in time' : `exited with ${code ?? 'a signal'}`;
+  const sealed = `it is still sealed, with ${progress} of ${counted(threshold, 'key')}, after --unseal-command ${ending}`;
+  if (timedOut || progress > 0 || NOT_RUN.includes(code ?? 0)) throw new UnprovenError(sealed);
+  throw new KeysRejectedError(`${sealed}. The command has to give the keys of this data to the server at $VAULT_ADDR`);
+}
+
+function throwDataFailure(server: StartedServer): void {
+  const line = DATA_FAILURE.exec(server.outputTail())?.[0];
+  if (line !== undefined) throw new UnreachableError(`the server cannot use its data: ${line.slice(0, 500)}`, '');
+}
+
+/** The health endpoint answers 200 only after the mounts, the policies and the audit devices are set up. */
+function awaitActive(server: StartedServer, timeoutMs: number): Promise<void> {
+  const health = `${server.endpoints[0]}/v1/sys/health`;
+  return server.ready(async () => {
+    const answer = await new HttpClient().ask(health, { timeoutMs: STATUS_MS }).catch(() => null);
+    if (answer?.status === 200) return true;
+    if (/post-unseal setup failed/.test(server.outputTail())) throwDataFailure(server);
+    return false;
+  }, timeoutMs);
+}
+
+/** Needs no token. Vault shows its term and its configuration only to a token, so they are read from its state file. */
+class LoneVault extends LoneCluster {
+  constructor(
+    private readonly url: string,
+    directory: string,
+  ) {
+    super('vault', url, async (timeoutMs) => {
+      const leader = LEADER.safeParse(parseAnswer(await call(url, '/v1/sys/leader', { timeoutMs }))).data;
+      // The server may be writing the file just now.
+      const state = await waitUntil(() => readVaultState(directory, STATE_FILE), {
+        timeoutMs,
+        intervalMs: POLL_MS,
+        retryOn: () => true,
+      });
+      return {
+        isLeader: leader?.isself === true,
+        term: state?.term ?? 0,
+        commitIndex: leader?.raftcommittedindex ?? 0,
+        servers: (state?.servers ?? []).map(({ id, address, suffrage }) => ({ id, address, voter: suffrage === 0 })),
+      };
+    });
+  }
+
+  override async probe(options: CallOptions): Promise<void> {
+    await call(this.url, '/v1/sys/health', options);
+  }
+}
+
+type Ask = (route: string, request?: Pick<HttpRequest, 'method' | 'body'>) => Promise<string>;
+
+/** A check is not made if there is no token, if Vault refuses it, or if no audit device can log the request. */
+async function withToken(
+  name: string,
+  copy: ServerCopy,
+  url: string,
+  options: CallOptions,
+  check: (ask: Ask) => Promise<Omit<CheckLine, 'name'>>,
+): Promise<CheckLine> {
+  const unread = (why: string): CheckLine => ({
+    name,
+    ok: null,
+    detail: `${name}: not checked, ${why}`,
+    isUnread: true,
+  });
+  const token = copy.token?.('vault') ?? null;
+  if (token === null) return unread('this needs a token (--token-file or VAULT_TOKEN)');
+  const client = new HttpClient({ headers: { [APIS.vault.tokenHeader]: token } });
+  try {
+    return { name, ...(await check((route, request) => call(url, route, { ...options, ...request }, client))) };
+  } catch (error) {
+    if (!(error instanceof CallFailedError)) throw error;
+    if (error.status === 403 || error.status === 400)
+      return unread('the token is refused. It has to be a service token that is in the data, and has not expired');
+    // A request that is refused anyway fails in the same way only if it cannot be audited.
+    const anonymous = await new HttpClient().ask(`${url}/v1/sys/mounts`, options).catch(() => null);
+    if (error.status === 500 && anonymous?.status === 500)
+      return unread('Vault answers no request, as happens when its only audit device is on another machine');
+    throw error;
+  }
+}
+
+/** The default policy lets every token use its own cubbyhole. */
+async function checkWrite(ask: Ask): Promise<Omit<CheckLine, 'name'>> {
+  const [route, value] = [`/v1/cubbyhole/raft-inspector-${crypto.randomBytes(4).toString('hex')}`, crypto.randomUUID()];
+  await ask(route, { method: 'PUT', body: JSON.stringify({ value }) });
+  const ok = (await ask(route)).includes(value);
+  await ask(route, { method: 'DELETE' });
+  return { ok, detail: `a secret was written${ok ? ' and read back' : ', but not read back'}` };
+}
+
+const MOUNTS = z.object({ data: z.object({ secret: z.record(z.string(), z.unknown()) }) });
+
+/** Any token may list the mounts that it can use. */
+async function checkRead(ask: Ask): Promise<Omit<CheckLine, 'name'>> {
+  const mounts = MOUNTS.safeParse(parseAnswer(await ask('/v1/sys/internal/ui/mounts'))).data?.data.secret ?? {};
+  const engines = counted(Object.keys(mounts).length, 'secrets engine');
+  return { ok: Object.keys(mounts).length > 0, detail: `the token is found in the data, and sees ${engines}` };
+}
+
+export const backupRules: BackupRules = {
+  address: UNUSED_ADDRESS,
+
+  /** Vault has no call that hashes its storage, and changes it as soon as it is unsealed. So the file is compared. */
+  async prepare(copy) {
+    const [expected, found] = [new SetDigest(), new SetDigest()];
+    await copy.readRecords((_type, _key, entry) => {
+      const fields: Uint8Array[] = [new Uint8Array(), new Uint8Array()];
+      for (const reader = new ProtobufReader(entry); reader.next();)
+        if (reader.field <= fields.length) fields[reader.field - 1] = reader.bytes;
+      expected.add(...fields);
+    });
+    using source = FileSource.open(path.join(copy.directory, STATE_FILE));
+    for (const { key, value } of BoltFile.open(source).bucket(DATA_BUCKET)?.items() ?? []) found.add(key, value);
+    const ok = found.equals(expected);
+    const comparison = ok
+      ? 'byte for byte as in the snapshot'
+      : `which differ from the ${expected.count} of the snapshot`;
+    return {
+      checks: [
+        { name: 'state', ok, detail: `${counted(found.count, 'stored entry', 'stored entries')}, ${comparison}` },
+      ],
+      limits: [
+        'Vault decrypts a secret only when it is read, so use --check to read one of yours. External plugins and ' +
+          'the systems behind secrets engines were not used',
+      ],
+    };
+  },
+
+  checkState: async (copy, { server }, options) => [
+    await withToken('read', copy, server.endpoints[0] ?? '', options, checkRead),
+  ],
+};
