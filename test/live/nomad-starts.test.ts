@@ -11,9 +11,10 @@ import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FILES = {
-  'gossip-files-refused': 'server/serf.keyring',
-  'keystore-refused': 'server/keystore/11111111-2222-4333-8444-555555555555.aead.nks.json',
-};
+  'gossip-files-refused': ['server/serf.keyring', ''],
+  'keystore-refused': ['server/keystore/11111111-2222-4333-8444-555555555555.aead.nks.json', ''],
+  'not-startable': ['server/raft/version', '7'],
+} as const;
 
 describe('live: files beside the log that keep a Nomad server from starting', function () {
   this.timeout(180_000);
@@ -42,11 +43,11 @@ describe('live: files beside the log that keep a Nomad server from starting', fu
   const saysItStarts = (): MemberReport['serverStarts'] =>
     runJson<{ members: MemberReport[] }>(['inspect', 'member', directory]).envelope.data.members[0]?.serverStarts;
 
-  for (const [rule, name] of Object.entries(FILES)) {
-    it(`an empty ${path.extname(name)} file, until it is moved away as advised`, async () => {
+  for (const [rule, [name, content]] of Object.entries(FILES)) {
+    it(`a damaged ${path.basename(name).split('.').at(-1)} file, until it is moved away as advised`, async () => {
       const file = path.join(directory, name);
       fs.mkdirSync(path.dirname(file), { recursive: true });
-      fs.writeFileSync(file, '');
+      fs.writeFileSync(file, content);
       assert.deepEqual([saysItStarts(), await serverStarts()], [false, false]);
       assert.doesNotMatch(runCli(['recover', 'pick', directory]).stdout, /NOTHING TO RECOVER/);
       assert.match(runCli(['recover', 'plan', directory], { cwd: root }).stderr, new RegExp(rule));

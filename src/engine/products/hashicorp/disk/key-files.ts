@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { InspectorError } from '../../../errors.ts';
 import { finding } from '../../../model/finding.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { orElse } from '../../../system/or-else.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
 import { PROGRAM_NAMES, type Program, type StartEffect } from './program.ts';
@@ -36,6 +37,29 @@ export function keystoreFiles({ root, program, raft }: RaftLayout): StartEffect 
       }),
     );
   return { findings, start: findings.length > 0 ? { starts: false, says: null } : null };
+}
+
+const NEWEST_PROTOCOL = 3;
+const DOWNGRADE = 'downgrading Raft is not supported';
+
+/**
+ * Nomad stores the raft protocol that it last ran with, and exits if that is newer than its own. It only warns about a
+ * file that does not hold a number (nomad/server.go `checkRaftVersionFile`).
+ */
+export function protocolFile({ root, program, raft }: RaftLayout): StartEffect {
+  const file = path.posix.join(raft, 'version');
+  const read = (): string => {
+    using source = FileSource.open(path.join(root, file));
+    return source.read(0, 16).toString('latin1');
+  };
+  const text = program === 'nomad' ? orElse(read, '') : '';
+  if (!/^\d+$/.test(text) || Number(text) <= NEWEST_PROTOCOL) return { findings: [], start: null };
+  const message = `${file} names raft protocol ${text}, which does not exist: Nomad does not start: "${DOWNGRADE}"`;
+  const fix = `Move ${file} away: Nomad writes it again`;
+  return {
+    findings: [finding('raft-version-refused', 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says: DOWNGRADE, isReported: true },
+  };
 }
 
 const MAX_BYTES = 1 << 20;

@@ -9,7 +9,7 @@ import { heldLock } from '../../../system/proc.ts';
 import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
 import { isLogRestarted, isFromRecovery, isUsable, readFileSnapshots, toSnapshotReport } from './file-snapshots.ts';
-import { gossipFiles, keystoreFiles } from './key-files.ts';
+import { gossipFiles, keystoreFiles, protocolFile } from './key-files.ts';
 import { lastSeenFindings } from './last-seen.ts';
 import { findLayout, type RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
@@ -94,13 +94,14 @@ function readIdentity(
   const peers = waitingPeers(layout, { memberId, servers, hasChunks: scan.lastChunk > base });
   const gossip = gossipFiles(layout);
   const keystore = keystoreFiles(layout);
-  findings.push(...nodeId.findings, ...gossip.findings, ...keystore.findings, ...peers.findings);
+  const protocol = protocolFile(layout);
+  findings.push(...[nodeId, gossip, keystore, protocol, peers].flatMap((each) => each.findings));
   findings.push(...lastSeenFindings(layout));
   if (!idsAreAddresses(servers)) findings.push(...unlistedIdFindings(layout, nodeId.id, servers));
   return {
     memberId,
     servers,
-    beforeRaft: nodeId.start ?? gossip.start ?? keystore.start,
+    beforeRaft: nodeId.start ?? gossip.start ?? keystore.start ?? protocol.start,
     peers: peers.start,
     nodeIdText: nodeId.id,
   };

@@ -5,7 +5,7 @@ import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { isFile, listDirectory } from '../../../system/file-source.ts';
-import { gossipFiles, keystoreFiles } from '../disk/key-files.ts';
+import { gossipFiles, keystoreFiles, protocolFile } from '../disk/key-files.ts';
 import { hasLastSeenFile, LAST_SEEN_FILE } from '../disk/last-seen.ts';
 import { findLayout, inDirectory, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot } from './kept-log.ts';
@@ -91,13 +91,15 @@ function removals(dataDir: string, snapshot: string): FileChange[] {
 /**
  * Refuses files beside the log that the plan does not change and that would keep the result from starting. A program
  * that reads `peers.json` does so before anything else.
- * @throws {RefusedError} `peers-json-present`; `gossip-files-refused`; `keystore-refused`.
+ * @throws {RefusedError} `peers-json-present`; `gossip-files-refused`; `keystore-refused`; `not-startable`.
  */
 export function refuseObstacles(dataDir: string, layout: RaftLayout): void {
   const [gossip] = gossipFiles({ ...layout, root: dataDir }).findings;
   if (gossip !== undefined) throw new RefusedError('gossip-files-refused', gossip.message, gossip.fix);
   const [key] = keystoreFiles({ ...layout, root: dataDir }).findings;
   if (key !== undefined) throw new RefusedError('keystore-refused', key.message, key.fix);
+  const [protocol] = protocolFile({ ...layout, root: dataDir }).findings;
+  if (protocol !== undefined) throw notStartableError(protocol.message, protocol.fix);
   const names = [inDirectory(layout.raft, 'peers.json'), 'raft/peers.json'];
   const found = names.find((name) => isFile(path.join(dataDir, name)));
   if (found === undefined) return;
