@@ -103,6 +103,11 @@ const runs = [
     files: ['etcd', 'consul', 'nomad', 'vault', 'native'].map((product) => `test/scenarios/${product}.test.ts`),
     env: { RAFT_INSPECTOR_LONG: '1' },
   },
+  {
+    title: 'accidents: 200 for each product, judged by its server',
+    files: ['test/accidents/accidents.test.ts'],
+    env: { RAFT_INSPECTOR_LONG: '1' },
+  },
   { title: 'alerts: each fired by its fault', files: ['test/live/alerts.test.ts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'hosts: the tests on the bed, with their campaigns', files: ['--hosts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'live, 60 rounds', files: ['test/live/etcd.test.ts'], env: { RAFT_INSPECTOR_LIVE_ROUNDS: '60' } },

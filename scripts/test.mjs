@@ -19,7 +19,7 @@ const SECOND_LOOK_FILES = 8;
 
 /** Real servers, crash suites, installs, practice clusters under load, long simulations. */
 const SLOW = [
-  /^test\/(live|crash|install|hosts|scenarios)\//,
+  /^test\/(accidents|live|crash|install|hosts|scenarios)\//,
   /\/long\//,
   /^test\/engine\/(workflows\/rehearsal\/(circumstances|rehearse-etcd|start-consul)|live\/servers\/)/,
   /^test\/(commands\/recover-verify|lab\/(drills|lab-commands))\.test\.ts$/,
@@ -33,6 +33,7 @@ const isSimulated = (file) => file.startsWith('test/sim/');
 
 /** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
 const LONGEST = [
+  /^test\/accidents\//,
   /^test\/golden\/screens\./,
   /^test\/scenarios\//,
   /^test\/hosts\/(recover-products|recover-run)\./,

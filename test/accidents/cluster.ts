@@ -8,8 +8,10 @@ import { KEYS, writesIn } from './history.ts';
 import { type Member, nameOf, type Secrets, type Subject } from './subject.ts';
 
 const POLL_MS = 250;
+/** Calls become rarer, down to one in this many polls, so that they take little time from a slow server. */
+const SLOWEST = 5;
 /** Ends the wait for a server that never becomes idle. */
-const LIMIT_MS = 120_000;
+const LIMIT_MS = 240_000;
 const PROBE = 'probe';
 
 /** What a real server did on its data. */
@@ -46,9 +48,8 @@ export class Cluster {
     const watch = { isOver: false };
     const asking = [...this.servers].map(async ([at, server]) => {
       const probe = crypto.randomUUID();
-      while (!watch.isOver && !server.hasEnded && !seen.has(at)) {
-        // A busy server is most likely still starting, and a call would only take the processor from it.
-        for (let polls = 1; polls === 1 || (polls <= 6 && isBusy(server.pid)); polls++) await pause(POLL_MS);
+      for (let calls = 1; !watch.isOver && !server.hasEnded && !seen.has(at); calls++) {
+        await pause(POLL_MS * Math.min(Math.ceil(calls / 4), SLOWEST));
         const writes = await this.served(at, probe).catch(() => undefined);
         if (writes !== undefined && !watch.isOver) seen.set(at, { did: 'serves', writes });
       }
@@ -59,7 +60,8 @@ export class Cluster {
     for (let idleMs = 0; idleMs < patienceMs && performance.now() < deadline;) {
       if (running().length < quorum || running().every(([at]) => seen.has(at))) break;
       await pause(POLL_MS);
-      if (!running().some(([, server]) => isBusy(server.pid))) idleMs += POLL_MS;
+      if (running().some(([, server]) => isBusy(server.pid))) await pause(POLL_MS * 2);
+      else idleMs += POLL_MS;
     }
     watch.isOver = true;
     const rest = running().length < quorum ? 'lacks a majority' : 'waits';

@@ -99,7 +99,11 @@ export function filesIn(directory: string): string[] {
 function pagesToHit(bytes: Buffer): number[] {
   const pages = usedPages(bytes);
   if (pages.length < 512) return pages;
-  const isFilled = (at: number): boolean => bytes.subarray(at, at + PAGE_BYTES).filter(Boolean).length > 256;
+  const isFilled = (at: number): boolean => {
+    let filled = 0;
+    for (let byte = at; byte < at + PAGE_BYTES; byte++) if (bytes[byte]) filled++;
+    return filled > 256;
+  };
   return pages.filter((at) => at === 0 || isFilled(at));
 }
 

@@ -31,6 +31,7 @@ export interface Judged {
 const BY_HAND: Readonly<Record<string, 'move away' | 'write again'>> = {
   'gossip-files-refused': 'move away',
   'keystore-refused': 'move away',
+  'raft-version-refused': 'move away',
   'node-id-invalid': 'write again',
   'node-id-missing': 'write again',
   'node-id-unlisted': 'write again',

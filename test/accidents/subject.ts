@@ -68,7 +68,7 @@ export function writeConfiguration({ directory }: Member, configuration: object)
   return file;
 }
 
-export const CALL_MS = 5000;
+export const CALL_MS = 15_000;
 
 export async function call(
   at: number,

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
 import path from 'node:path';
 import type { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import { BIN, runCli } from '../helpers/cli.ts';
@@ -236,6 +238,8 @@ function configureNative(member: Member): string {
     dataDir: directory,
     listen: peerOf(at),
     insecureLoopback: true,
+    // With short timeouts, three members on a busy machine never keep a leader.
+    timing: layout === 'trio' && rescued === undefined ? 'calm' : 'fast',
     ballastBytes: 0,
     ...(layout !== 'young' && { snapshot: { entries: SNAPSHOT_ENTRIES }, limits: { compactionMargin: TRAILING } }),
   });
@@ -263,6 +267,11 @@ const native: Subject = {
     const { code, stderr } = runCli(['node', 'init', '--config', configureNative(member)]);
     assert.equal(code, 0, stderr);
   },
+  // The client would repeat its calls until their deadline, also when the member has exited.
+  async open(at) {
+    const socket = net.connect(portsOf(at).peer, '127.0.0.1');
+    await once(socket, 'connect').finally(() => socket.destroy());
+  },
   async write(at, key, value) {
     const [bytes, time] = [Buffer.from(key), { timeoutMs: CALL_MS }];
     const { revision } = await withKv(at, false, (kv) =>
@@ -278,7 +287,7 @@ const native: Subject = {
         values.set(Buffer.from(key).toString(), Buffer.from(value).toString());
       return values;
     }),
-  patienceMs: 5000,
+  patienceMs: 8000,
 };
 
 export const SUBJECTS: Readonly<Record<ProductName, Subject>> = { etcd, consul, nomad, vault, native };
