@@ -63,8 +63,8 @@ export interface SealRules {
   missingKeys(own: Connection): Promise<{ given: number; needed: number } | null>;
   /** The variables that point the product's own client at one server. */
   variables(url: string, own: Connection, caFile: string | null): Record<string, string>;
-  /** The command that takes one key, for the server at `url`. */
-  command(url: string): string;
+  /** The command that takes one key, for the server at `url` that is run by `program`. */
+  command(url: string, program: string | null): string;
 }
 
 /** How a server that is installed on a host becomes a member of a running cluster. */

@@ -157,14 +157,16 @@ const seal: SealRules = {
       ? null
       : { given: status.progress, needed: status.t };
   },
-  variables: (url, { serverName }, caFile) => ({
-    VAULT_ADDR: url,
-    // Vault's client prefers this one.
-    VAULT_AGENT_ADDR: '',
-    ...(caFile !== null && { VAULT_CACERT: caFile }),
-    ...(serverName != null && { VAULT_TLS_SERVER_NAME: serverName }),
-  }),
-  command: (url) => `vault operator unseal -address=${shellQuote(url)}`,
+  variables(url, { serverName }, caFile) {
+    // The clients prefer the address of an agent, and OpenBao's prefers its own names.
+    const values = Object.entries({ ADDR: url, AGENT_ADDR: '', CACERT: caFile, TLS_SERVER_NAME: serverName });
+    const both = values.flatMap(([name, value]) =>
+      value == null ? [] : ['VAULT', 'BAO'].map((prefix) => [`${prefix}_${name}`, value]),
+    );
+    return Object.fromEntries(both) as Record<string, string>;
+  },
+  command: (url, program) =>
+    `${/bao[^/]*$/.test(program ?? '') ? 'bao' : 'vault'} operator unseal -address=${shellQuote(url)}`,
 };
 
 /** Without node_id, Vault draws an id at its first start and keeps it in a file. */

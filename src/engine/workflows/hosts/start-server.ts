@@ -120,7 +120,7 @@ function unsealer(server: HostServer, seal: SealRules, options: StartOptions): (
     if (keys === null) return null;
     const count = `${keys.given} of ${keys.needed} ${keys.needed === 1 ? 'key' : 'keys'}`;
     if (unsealCommand === undefined) {
-      const command = seal.command(toUrl(access.endpoint(server), own));
+      const command = seal.command(toUrl(access.endpoint(server), own), server.program?.at(-1) ?? null);
       const text = `${where} is sealed. Type this in another terminal, once for each key:`;
       if (!hasInstructed) instruct?.({ text, command });
       hasInstructed = true;
