@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { checkedAnswer } from '../../src/cli/render/doctor.ts';
-import { shellFix, unread, wrong } from '../../src/engine/workflows/doctor/check.ts';
+import { shellFix, unread, wrong } from '../../src/engine/model/doctor-check.ts';
 
 describe('the JSON of a doctor report', () => {
   it('has only the documented fields of a check', () => {

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/examine.ts';
+import type { HostReport } from '../../src/engine/workflows/doctor/host/examine-host.ts';
 import type { JoinReport } from '../../src/engine/workflows/doctor/join/examine-join.ts';
 import { startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
@@ -100,6 +101,10 @@ describe('live: doctor in a practice cluster', function () {
       const next = async (): Promise<string[]> =>
         (await cli('doctor', '--lab', lab.dir, '--json')).envelope.next.map((line) => line.replace(/ --dir .*/, ''));
       const order = (...words: string[]): Promise<unknown> => cli('lab', ...words, '--dir', lab.dir);
+      const own = await cli<HostReport>('doctor', 'host', path.join(lab.dir, 'n1'), '--no-write', '--json');
+      const passed = own.envelope.data.checks.filter(({ ok }) => ok === true).map(({ name }) => name);
+      for (const name of ['certificate', 'identity', 'ports'])
+        assert.ok(passed.includes(name), JSON.stringify(own.envelope));
       await order('kill', 'n2');
       await until('n2 to start', async () => (await next()).join() === 'raft-inspector lab start n2');
       await order('partition', '--isolate', 'n1');

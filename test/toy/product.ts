@@ -50,6 +50,9 @@ export const product: Product = {
   }),
   upgrade: null,
   health: {
+    loadHostChecks: null,
+    disarmCommand: null,
+    movesAllVoters: false,
     waitsForEveryEndpoint: false,
     parseVitals: null,
     privilegedUser: null,

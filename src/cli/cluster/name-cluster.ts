@@ -12,6 +12,7 @@ const WITH_ARGUMENTS: readonly CommandId[] = [
   'kv get',
   'member add',
   'member promote',
+  'member remove',
   'member replace',
   'member update',
   'member wait',

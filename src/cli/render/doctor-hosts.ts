@@ -1,7 +1,7 @@
 import { EXIT } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 import { counted } from '../../engine/report/words.ts';
-import { checkStatus, worstFirst } from '../../engine/workflows/doctor/check.ts';
+import { checkStatus, worstFirst } from '../../engine/model/doctor-check.ts';
 import type { HostsReport, RemoteHostReport } from '../../engine/workflows/doctor/host/examine-remote.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { checkedAnswer, checkRows } from './doctor.ts';

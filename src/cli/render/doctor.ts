@@ -1,4 +1,4 @@
-import { worstFirst, type DoctorCheck, checkStatus, overallState } from '../../engine/workflows/doctor/check.ts';
+import { worstFirst, type DoctorCheck, checkStatus, overallState } from '../../engine/model/doctor-check.ts';
 import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';

@@ -14,14 +14,15 @@ import { command } from '../../engine/model/command.ts';
 const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 
 export default class DoctorHost extends BaseCommand<HostReport | HostsReport> {
-  static override summary = 'Check the host of a member: disk, clock, limits, files, ports';
+  static override summary = 'Check the host of a member: settings, data, certificates, disk, ports';
   static override description = `With --host, or a profile that names hosts, it checks those machines over ssh, all at
 once. Otherwise run it on the member's host, as root if possible. The server may be running or stopped. Anything that
 cannot be checked is reported as "not known", never as "ok". Exits 3 if a check fails, 6 if a host cannot be used, and
 11 if you are not allowed to read the data or a certificate.
 
 Without an argument, it checks the member that is running on the host, or the data directory that the product's package
-uses. It sends no requests to the server.
+uses. It compares the server's settings with its data, and checks the certificates and ports in them. It sends no
+requests to the server. Only for an etcd that is about to join does it ask the other members for their list.
 
 To measure disk latency, it makes up to 100 small writes, for at most one second, to a temporary file in the data
 directory. It always removes the file and changes nothing else. Use --no-write to skip this check.`;
@@ -37,10 +38,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     }),
   };
   static override flags = {
-    from: textFlag(
-      '<file>',
-      'Static pod manifest, systemd unit or configuration file to read ports and certificates from',
-    ),
+    from: textFlag('<file>', 'Static pod manifest, systemd unit or configuration file with the settings of the server'),
     host: hostFlags.host,
     profile: liveFlags.profile,
     'cluster-kind': liveFlags['cluster-kind'],

@@ -8,13 +8,13 @@ import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import {
   applyCures,
-  describeCure,
   examine,
   type Examination,
   type DoctorReport,
   buildReport,
   NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
+import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import {
   labNeeds,
@@ -32,14 +32,15 @@ export default class Doctor extends ChangeCommand<DoctorReport> {
   static override summary = 'Check a running cluster and suggest fixes';
   static override description = `Queries the cluster twice, a few seconds apart. It checks which member is the leader
 and which are down, whether all endpoints agree on the leader, and whether entries are being committed. It also checks
-versions, addresses, clocks and certificates. For etcd, it compares the members' state and checks disk latency and free
-database space.
+versions, addresses, clocks, certificates and the round-trip time. For etcd, it compares the members' state and checks
+disk latency and free database space.
 
 Give every endpoint or host, because each one is queried separately. If there is no leader, a table shows what each
 server says about itself. Fix the failed checks in the order shown. The output ends with the commands to run next.
 
-An etcd database that is full rejects writes. With --execute, this command compacts the history, defragments one member
-at a time (the leader last), and clears the alarm. It never clears a corruption alarm.
+An etcd database that is full rejects writes. With --execute, this command defragments one member at a time (the leader
+last) once 70% of the quota is used. If that is not enough, it compacts the history first. It clears the alarm of a full
+database, and a corruption alarm only if its member was removed and all voters hold equal data.
 
 Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
 not be read.`;

@@ -4,7 +4,7 @@ import { checkedAnswer, joinLines } from '../../cli/render/doctor.ts';
 import { flagsIn } from '../../cli/flags/common.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { checkAddress } from '../../cli/flags/member.ts';
-import type { DoctorCheck } from '../../engine/workflows/doctor/check.ts';
+import type { DoctorCheck } from '../../engine/model/doctor-check.ts';
 import { examineJoin, type JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, type Command, type ConnectionFlags, withFlags } from '../../engine/model/command.ts';

@@ -3,7 +3,7 @@ import type { MembershipChange } from '../raft/core/configuration.ts';
 import type { KvClient, KvWatchOptions } from '../raft/client/kv-client.ts';
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { KvEvent } from '../raft/native/kv-messages.ts';
-import type { LeaderView, LiveMember, MemberList } from './member-list.ts';
+import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
 
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
 export type ClusterKind = string;
@@ -110,6 +110,12 @@ export interface Contents {
   readonly usedBytes: number;
 }
 
+export interface RaisedAlarm {
+  readonly kind: AlarmKind;
+  /** Null if the alarm names no member. */
+  readonly member: MemberId | null;
+}
+
 /** Operations that free space in the databases of a running cluster. */
 export interface Maintenance {
   space(options: CallOptions): Promise<MemberSpace[]>;
@@ -119,6 +125,9 @@ export interface Maintenance {
   defragment(id: MemberId, options: CallOptions): Promise<void>;
   /** Clears the alarm about space, and no other alarm. */
   endSpaceAlarm(options: CallOptions): Promise<void>;
+  alarms(options: CallOptions): Promise<RaisedAlarm[]>;
+  /** Clears the alarm that says that this member's data is corrupt. */
+  endCorruptionAlarm(id: MemberId, options: CallOptions): Promise<void>;
 }
 
 /** The result of a successful write. */

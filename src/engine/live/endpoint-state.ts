@@ -23,6 +23,8 @@ export interface EndpointState {
   readonly isLeader: boolean;
   /** Absent if the product does not tell it. */
   readonly term?: number | null;
+  /** The address at which it expects the other members now. Absent if it does not tell. */
+  readonly peerAddress?: string;
   /** The last entry that it has applied. */
   readonly index: number | null;
   readonly revision: number | null;

@@ -1,11 +1,20 @@
-/** What `doctor` and `doctor join` know about a running cluster of one product. */
+import type { HostChecks } from './host-checks.ts';
+
+/** What `doctor`, `doctor host` and `doctor join` know about one product. */
 export interface HealthRules {
+  /** If null, `doctor host` does not compare the settings with the data, and finds no certificates in them. */
+  readonly loadHostChecks: (() => Promise<HostChecks>) | null;
   /** Whether each request waits for every endpoint, so that members that are down should be left out. */
   readonly waitsForEveryEndpoint: boolean;
   /** Parses the page at `/metrics` of a member's client URL. Null if the product has no such page. */
   readonly parseVitals: ((metrics: string) => Vitals | null) | null;
   /** The credentials that are needed to compare the members' states, as in "This needs …". */
   readonly privilegedUser: string | null;
+
+  /** The command of the product's own client that ends all alarms. Null if it has no alarms. */
+  readonly disarmCommand: string | null;
+  /** Whether `recover plan --new-address` can give all voters new addresses. Otherwise one member is recovered. */
+  readonly movesAllVoters: boolean;
 
   /** The argument that makes the server binary print its version. Null if the server is this tool. */
   readonly versionQuery: { readonly argument: string; readonly pattern: RegExp } | null;
@@ -27,4 +36,9 @@ export interface Vitals {
   readonly cutOff: readonly string[];
   readonly openFiles: number | null;
   readonly maxFiles: number | null;
+  /** The size at which its database rejects writes, and the part of the file that is in use. */
+  readonly quotaBytes: number | null;
+  readonly usedBytes: number | null;
+  /** For each other member that it has probed often enough, the time within which half of the probes came back. */
+  readonly roundTrips: readonly { readonly to: string; readonly ms: number }[];
 }

@@ -72,6 +72,9 @@ const product: Product = {
     checkCluster: null,
   },
   health: {
+    loadHostChecks: async () => (await import('./host-checks.ts')).hostChecks,
+    disarmCommand: null,
+    movesAllVoters: false,
     waitsForEveryEndpoint: false,
     parseVitals: null,
     privilegedUser: null,

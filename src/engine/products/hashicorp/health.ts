@@ -1,11 +1,15 @@
 import type { HealthRules } from '../../live/health-rules.ts';
+import type { HashicorpKind } from './live/api.ts';
 
 const FORKS: Readonly<Record<string, string>> = { Vault: 'OpenBao' };
 
 /** @param title The name that the binary prints before its version. */
-export function healthRules(title: string): HealthRules {
+export function healthRules(kind: HashicorpKind, title: string): HealthRules {
   const names = [title, FORKS[title] ?? []].flat().join('|');
   return {
+    loadHostChecks: async () => (await import('./host-checks.ts')).hostChecks(kind),
+    disarmCommand: null,
+    movesAllVoters: true,
     waitsForEveryEndpoint: false,
     parseVitals: null,
     privilegedUser: null,

@@ -28,7 +28,7 @@ function product(name: HashicorpKind, title: string): Product {
     membership: membership[name],
     loadJoinRules: async () => (await import('./join.ts')).joinRules[name],
     upgrade: upgrade[name],
-    health: healthRules(title),
+    health: healthRules(name, title),
     server: server[name],
     drill: drill[name],
     recovery: productRecovery(name),

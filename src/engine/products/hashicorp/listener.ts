@@ -1,4 +1,5 @@
 import { type ClientListener, isGlobalAddress, isLoopback, keyPair } from '../../live/client-listener.ts';
+import { isOn } from '../../live/host-checks.ts';
 import { type ConfigurationDocument, firstSetting, type Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { separateBlocks } from '../../model/merged-blocks.ts';
@@ -22,12 +23,13 @@ export function addListenerSettings(settings: Settings, { content }: Configurati
       for (const record of records(value))
         for (const [key, inner] of Object.entries(record)) add(`${name}.${key}`, inner, depth + 1);
   };
-  for (const name of SWITCHES) add(`tls.${name}`, content[name], MAX_DEPTH);
+  for (const name of [...SWITCHES, 'verify_server_hostname']) add(`tls.${name}`, content[name], MAX_DEPTH);
   for (const name of BLOCKS.filter((block) => block !== 'listener')) add(name, content[name], 0);
   // Vault may have several listeners, whose settings must not be mixed.
-  const listeners = records(content['listener'])
-    .flatMap((block) => records(block['tcp']).flatMap(separateBlocks))
-    .filter((block) => block['role'] !== 'metrics_only' && block['proxy_protocol_behavior'] !== 'use_always');
+  const all = records(content['listener']).flatMap((block) => records(block['tcp']).flatMap(separateBlocks));
+  const listeners = all.filter(
+    (block) => block['role'] !== 'metrics_only' && block['proxy_protocol_behavior'] !== 'use_always',
+  );
   // One that other machines use is preferred, since a joining node needs it.
   const isPublic = ({ address }: Record<string, unknown>): boolean =>
     typeof address === 'string' && !isLoopback(splitAddress(address).host);
@@ -35,6 +37,40 @@ export function addListenerSettings(settings: Settings, { content }: Configurati
   if (listener !== undefined) add('listener', { ...VAULT_DEFAULTS, ...listener }, 0);
   const joins = records(content['storage']).flatMap((block) => records(block['raft']));
   add('listener.join', joins.flatMap((raft) => records(raft['retry_join'])).slice(0, 1), 0);
+  for (const block of all) addRepeatedBlock(settings, 'listeners', { ...VAULT_DEFAULTS, ...block });
+  for (const block of joins.flatMap((raft) => records(raft['retry_join']).flatMap(separateBlocks)))
+    addRepeatedBlock(settings, 'joins', block);
+}
+
+/** The settings that are kept of each of Vault's listener and retry_join blocks. The first two tell blocks apart. */
+const REPEATED = {
+  listeners: ['address', 'cluster_address', 'tls_disable', 'tls_cert_file', 'tls_key_file', 'tls_client_ca_file'],
+  joins: [
+    'leader_api_addr',
+    'leader_ca_cert_file',
+    'leader_tls_servername',
+    'leader_client_cert_file',
+    'leader_client_key_file',
+  ],
+} as const;
+
+function addRepeatedBlock(settings: Settings, kind: keyof typeof REPEATED, block: Record<string, unknown>): void {
+  const values = REPEATED[kind].map((key) => {
+    const value = block[key];
+    return typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean' ? String(value) : '';
+  });
+  for (const [at, key] of REPEATED[kind].entries())
+    if (values[at] !== '') settings.set(`${kind}[${values.slice(0, 2).join()}].${key}`, values[at] ?? '');
+}
+
+/** Returns the settings of each such block, from all configuration files. */
+export function repeatedBlocks(settings: ReadonlyMap<string, string>, kind: keyof typeof REPEATED): Settings[] {
+  const blocks = new Map<string, Settings>();
+  for (const [name, value] of settings) {
+    const [, prefix, block = '', key = ''] = /^(\w+)\[(.*)\]\.(\w+)$/.exec(name) ?? [];
+    if (prefix === kind) blocks.set(block, (blocks.get(block) ?? new Map<string, string>()).set(key, value));
+  }
+  return [...blocks.values()];
 }
 
 const VAULT_DEFAULTS = { address: '127.0.0.1:8200', tls_disable: false, tls_require_and_verify_client_cert: false };
@@ -42,10 +78,6 @@ const VAULT_DEFAULTS = { address: '127.0.0.1:8200', tls_disable: false, tls_requ
 /** In JSON, a block can be a record or a list of records. */
 function records(block: unknown): Record<string, unknown>[] {
   return (Array.isArray(block) ? (block as unknown[]).slice(0, MAX_RECORDS) : [block]).filter(isRecord);
-}
-
-function isOn(value: string | null): boolean {
-  return /^(?:1|t|true)$/i.test(value ?? '');
 }
 
 /** The first address of a list. Returns null for a template, whose result only the running server knows. */

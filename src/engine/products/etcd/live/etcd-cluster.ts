@@ -13,6 +13,7 @@ import type {
   StateHash,
   Maintenance,
   MemberSpace,
+  RaisedAlarm,
 } from '../../../live/cluster.ts';
 import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
@@ -466,6 +467,7 @@ function leaderlessError({ endpoint }: EtcdCallError): UnreachableError {
 }
 
 const NO_SPACE = 1;
+const CORRUPT = 2;
 const DEACTIVATE = 2;
 const SEE_DOCTOR = `Check the state of the cluster: ${commandText('doctor')}`;
 
@@ -506,6 +508,21 @@ class EtcdMaintenance implements Maintenance {
     const { alarms } = await this.call(at, METHODS.alarm, request, 'alarms', options);
     for (const { memberId } of alarms)
       await this.call(at, METHODS.disarm, { action: DEACTIVATE, memberId, alarm: NO_SPACE }, 'end the alarm', options);
+  }
+
+  async alarms(options: CallOptions): Promise<RaisedAlarm[]> {
+    const at = (await this.statuses(options)).find(({ isLearner }) => !isLearner);
+    const { alarms } = await this.call(at, METHODS.alarm, { action: 0, memberId: '0', alarm: 0 }, 'alarms', options);
+    return alarms.map(({ alarm, memberId }) => ({
+      kind: alarm === NO_SPACE ? 'no-space' : alarm === CORRUPT ? 'corrupt' : 'other',
+      member: memberId === '0' ? null : toHexId(memberId),
+    }));
+  }
+
+  async endCorruptionAlarm(id: MemberId, options: CallOptions): Promise<void> {
+    const at = (await this.statuses(options)).find(({ isLearner }) => !isLearner);
+    const request = { action: DEACTIVATE, memberId: toWireId(id), alarm: CORRUPT };
+    await this.call(at, METHODS.disarm, request, 'end the alarm', options);
   }
 
   private async call<Request, Response>(

@@ -3,6 +3,7 @@ import type { Connection } from '../../../live/connection.ts';
 import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
+import { joinAddress } from '../../../system/route.ts';
 import { APIS, CONFIGURATION, type HashicorpKind, openApi, parseAnswer } from './api.ts';
 import { isLeaderless } from './failures.ts';
 
@@ -46,7 +47,11 @@ const count = z.coerce.number().optional().catch(undefined);
 
 /** What a Consul or Nomad agent says about itself. An agent that is not a server has no Raft statistics. */
 const SELF = z.object({
-  member: z.object({ name: text, tags: z.object({ id: text, dc: text, region: text, build: text }) }),
+  member: z.object({
+    name: text,
+    addr: text,
+    tags: z.object({ id: text, dc: text, region: text, build: text, port: count, rpcaddr: text }),
+  }),
   stats: z.object({
     raft: z.object({ state: text, term: count, appliedindex: count, latestconfiguration: text }).optional(),
   }),
@@ -61,7 +66,9 @@ async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<vo
   const raft = self?.stats.raft;
   if (self !== null && raft !== undefined) {
     const { name = null, tags } = self.member;
+    const host = tags.rpcaddr ?? self.member.addr;
     learn({
+      ...(host !== undefined && tags.port !== undefined && { peerAddress: joinAddress(host, tags.port) }),
       memberId: tags.id ?? null,
       name,
       clusterId: tags.region ?? tags.dc ?? null,

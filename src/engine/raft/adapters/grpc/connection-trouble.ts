@@ -57,7 +57,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
     },
   ],
   [
-    /alert (?:bad|unsupported|revoked|unknown) certificate|alert certificate (?:revoked|unknown)/,
+    /alert (?:bad|unsupported|revoked|unknown) certificate|alert certificate (?:revoked|unknown)|alert unknown ca/,
     {
       isMismatch: true,
       says: 'refuses the client certificate',
@@ -70,6 +70,16 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
       isMismatch: true,
       says: 'shows a certificate that has expired',
       check: 'Renew the certificate of that member, or of its authority',
+    },
+  ],
+  [
+    /unable to (?:verify the first|get (?:local )?issuer) certificate|self.signed certificate|certificate signature failure/,
+    {
+      isMismatch: true,
+      says: 'shows a certificate that the authority in --cacert has not issued',
+      check:
+        'Name the authority of this cluster with --cacert. With kubeadm that is /etc/kubernetes/pki/etcd/ca.crt, ' +
+        'and not the ca.crt above it',
     },
   ],
   [
@@ -104,5 +114,20 @@ export function connectionTrouble(details: string): ConnectionTrouble | null {
     )
   )
     return null;
+  const names =
+    /does not match certificate's altnames: .*?(?:cert's (?:altnames|list|CN): )(.*?)(?:\.? Resolution note| \(20|$)/s.exec(
+      details,
+    )?.[1];
+  if (names !== undefined)
+    return {
+      isMismatch: true,
+      says: `shows a certificate for other names: ${
+        names
+          .replaceAll(/DNS:|IP Address:/g, '')
+          .trim()
+          .slice(0, 300) || 'it has no IP address'
+      }`,
+      check: 'Use one of its names in the endpoint, or reissue the certificate',
+    };
   return TROUBLES.find(([words]) => words.test(details))?.[1] ?? null;
 }

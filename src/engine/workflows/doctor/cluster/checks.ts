@@ -1,5 +1,5 @@
 import { InspectorError, RefusedError } from '../../../errors.ts';
-import { type MemberSpace, type StateHash } from '../../../live/cluster.ts';
+import type { StateHash } from '../../../live/cluster.ts';
 import { clusterChecks, compareStates } from '../../../live/cluster-checks.ts';
 import {
   type LiveMember,
@@ -10,16 +10,22 @@ import {
   toleranceOf,
 } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
-import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { parseHost, isLoopback } from './host-commands.ts';
-import { IF_LOST } from './outage.ts';
+import { oddMember } from './maintenance.ts';
+import { IF_LOST, ifMoved, movedAdvice } from './outage.ts';
+import { type RoundTrip, roundTripCheck } from './round-trip.ts';
+import type { EndpointRow } from './survey.ts';
+import type { Product } from '../../../products/product.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
 import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';
-import { commandText, helpText } from '../../../model/command.ts';
+import { commandText, helpText, unquoted } from '../../../model/command.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
 import { compareVersions } from '../../../model/version.ts';
 
 /** The observations from two samples of a running cluster. */
 export interface ClusterFacts {
+  readonly product: Product;
   readonly first: MemberList;
   readonly last: MemberList;
   readonly betweenMs: number;
@@ -30,21 +36,41 @@ export interface ClusterFacts {
   /** The vitals of the members that report them. */
   readonly vitals: readonly MemberVitals[];
   readonly certificates: readonly ShownCertificate[];
+  readonly peerCertificates: readonly ShownCertificate[];
+  /** From this machine; null if the connections go through ssh. */
+  readonly roundTrips: readonly RoundTrip[] | null;
+  /** What each endpoint says about itself; empty if nothing gave a reason to ask. */
+  readonly rows: readonly EndpointRow[];
   readonly nowMs: number;
 }
 
 /** Returns all checks in the order of the report. `stored` holds those of the members' states and databases. */
-export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[]): DoctorCheck[] {
+export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], alarmFix: string): DoctorCheck[] {
   const { last, replies } = facts;
-  const [leader, members, margin, alarms] = basicChecks(last, replies);
-  const setup = [...endpointCheck(last, replies), addressCheck(last), ...settingsCheck(last)];
-  const [version, conditions] = [versionCheck(last), conditionChecks(facts)];
+  const [leader, members, margin, alarms] = basicChecks(last, replies, alarmFix);
+  const moved = movedCheck(facts);
+  const setup = [...endpointCheck(last, replies), moved === null ? addressCheck(last) : null, ...settingsCheck(last)];
+  const [version, conditions] = [
+    versionCheck(last),
+    [...conditionChecks(facts), ...roundTripCheck(last, facts.vitals, facts.roundTrips)],
+  ];
   // Without a leader, this is the order in which to fix them: each check matters only once those before it pass.
   const checks =
     last.leader === null
-      ? [leader, members, leaderlessChecks(facts), setup, conditions, alarms, stored, version, margin]
-      : [leader, members, margin, progressChecks(facts), alarms, version, setup, stored, conditions];
-  return checks.flatMap((check) => check ?? []);
+      ? [leader, members, moved, leaderlessChecks(facts), setup, conditions, alarms, stored, version, margin]
+      : [
+          leader,
+          members,
+          margin,
+          learnerCheck(facts),
+          progressChecks(facts),
+          alarms,
+          version,
+          setup,
+          stored,
+          conditions,
+        ];
+  return checks.flat().flatMap((check) => check ?? []);
 }
 
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
@@ -81,7 +107,7 @@ function majorityAdvice(list: MemberList, silent: readonly LiveMember[]): string
   return `Bring back ${names(silent)}. ${IF_LOST}`;
 }
 
-function termCheck({ first, last, betweenMs }: ClusterFacts, hasMajority: boolean | null): DoctorCheck {
+function termCheck({ first, last, betweenMs, product }: ClusterFacts, hasMajority: boolean | null): DoctorCheck {
   const name = 'term';
   const during = `in ${showDuration(betweenMs)}`;
   const isRising = last.term > first.term;
@@ -94,12 +120,13 @@ function termCheck({ first, last, betweenMs }: ClusterFacts, hasMajority: boolea
     ? wrong(
         name,
         `${seen}: elections are held, but no member wins`,
-        'Votes come too late: a slow disk, a slow network, or members that do not reach each other',
+        `Votes come too late or not at all. Check the disks, and that the members reach each other. ${ifMoved(product)}`,
       )
     : wrong(
         name,
         `${seen}: no member starts an election, or its requests do not arrive`,
-        `Check that the members reach each other at ${showList(last.members.flatMap(({ addresses }) => addresses))}`,
+        `Check that the members reach each other at ${showList(last.members.flatMap(({ addresses }) => addresses))}. ` +
+          ifMoved(product),
       );
 }
 
@@ -172,7 +199,8 @@ export function conditionChecks(facts: ClusterFacts): DoctorCheck[] {
   return [
     ...(vitals.length === 0 ? [] : [linkCheck(vitals, last), syncCheck(vitals, last), ...fileCheck(vitals, last)]),
     ...clockCheck(vitals, last),
-    ...certificateCheck(facts),
+    ...certificateCheck('certificates', facts.certificates, facts.nowMs),
+    ...peerCertificateCheck(facts),
   ];
 }
 
@@ -235,37 +263,83 @@ function clockCheck(vitals: readonly MemberVitals[], list: MemberList): DoctorCh
   return [good(name, 'apart by less than 2 s')];
 }
 
-function certificateCheck({ certificates, nowMs }: ClusterFacts): DoctorCheck[] {
-  const name = 'certificates';
+function certificateCheck(name: string, certificates: readonly ShownCertificate[], nowMs: number): DoctorCheck[] {
   const [first] = certificates
     .flatMap(({ endpoint, validToMs }) => (validToMs === null ? [] : [{ endpoint, validToMs }]))
     .toSorted((a, b) => a.validToMs - b.validToMs);
   if (first === undefined)
-    return certificates.length === 0 ? [] : [notKnown(name, 'no endpoint presents a certificate')];
+    return certificates.length === 0 ? [] : [notKnown(name, 'none is presented to this machine')];
   const day = new Date(first.validToMs).toISOString().slice(0, 10);
   const days = Math.floor((first.validToMs - nowMs) / DAY_MS);
-  const fix = `Renew it. If the members still show the old one, restart them one at a time: ${helpText('upgrade plan')}`;
+  const fix = `Renew it, and restart the member if it still shows the old one. This names the file: ${commandText('doctor host')}`;
   if (days < 0) return [wrong(name, `the certificate of ${first.endpoint} expired on ${day}`, fix)];
-  return [
-    days < SOON_DAYS
-      ? warning(name, `the certificate of ${first.endpoint} expires on ${day}, in ${days} days`, fix)
-      : good(name, `the first expires on ${day}`),
-  ];
+  if (days < SOON_DAYS)
+    return [warning(name, `the certificate of ${first.endpoint} expires on ${day}, in ${days} days`, fix)];
+  const unseen = certificates.filter(({ validToMs }) => validToMs === null).map(({ endpoint }) => endpoint);
+  const detail = `the first expires on ${day}`;
+  return [unseen.length === 0 ? good(name, detail) : notKnown(name, `none seen at ${showList(unseen)}; ${detail}`)];
 }
 
-const MIB = 1024 * 1024;
+/** Other members connect to exactly the listed address, whereas a client may expect another name than it dials. */
+function peerCertificateCheck({ peerCertificates, last, nowMs }: ClusterFacts): DoctorCheck[] {
+  const name = 'peer-certificates';
+  const reported = last.members.flatMap(({ id, certificateEnds }) =>
+    certificateEnds === undefined ? [] : [{ endpoint: nameOf(last, id), validToMs: Date.parse(certificateEnds) }],
+  );
+  const checks = certificateCheck(name, [...peerCertificates, ...reported], nowMs);
+  const unfit = peerCertificates.find(({ otherNames }) => otherNames !== undefined);
+  if (unfit === undefined || checks[0]?.ok === false) return checks;
+  const detail = `the certificate of ${unfit.endpoint} is valid only for ${unfit.otherNames}`;
+  return [warning(name, detail, `Reissue it with ${parseHost(unfit.endpoint)} as a subject alternative name`)];
+}
+
+/** Learners that only wait to be promoted. Where servers join by themselves, the leader decides who votes. */
+export function waitingLearners(list: MemberList, { membership }: Product): LiveMember[] {
+  if (list.leader === null || membership.joinsByItself) return [];
+  return list.members.filter(({ role, healthy, lag }) => role === 'learner' && healthy && (lag ?? 0) <= FAR_BEHIND);
+}
+
+function learnerCheck({ last, product }: ClusterFacts): DoctorCheck[] {
+  const names = waitingLearners(last, product).map(({ id }) => nameOf(last, id));
+  if (names[0] === undefined) return [];
+  const detail = `${showList(names)} ${names.length === 1 ? 'has caught up, but does' : 'have caught up, but do'} not vote`;
+  return [warning('learners', detail, commandText('member promote', [names[0]]))];
+}
+
+/** Servers that have moved still call each other at the addresses in their configuration. */
+function movedCheck({ last, rows, product }: ClusterFacts): DoctorCheck | null {
+  const now = last.members.map((member) => {
+    const present = rows.find(({ memberId }) => memberId === member.id)?.peerAddress;
+    return { ...member, present, hasMoved: present !== undefined && !member.addresses.includes(present) };
+  });
+  const moved = now.filter(({ hasMoved }) => hasMoved);
+  if (last.leader !== null || moved.length === 0) return null;
+  const detail = moved.map(({ id, addresses, present }) => `${nameOf(last, id)} is at ${present}, not ${addresses[0]}`);
+  const moves = now
+    .filter(({ role }) => role === 'voter')
+    .map(({ id, present }) => (present === undefined ? unquoted(`${shellQuote(id)}=<host:port>`) : `${id}=${present}`));
+  return wrong(
+    'addresses',
+    `the members have other addresses than their configuration lists: ${detail.join('; ')}`,
+    `Give them back their old addresses, or ${movedAdvice(product, moves)}`,
+  );
+}
 
 /**
  * Returns the basic health checks that other commands make too, with advice and the problem of each unhealthy member.
  */
-export function basicChecks(list: MemberList, replies: readonly EndpointReply[]): DoctorCheck[] {
+export function basicChecks(list: MemberList, replies: readonly EndpointReply[], alarmFix = ''): DoctorCheck[] {
+  const hasLearner = list.members.some(({ role }) => role === 'learner');
   const ill = list.members.filter(({ healthy }) => !healthy);
   const fixes: Readonly<Record<string, string>> = {
-    members: ill.some(({ otherMachine }) => otherMachine !== undefined)
-      ? OTHER_MACHINE_FIX
-      : `Examine the host of each: ${commandText('doctor host')}`,
-    margin: ill.length > 0 ? 'Bring back the members that are down' : `Add members: ${helpText('member add')}`,
-    alarms: `Full: see the steps below. Corrupt: compare the disks with ${commandText('inspect fsck')}`,
+    members: [...new Set(ill.map((member) => memberAdvice(member, replies)))].join('. '),
+    margin:
+      ill.length > 0
+        ? 'Bring back the members that are down'
+        : hasLearner
+          ? 'A learner does not count until it has caught up and is promoted'
+          : `Add members: ${helpText('member add')}`,
+    alarms: alarmFix,
   };
   const silentLeader = ill.find(({ id }) => id === list.leader);
   return clusterChecks(list).map((check) => {
@@ -286,6 +360,22 @@ export function basicChecks(list: MemberList, replies: readonly EndpointReply[])
         : check.detail;
     return { ...check, detail, ...(fix === undefined ? {} : { fix }) };
   });
+}
+
+function memberAdvice(
+  { id, otherMachine, hasStarted, clientUrls }: LiveMember,
+  replies: readonly EndpointReply[],
+): string {
+  if (otherMachine !== undefined) return OTHER_MACHINE_FIX;
+  if (hasStarted === false) return `Start the new member, or remove it: ${commandText('member remove', [id])}`;
+  // Where members do not list their client addresses, any endpoint that does not answer may be theirs.
+  const hints = replies.flatMap((reply) =>
+    reply.list === null && reply.hint !== '' && (clientUrls === undefined || isAmong(clientUrls, reply.endpoint))
+      ? reply.hint
+      : [],
+  );
+  const examine = `Examine the host with ${commandText('doctor host')}`;
+  return [...new Set(hints), examine, `If its data is lost: ${helpText('member replace')}`].join('. ');
 }
 
 /** Prefers the reason that the member's endpoint gave for not answering. */
@@ -370,27 +460,16 @@ export function stateCheck(
   if (hashes === null || hashes.length < 2) return [];
   const { verdict, detail } = compareStates(list, hashes);
   if (verdict !== 'apart') return [verdict === 'equal' ? good(name, detail) : notKnown(name, detail)];
-  return [wrong(name, detail, `Replace the member that differs from the others: ${helpText('member replace')}`)];
+  const odd = oddMember(list, hashes);
+  const fix =
+    odd === undefined
+      ? 'No majority agrees. Save a snapshot of each member, keep the one whose data is right, and replace the others'
+      : `Replace ${nameOf(list, odd)}, which differs from the others`;
+  return [wrong(name, detail, `${fix}: ${helpText('member replace')}`)];
 }
 
 /** A user with limited rights is not expected to compare states, so the check is not required for that user. */
 function withoutHashes(name: string, error: InspectorError, privilegedUser: string | null): DoctorCheck {
   if (!(error instanceof RefusedError && error.rule === 'not-authorized')) return unread(name, error.message);
   return notKnown(name, privilegedUser === null ? error.message : `${error.message}. This needs ${privilegedUser}`);
-}
-
-export function spaceCheck(space: readonly MemberSpace[] | InspectorError | null): DoctorCheck[] {
-  const name = 'database';
-  if (space instanceof InspectorError) return [unread(name, space.message)];
-  const [fullest] = (space ?? []).toSorted((a, b) => b.fileBytes - a.fileBytes);
-  if (fullest === undefined) return [];
-  const { fileBytes, usedBytes, quotaBytes } = fullest;
-  const size = (bytes: number): string => `${Math.ceil(bytes / MIB)} MiB`;
-  const quota = quotaBytes === null ? '' : `, ${size(quotaBytes)} allowed`;
-  const detail = `${size(fileBytes)}, ${size(usedBytes)} of it in use${quota}`;
-  return [
-    quotaBytes === null || fileBytes < 0.8 * quotaBytes
-      ? good(name, detail)
-      : wrong(name, detail, 'A full database refuses writes. Delete keys and compact the history, or raise the quota'),
-  ];
 }

@@ -1,12 +1,14 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import type { LiveCluster, MemberSpace } from '../../../live/cluster.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
 import { productNamed } from '../../../products/index.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
-import { type DoctorCheck, overallState } from '../check.ts';
-import { listChecks, spaceCheck, stateCheck } from './checks.ts';
+import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
+import { listChecks, stateCheck } from './checks.ts';
+import { alarmAdvice, type Cure, describeCure, planCures, spaceCheck, withVitals } from './maintenance.ts';
+import { measureRoundTrips } from './round-trip.ts';
 import { checksWithoutList, describeOutage } from './outage.ts';
 import { type EndpointRow, isRunning, isWorthShowing, lookAt, type Surveyed, withRows } from './survey.ts';
 import type { Route } from '../../../system/route.ts';
@@ -20,12 +22,6 @@ import {
   knownReply,
   type OpenEndpoints,
 } from './probes.ts';
-
-/** One step of `doctor --execute`. */
-export type Cure =
-  | { readonly kind: 'compact' }
-  | { readonly kind: 'defragment'; readonly member: string; readonly name: string }
-  | { readonly kind: 'end-alarm' };
 
 export interface Examination {
   readonly list: MemberList;
@@ -46,9 +42,6 @@ export interface ExamineOptions extends Clock {
   readonly timeoutMs: number;
 }
 
-const MIB = 1024 * 1024;
-/** Above this size, a mostly empty database is worth the pause that defragmenting it causes. */
-const MIN_DEFRAGMENT_BYTES = 64 * MIB;
 /** The pause between the two samples is long enough for a write, or for a failed election. */
 const WRITE_MS = 1000;
 const ELECTION_MS = 3000;
@@ -69,7 +62,7 @@ export async function examine(
   const { list: first, rows } = look;
   const endpoints = isWorthShowing(look) ? { endpoints: rows } : {};
   if (first === null) {
-    const checks = look.error instanceof UnreachableError ? checksWithoutList(rows) : null;
+    const checks = look.error instanceof UnreachableError ? checksWithoutList(rows, productNamed(cluster.kind)) : null;
     if (checks === null) throw await explainFailure(look.error, rows, access, timeoutMs);
     const clusterId = rows.find((row) => row.clusterId !== null)?.clusterId ?? cluster.kind;
     return { list: { ...NO_MEMBERS, clusterId }, checks, cures: [], ...endpoints };
@@ -110,7 +103,8 @@ async function takeSecondSample(
   options: ExamineOptions,
 ): Promise<Examination> {
   const { nowMs, pause } = options;
-  const { health } = productNamed(cluster.kind);
+  const product = productNamed(cluster.kind);
+  const { health } = product;
   const { tls, route } = access;
   const probeMs = Math.min(options.timeoutMs, PROBE_MS);
   // Without a majority, no request that needs one is worth a long wait, and no election is worth watching.
@@ -128,14 +122,19 @@ async function takeSecondSample(
       ? others.map((endpoint) => ({ endpoint, list: first }))
       : askEachEndpoint(others, access.only, probeMs);
   };
+  const peerUrls = first.members.flatMap(({ addresses, hasStarted }) => (hasStarted === false ? [] : addresses));
   const startedAt = nowMs();
-  const [hashes, space, answered, majorityAnswers, vitals, certificates] = await Promise.all([
+  const [hashes, sizes, alarms, answered, majorityAnswers, vitals, certificates, peerCertificates] = await Promise.all([
     first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
     answerOrError(cluster.maintenance?.().space({ timeoutMs })),
+    first.leader === null || first.alarms === undefined
+      ? null
+      : answerOrError(cluster.maintenance?.().alarms({ timeoutMs })),
     access.endpoints.length < 2 ? [] : askOthers(),
     first.leader === null ? null : answersReads(cluster, timeoutMs),
-    health.parseVitals === null ? [] : readVitals(first, health.parseVitals, tls, probeMs, route),
+    health.parseVitals === null ? [] : readVitals(first, others, health.parseVitals, tls, probeMs, route),
     shownCertificates(others, tls, probeMs, route),
+    shownCertificates(peerUrls, null, probeMs, route),
     pause(isStuck ? 0 : first.leader === null ? ELECTION_MS : WRITE_MS),
   ]);
   const position = ({ endpoint }: EndpointReply): number => access.endpoints.indexOf(endpoint);
@@ -144,10 +143,16 @@ async function takeSecondSample(
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
   const last = isStuck ? first : await listAgain(cluster, first, rows, access, timeoutMs);
   const betweenMs = nowMs() - startedAt;
-  const facts = { first, last, betweenMs, replies, majorityAnswers, vitals, certificates, nowMs: Date.now() };
-  const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space)];
-  const cures = planCures(last, space instanceof InspectorError ? null : space);
-  return { list: last, checks: listChecks(facts, stored), cures };
+  // Measured last, while this process has nothing else to do.
+  const roundTrips = route === undefined ? await measureRoundTrips(others, probeMs) : null;
+  const known = <T>(answer: T | InspectorError): T | null => (answer instanceof InspectorError ? null : answer);
+  const space = sizes === null || sizes instanceof InspectorError ? sizes : withVitals(sizes, vitals);
+  const storage = { list: last, space: known(space), hashes: known(hashes), alarms: known(alarms) };
+  const cures = planCures(storage);
+  const seen = { replies, rows, majorityAnswers, vitals, certificates, peerCertificates, roundTrips };
+  const facts = { product, first, last, betweenMs, ...seen, nowMs: Date.now() };
+  const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space, last, cures)];
+  return { list: last, checks: listChecks(facts, stored, alarmAdvice(storage, health.disarmCommand ?? '')), cures };
 }
 
 /** Only the endpoints show whether the term rises, if the product lists no term without a leader. */
@@ -217,24 +222,6 @@ async function answerOrError<T>(asked: Promise<T> | undefined): Promise<T | Insp
   }
 }
 
-/**
- * Compacts the history first, then defragments each database with the leader's last, and only then disarms the alarm.
- */
-function planCures(list: MemberList, space: readonly MemberSpace[] | null): Cure[] {
-  const isFull = list.alarmKinds?.includes('no-space') === true;
-  const isMostlyEmpty = ({ fileBytes, usedBytes }: MemberSpace): boolean =>
-    fileBytes > MIN_DEFRAGMENT_BYTES && usedBytes < fileBytes / 2;
-  if (space === null || list.leader === null || !(isFull || space.some(isMostlyEmpty))) return [];
-  const members = space
-    .filter((member) => isFull || isMostlyEmpty(member))
-    .toSorted((a, b) => Number(a.member === list.leader) - Number(b.member === list.leader));
-  return [
-    ...(isFull ? [{ kind: 'compact' as const }] : []),
-    ...members.map(({ member }) => ({ kind: 'defragment' as const, member, name: nameOf(list, member) })),
-    ...(isFull ? [{ kind: 'end-alarm' as const }] : []),
-  ];
-}
-
 /** The result of `doctor`. */
 export interface DoctorReport {
   /** `unverified` if nothing failed but something required could not be read; `done` after a successful `--execute`. */
@@ -261,7 +248,12 @@ export function buildReport(
     checks,
     ...(endpoints && { endpoints }),
     steps: cures.map((cure) => ({
-      id: cure.kind === 'defragment' ? `defragment ${cure.name}` : cure.kind,
+      id:
+        cure.kind === 'defragment'
+          ? `defragment ${cure.name}`
+          : cure.kind === 'end-stale-alarm'
+            ? `end-alarm ${cure.member}`
+            : cure.kind,
       title: describeCure(cure),
       status: isDone ? 'done' : 'not-started',
     })),
@@ -277,17 +269,6 @@ interface CureOptions {
 
 const ASK_MS = 5000;
 
-export function describeCure(cure: Cure): string {
-  switch (cure.kind) {
-    case 'compact':
-      return 'compact the history of keys; watches from older revisions must restart';
-    case 'defragment':
-      return `defragment the database of ${cure.name}; the member does not answer meanwhile`;
-    case 'end-alarm':
-      return 'disarm the alarm, so that writes are accepted again';
-  }
-}
-
 /** Runs the steps in order. A member is defragmented only while all the others are healthy. */
 export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], options: CureOptions): Promise<void> {
   const maintenance = cluster.maintenance?.();
@@ -297,6 +278,7 @@ export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], o
     options.begun(cure);
     if (cure.kind === 'compact') await maintenance.compact({ timeoutMs });
     else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm({ timeoutMs });
+    else if (cure.kind === 'end-stale-alarm') await maintenance.endCorruptionAlarm(cure.member, { timeoutMs });
     else {
       await waitForOtherMembers(cluster, cure.member, options);
       await maintenance.defragment(cure.member, { timeoutMs });

@@ -1,6 +1,8 @@
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { joinSettings } from '../../membership/join-settings.ts';
-import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
+import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
+import { productNamed } from '../../../products/index.ts';
+import { waitingLearners } from './checks.ts';
 import { nextName } from '../join/examine-join.ts';
 import { hostCommands, isLoopback, parseHost } from './host-commands.ts';
 import { command, type Command, type ConnectionFlags } from '../../../model/command.ts';
@@ -25,7 +27,10 @@ export function nextOnHosts(list: MemberList, kind: ClusterKind, naming: Naming)
   const [fresh, before] = [ill.filter(isFresh), ill.filter((member) => !isFresh(member))];
   const addresses = (members: readonly LiveMember[]): string[] => members.flatMap((each) => each.addresses.slice(0, 1));
   if (ill.length === 0) {
-    if (list.leader !== null) return [];
+    if (list.leader !== null) {
+      const [learner] = waitingLearners(list, productNamed(kind));
+      return learner === undefined ? [] : [command('member promote', [nameOf(list, learner.id)], naming.connection)];
+    }
     const { host, from, profile, 'cluster-kind': named } = naming.connection;
     const onAll = command('doctor host', [], { host, from, profile, 'cluster-kind': named });
     return naming.hasHosts ? [onAll] : hostCommands(addresses(list.members));
@@ -55,16 +60,24 @@ function isFresh({ hasStarted }: LiveMember): boolean {
   return hasStarted === false;
 }
 
-/** The cluster does not know the name of a member that never ran, so the next name in the series is used. */
+/** The cluster does not know the name of a member that never ran, so a name that is missing in the series is used. */
 function startCommands(fresh: readonly LiveMember[], list: MemberList, kind: ClusterKind): Command[] {
   const taken = { ...list, members: list.members.filter((member) => !isFresh(member)) };
   return fresh.flatMap((member) => {
     const [address] = member.addresses;
     if (address === undefined) return [];
-    const name = nextName(taken, parseHost(address));
+    const name = missingName(taken) ?? nextName(taken, parseHost(address));
     taken.members.push({ ...member, name });
     return { line: [kind, ...joinSettings(kind, list, { id: member.id, name, address }), GUESSED].join(' ') };
   });
+}
+
+/** Returns `cp2` for `cp1 cp3`, which is most likely being replaced. Null unless exactly one number is missing. */
+function missingName({ members }: MemberList): string | null {
+  const stem = members[0]?.name.replace(/\d+$/, '') ?? '';
+  const series = Array.from({ length: members.length + 1 }, (_, at) => `${stem}${at + 1}`);
+  const [missing = null, ...more] = series.filter((name) => !members.some((member) => member.name === name));
+  return more.length === 0 ? missing : null;
 }
 
 /** Returns which members of a practice cluster to start, and whether cut links need healing. */

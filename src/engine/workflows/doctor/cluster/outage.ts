@@ -1,12 +1,24 @@
 import { type InspectorError, UnreachableError } from '../../../errors.ts';
-import { commandText, placeholder } from '../../../model/command.ts';
+import { commandText, placeholder, unquoted, type Word } from '../../../model/command.ts';
 import { counted } from '../../../model/measure-words.ts';
-import { type DoctorCheck, wrong } from '../check.ts';
+import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
+import type { Product } from '../../../products/product.ts';
 import { knownReply } from './probes.ts';
 import { type EndpointRow, hasTold, isRunning } from './survey.ts';
 
 /** The way on when members do not come back. */
 export const IF_LOST = `If they are lost, see what a recovery would do: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
+
+/** The way on when a majority has new addresses. It continues a sentence. */
+export function movedAdvice({ health }: Product, moves: readonly Word[] = [unquoted('<member>=<host:port>')]): string {
+  return health.movesAllVoters
+    ? `stop them all and plan the move: ${commandText('recover plan', [placeholder('data directories')], { 'new-address': moves })}`
+    : `stop them all and recover one: ${commandText('recover plan', [placeholder('data directory')], { 'self-address': placeholder('address') })}`;
+}
+
+export function ifMoved(product: Product): string {
+  return `If their addresses have changed, ${movedAdvice(product)}`;
+}
 
 function describeRow(row: EndpointRow): string {
   const reply = knownReply(row);
@@ -26,13 +38,13 @@ export function isOutage(rows: readonly EndpointRow[]): boolean {
   );
 }
 
-function adviceFor(rows: readonly EndpointRow[]): string {
+function adviceFor(rows: readonly EndpointRow[], product: Product | null = null): string {
   const has = (wanted: EndpointRow['state']): boolean => rows.some(({ state }) => state === wanted);
   if (rows.every(({ state }) => state === 'empty'))
     return 'No server here has data. Initialise one, or restore a snapshot';
   if (rows.every(({ state }) => state === 'removed')) return 'Name the endpoints of the present members';
   if (rows.length > 1 && rows.every(isRunning))
-    return 'Check that the servers reach each other at their peer addresses';
+    return `Check that the servers reach each other at their peer addresses${product === null ? '' : `. ${ifMoved(product)}`}`;
   const steps = has('sealed')
     ? 'Unseal the sealed servers, and start those that are down'
     : 'Start the servers that are down';
@@ -40,12 +52,12 @@ function adviceFor(rows: readonly EndpointRow[]): string {
 }
 
 /** The checks for servers that answer, but list their members only through a leader. Null in any other case. */
-export function checksWithoutList(rows: readonly EndpointRow[]): DoctorCheck[] | null {
+export function checksWithoutList(rows: readonly EndpointRow[], product: Product | null = null): DoctorCheck[] | null {
   if (!isLeaderless(rows)) return null;
   const down = rows.filter((row) => !isRunning(row));
   const running = rows.length - down.length;
   const seen = `${running} of ${counted(rows.length, 'server')} named here can vote`;
-  const fix = adviceFor(rows);
+  const fix = adviceFor(rows, product);
   const isTooFew = rows.length > 1 && running * 2 <= rows.length;
   return [
     { name: 'leader', ok: false, detail: 'there is no leader' },

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import { InspectorError, RefusedError, type RuleId } from '../../../errors.ts';
@@ -12,6 +13,7 @@ import type { Vitals } from '../../../live/health-rules.ts';
 import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
+import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from './survey.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 
@@ -64,7 +66,7 @@ export function knownReply({ endpoint, state, isMute }: EndpointRow): (EndpointR
     case 'removed':
       return because('was removed from its cluster', 'Stop it, and set its data aside before it joins again');
     case 'empty':
-      return because('has not joined a cluster', 'Add it to the cluster');
+      return because('has not joined a cluster', 'It can join only while the others have a leader');
     case 'no-leader':
       return isMute === true ? because(HANGS.problem, HANGS.hint) : null;
     default:
@@ -138,6 +140,8 @@ async function describeContents({ endpoints }: EndpointGroup, only: OpenEndpoint
 export interface ShownCertificate {
   readonly endpoint: string;
   readonly validToMs: number | null;
+  /** The names that it has, if its host is not among them and an authority has issued it. */
+  readonly otherNames?: string;
 }
 
 /** Reads the certificate of each TLS endpoint. A server presents it before either side has to trust the other. */
@@ -149,17 +153,23 @@ export async function shownCertificates(
 ): Promise<ShownCertificate[]> {
   const secure = endpoints.filter((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : pem !== null));
   return Promise.all(
-    secure.map(async (endpoint) => ({
-      endpoint,
-      validToMs: await readExpiry(endpoint, AbortSignal.timeout(timeoutMs), route),
-    })),
+    secure.map(async (endpoint) => {
+      const shown = await readCertificate(endpoint, AbortSignal.timeout(timeoutMs), route);
+      if (shown === null) return { endpoint, validToMs: null };
+      const fits = shown.issuer === shown.subject || isValidFor(shown, splitAddress(addressOf(endpoint)).host);
+      return { endpoint, validToMs: Date.parse(shown.validTo), ...(!fits && { otherNames: showNames(shown) }) };
+    }),
   );
 }
 
-async function readExpiry(endpoint: string, signal: AbortSignal, route: Route | undefined): Promise<number | null> {
+async function readCertificate(
+  endpoint: string,
+  signal: AbortSignal,
+  route: Route | undefined,
+): Promise<X509Certificate | null> {
   const address = addressOf(endpoint);
   const dialled = route === undefined ? address : await route.dial(address, signal).catch(() => null);
-  if (dialled === null) return null;
+  if (dialled === null || splitAddress(dialled).port > 65_535) return null;
   const { host } = splitAddress(address);
   return new Promise((resolve) => {
     // The server need not be trusted, because nothing is sent to it.
@@ -169,11 +179,14 @@ async function readExpiry(endpoint: string, signal: AbortSignal, route: Route | 
       lookup: stoppableLookup(signal),
       ...(net.isIP(host) === 0 ? { servername: host } : {}),
     };
-    const socket = tls.connect(options, () => end(socket.getPeerX509Certificate()?.validTo));
-    const end = (validTo?: string): void => {
+    let raw: Buffer | undefined;
+    const look = (): void => void (raw ??= (socket.getPeerCertificate() as { raw?: Buffer } | null)?.raw);
+    const socket = tls.connect(options, () => (look(), end()));
+    // With TLS 1.2, a server that wants a client certificate fails the handshake, but only after the keys are derived.
+    socket.on('keylog', look);
+    const end = (): void => {
       socket.destroy();
-      const at = Date.parse(validTo ?? '');
-      resolve(Number.isNaN(at) ? null : at);
+      resolve(raw === undefined ? null : new X509Certificate(raw));
     };
     socket.once('error', () => end());
     signal.addEventListener('abort', () => end(), { once: true });
@@ -191,6 +204,7 @@ export interface MemberVitals extends Vitals {
  */
 export async function readVitals(
   { members }: MemberList,
+  endpoints: readonly string[],
   parse: (metrics: string) => Vitals | null,
   pem: PemTexts | null,
   timeoutMs: number,
@@ -207,7 +221,15 @@ export async function readVitals(
       const answers = await Promise.all(clientUrls.filter((url) => /^https?:/.test(url)).map(readAt));
       return answers.find((answer) => answer !== null) ?? [];
     });
-  return (await Promise.all(found)).flat();
+  const vitals = (await Promise.all(found)).flat();
+  const missing = members.filter(({ id, healthy }) => healthy && !vitals.some(({ member }) => member === id));
+  if (missing.length === 0) return vitals;
+  // A forwarded port may be the only way to a member.
+  const urls = endpoints
+    .map((endpoint) => (endpoint.includes('://') ? endpoint : `http${pem === null ? '' : 's'}://${endpoint}`))
+    .filter((url) => /^https?:/.test(url) && !members.some(({ clientUrls }) => clientUrls?.includes(url)));
+  const more = await Promise.all(urls.map(readAt));
+  return [...vitals, ...missing.flatMap(({ id }) => more.find((answer) => answer?.member === id) ?? [])];
 }
 
 /** Gets a page, and works out from its Date header how far the server's clock is ahead. Null if there is no answer. */

@@ -1,22 +1,15 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
+import type { ConfiguredCertificate } from '../../../live/host-checks.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { ownerName } from '../../../system/permission.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
-import { type DoctorCheck, good, unread, warning, wrong, shellFix } from '../check.ts';
+import { type DoctorCheck, good, unread, warning, wrong, shellFix } from '../../../model/doctor-check.ts';
 
-/** The files of one of a member's certificates. */
-export interface CertificateFiles {
-  /** The name of its check: `certificate` or `peer-certificate`. */
-  readonly name: string;
-  readonly certificate: string;
-  readonly key: string | null;
-  readonly ca: string | null;
-}
+export type CertificateFiles = Pick<ConfiguredCertificate, 'name' | 'certificate' | 'key' | 'ca'>;
 
 export interface CertificateUse {
-  /** The hosts at which others reach the member. */
-  readonly hosts: readonly string[];
   /** The user that the server runs as, if that is known. */
   readonly uid: number | null;
   readonly nowMs: number;
@@ -30,17 +23,29 @@ export interface PemSource {
   ownerName(uid: number): string;
 }
 
-const HERE: PemSource = { read: readPem, ownerName };
+export const LOCAL_PEM_FILES: PemSource = { read: readPem, ownerName };
 
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;
 const PEM_PART = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 export const MAX_PEM_BYTES = 1024 * 1024;
 
+/** Checks each certificate once. Of those that no setting names, only the ones that this user can see count. */
+export function checkCertificates(all: readonly ConfiguredCertificate[], use: CertificateUse): DoctorCheck[] {
+  const { machine = LOCAL_PEM_FILES } = use;
+  const checks = all
+    .filter(
+      ({ isOptional, certificate }) => isOptional !== true || orElse(() => machine.read(certificate), null) !== null,
+    )
+    .map((files) => checkCertificate(files, use));
+  return [...new Map(checks.map((check) => [`${check.name} ${check.detail}`, check])).values()];
+}
+
 /** Checks the validity period, names, issuer and key of a certificate, and returns the worst result. */
-export function checkCertificate(files: CertificateFiles, use: CertificateUse): DoctorCheck {
-  const { name, certificate, key, ca } = files;
-  const { machine = HERE } = use;
+export function checkCertificate(files: ConfiguredCertificate, use: CertificateUse): DoctorCheck {
+  const { name, certificate, key, ca, usedBy, trusts = [] } = files;
+  const { machine = LOCAL_PEM_FILES, nowMs } = use;
+  if (files.isAuthority === true) return judgeAuthorities(name, certificate, nowMs, machine) ?? good(name, certificate);
   let chain: X509Certificate[];
   try {
     chain = readCertificates(certificate, machine);
@@ -48,43 +53,81 @@ export function checkCertificate(files: CertificateFiles, use: CertificateUse): 
     return unreadable(name, certificate, error);
   }
   const [leaf] = chain;
-  if (leaf === undefined)
-    return wrong(name, `${certificate} holds no certificate`, 'A PEM file begins with -----BEGIN CERTIFICATE-----');
+  if (leaf === undefined) return withoutCertificate(name, certificate);
   const judged = [
-    judgeValidity(name, leaf, certificate, use.nowMs),
-    judgeNames(name, leaf, certificate, use.hosts),
+    judgeValidity(files, leaf, nowMs),
+    judgeNames(files, leaf),
     ca === null ? null : judgeIssuer(name, leaf, chain, ca, machine),
-    key === null ? null : judgeKey(name, leaf, key, use.uid, machine),
+    ...[ca ?? [], trusts].flat().map((file) => judgeAuthorities(name, file, nowMs, machine)),
+    key === null ? null : judgeKey(name, leaf, key, usedBy === undefined ? use.uid : null, machine),
   ].filter((check) => check !== null);
-  const worst = judged.find(({ ok }) => ok === false) ?? judged.find(({ fix }) => fix !== undefined);
-  if (worst !== undefined) return worst;
-  const unknown = judged.find(({ ok }) => ok === null);
-  return unknown ?? good(name, `valid until ${expiryDate(leaf)}, for ${subjectNames(leaf).join(', ') || 'no host'}`);
+  const names = usedBy === undefined ? `, for ${showNames(leaf)}` : '';
+  const result =
+    judged.find(({ ok }) => ok === false) ??
+    judged.find(({ fix }) => fix !== undefined) ??
+    judged[0] ??
+    good(name, `valid until ${expiryDate(leaf)}${names}`);
+  return usedBy === undefined ? result : { ...result, detail: `${result.detail} (${usedBy} uses it)` };
 }
 
-function judgeValidity(name: string, leaf: X509Certificate, file: string, nowMs: number): DoctorCheck | null {
-  const left = (Date.parse(leaf.validTo) - nowMs) / DAY_MS;
-  const renew = `Renew ${file}, then restart the member unless it reloads certificates`;
+function withoutCertificate(name: string, file: string): DoctorCheck {
+  return wrong(name, `${file} holds no certificate`, 'A PEM file begins with -----BEGIN CERTIFICATE-----');
+}
+
+function daysLeft({ validTo }: X509Certificate, nowMs: number): number {
+  return (Date.parse(validTo) - nowMs) / DAY_MS;
+}
+
+function judgeValidity(files: ConfiguredCertificate, leaf: X509Certificate, nowMs: number): DoctorCheck | null {
+  const { name, certificate, renewal, usedBy = 'the member' } = files;
+  const left = daysLeft(leaf, nowMs);
+  const how = renewal === undefined ? '' : `: ${renewal}`;
+  const renew = `Renew ${certificate}, then restart ${usedBy} unless it reloads certificates${how}`;
   if (left <= 0) return wrong(name, `expired on ${expiryDate(leaf)}, so members and clients reject it`, renew);
   if (Date.parse(leaf.validFrom) > nowMs)
     return wrong(name, `not valid before ${leaf.validFrom}`, 'Check the clock of this host, and that of the issuer');
   return left < SOON_DAYS ? warning(name, `expires on ${expiryDate(leaf)}, in ${Math.floor(left)} days`, renew) : null;
 }
 
-function judgeNames(name: string, leaf: X509Certificate, file: string, hosts: readonly string[]): DoctorCheck | null {
-  const missing = hosts.filter((host) => !isValidFor(leaf, host));
-  return missing.length === 0
-    ? null
-    : wrong(
-        name,
-        `not valid for ${missing.join(', ')}, only for ${subjectNames(leaf).join(', ') || 'no host'}`,
-        `Reissue ${file} with ${missing.join(', ')} as a subject alternative name`,
-      );
+/** A file may keep an old authority beside its successor, so the one that lasts longest counts. */
+function judgeAuthorities(name: string, file: string, nowMs: number, machine: PemSource): DoctorCheck | null {
+  let authorities: X509Certificate[];
+  try {
+    authorities = readCertificates(file, machine);
+  } catch (error) {
+    return unreadable(name, file, error);
+  }
+  const [last] = authorities.toSorted((a, b) => daysLeft(b, nowMs) - daysLeft(a, nowMs));
+  if (last === undefined) return withoutCertificate(name, file);
+  const left = daysLeft(last, nowMs);
+  const fix = `Renew the authority, and put it into ${file} on every member and client`;
+  if (left <= 0) return wrong(name, `the authority in ${file} expired on ${expiryDate(last)}`, fix);
+  return left < SOON_DAYS ? warning(name, `the authority in ${file} expires on ${expiryDate(last)}`, fix) : null;
 }
 
-/** Whether a client that connects to `host` accepts the certificate. */
-function isValidFor(certificate: X509Certificate, host: string): boolean {
-  return (net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+function judgeNames(files: ConfiguredCertificate, leaf: X509Certificate): DoctorCheck | null {
+  const [required = [], likely = []] = [files.names, files.likelyNames].map((names) =>
+    names?.filter((wanted) => !isValidFor(leaf, wanted)),
+  );
+  const missing = [...required, ...likely].join(', ');
+  if (missing === '') return null;
+  return (required.length > 0 ? wrong : warning)(
+    files.name,
+    `not valid for ${missing}, only for ${showNames(leaf)}`,
+    `Reissue ${files.certificate} with ${missing} as a subject alternative name`,
+  );
+}
+
+/** Whether a client that expects this host or URI accepts the certificate. Go's clients ignore the common name. */
+export function isValidFor(certificate: X509Certificate, wanted: string): boolean {
+  if (wanted.includes('://')) return subjectNames(certificate).includes(wanted);
+  const check = () =>
+    net.isIP(wanted) === 0 ? certificate.checkHost(wanted, { subject: 'never' }) : certificate.checkIP(wanted);
+  return orElse(check, undefined) !== undefined;
+}
+
+export function showNames(certificate: X509Certificate): string {
+  return subjectNames(certificate).join(', ') || 'no host';
 }
 
 function judgeIssuer(

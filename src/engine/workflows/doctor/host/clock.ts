@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import { run } from '../../../system/process.ts';
-import { type DoctorCheck, good, notKnown, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, wrong } from '../../../model/doctor-check.ts';
 
 /** Whether the clock of this host is synchronised, and which service reports that. */
 export interface ClockFacts {

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { showSize } from '../../../model/measure-words.ts';
-import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import type { RaftTiming, ServerProfile, SettingRole } from '../../../model/host-rules.ts';
 import { findSetting } from '../../../places/from/launch.ts';
 import { orElse } from '../../../system/or-else.ts';

@@ -3,21 +3,30 @@ import path from 'node:path';
 import { listDirectory } from '../../../system/file-source.ts';
 import { readPermitted, mayAccess } from '../../../system/permission.ts';
 import { PermissionError, InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
-import { type SettingRole, firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
-import { findSetting, SERVER_PROFILES, HOST_RULES, processProgram } from '../../../places/from/launch.ts';
-import { type DoctorCheck, good, notKnown, overallState, unread, warning } from '../check.ts';
-import { type CertificateFiles, checkCertificate } from './certificates.ts';
+import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
+import {
+  findSetting,
+  SERVER_PROFILES,
+  HOST_RULES,
+  processProgram,
+  readProcessLaunch,
+} from '../../../places/from/launch.ts';
+import { type DoctorCheck, good, notKnown, overallState, unread, warning } from '../../../model/doctor-check.ts';
+import type { CertificateFiles } from './certificates.ts';
 import { type Ask, clockFacts, judgeClock } from './clock.ts';
 import { checkDisk, raftTiming } from './disk.ts';
 import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from './ownership.ts';
-import { judgePorts, listenersOn, memberPorts } from './ports.ts';
+import { checkMember, type Member, readMemberData, tryLocate } from './member-checks.ts';
+import { judgePorts, listenersOn, type MemberPorts } from './ports.ts';
+import { findSettingsOf, thisMachine, usualSettingsFiles } from './this-machine.ts';
 import { hasProc, numberAfter, readProcFile, listProcesses } from '../../../system/proc.ts';
 import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
-import { loadReaders, FAMILIES } from '../../../products/index.ts';
+import { loadReaders, FAMILIES, PRODUCTS } from '../../../products/index.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { commandText } from '../../../model/command.ts';
 import { findDirectoryUsers } from '../../../places/directory-use.ts';
-import { readProcessSettings, readSettings, type ServerSettings } from '../../../places/from.ts';
+import { fromLaunch, readSettings, type ServerSettings, type TracedSettings } from '../../../places/from.ts';
+import { LOCAL_FILES } from '../../../places/from/files.ts';
 
 /** A member on this host, as far as its data, its process and its configuration describe it. */
 export interface HostServer {
@@ -32,7 +41,7 @@ export interface HostServer {
   /** The number of processes of other users that could be the server. */
   readonly hidden: number;
   /** Empty if the configuration is unknown. */
-  readonly config: ServerSettings;
+  readonly config: ServerSettings & Partial<TracedSettings>;
   /** A running server whose data this user cannot find, such as `etcd (pid 2214)`. */
   readonly unseen?: string;
 }
@@ -44,6 +53,15 @@ export interface ServerSelector {
   readonly from?: string | undefined;
 }
 
+/** Where a member is looked for, if not in the usual places. */
+interface SearchPlaces {
+  readonly proc?: string;
+  /** The locations of a server's data. */
+  readonly places?: readonly string[];
+  /** The files that may hold its settings. */
+  readonly settingsFiles?: readonly string[];
+}
+
 const NO_SETTINGS: ServerSettings = { settings: new Map(), locate: (name) => name };
 
 /**
@@ -52,16 +70,14 @@ const NO_SETTINGS: ServerSettings = { settings: new Map(), locate: (name) => nam
  * @throws {UsageError} When there are several.
  * @throws {UnreadableError} When the named directory does not exist.
  */
-async function findServer(
-  { dataDir, from }: ServerSelector,
-  proc = '/proc',
-  places: readonly string[] = SERVER_PROFILES.flatMap(({ usualDataDirs }) => usualDataDirs),
-): Promise<HostServer> {
+async function findServer(search: ServerSelector & SearchPlaces): Promise<HostServer> {
+  const { dataDir, from, proc = '/proc' } = search;
+  const { places = SERVER_PROFILES.flatMap(({ usualDataDirs }) => usualDataDirs) } = search;
   const { detectReader } = await loadReaders();
   const configured = from === undefined ? null : await readSettings(from);
   if (dataDir === '') throw new UsageError('the data directory is an empty string', 'Name it, or leave it out');
   const named = dataDir === undefined ? configuredDataDir(configured) : path.resolve(dataDir);
-  if (named !== null) return describeServer(requireDirectory(named, configured), configured, proc);
+  if (named !== null) return describeServer(requireDirectory(named, configured), configured, search);
   if (configured !== null) throw new UsageError(`${from} names no data directory`, 'Name it: doctor host <directory>');
   const { directories: running, unseen } = await runningServers(proc);
   const found =
@@ -72,12 +88,16 @@ async function findServer(
       `Name the data directory of the one you mean: ${commandText('doctor host', [found[0]])}`,
     );
   const [only] = found;
-  if (only !== undefined) return describeServer(only, null, proc);
+  if (only !== undefined) return describeServer(only, null, search);
   const nothing = { dataDir: null, walDir: null, kind: null, profile: null, pid: null, hidden: 0, config: NO_SETTINGS };
   return unseen === undefined ? nothing : { ...nothing, unseen };
 }
 
-async function describeServer(dataDir: string, configured: ServerSettings | null, proc: string): Promise<HostServer> {
+async function describeServer(
+  dataDir: string,
+  configured: TracedSettings | null,
+  { proc = '/proc', settingsFiles }: SearchPlaces,
+): Promise<HostServer> {
   const { detectReader } = await loadReaders();
   const { users, hidden } = findDirectoryUsers(dataDir, proc);
   const pids = users.flatMap(({ pid }) => pid ?? []);
@@ -87,8 +107,12 @@ async function describeServer(dataDir: string, configured: ServerSettings | null
   const pid = pids.find((pid) => processProgram(pid, proc) !== null) ?? (byData?.isLibrary ? pids[0] : null) ?? null;
   const program = pid === null ? null : processProgram(pid, proc);
   const profile = SERVER_PROFILES.find(({ programs }) => program !== null && programs.includes(program)) ?? byData;
-  const running = pid === null ? null : await tryProcessSettings(pid, proc);
-  const config = (configured?.settings.size === 0 ? running : (configured ?? running)) ?? NO_SETTINGS;
+  const running = pid === null ? null : await tryProcessSettings(pid, proc, profile);
+  const usual = settingsFiles ?? (profile === null ? SERVER_PROFILES : [profile]).flatMap(usualSettingsFiles);
+  const config =
+    [configured, running].find((read) => read !== null && read.settings.size > 0) ??
+    (await findSettingsOf(dataDir, usual)) ??
+    NO_SETTINGS;
   const walDir = tryLocate(config, findSetting(config.settings, 'walDir'));
   return { dataDir, walDir, kind: profile?.kind ?? store, profile, pid, hidden, config };
 }
@@ -110,9 +134,17 @@ async function runningServers(proc: string): Promise<{ directories: string[]; un
   return { directories: [...directories], unseen };
 }
 
-async function tryProcessSettings(pid: number, proc: string): Promise<ServerSettings | null> {
+/** @param profile The kind of server, if the data shows it. A library reads its settings under any program's name. */
+async function tryProcessSettings(
+  pid: number,
+  proc: string,
+  profile: ServerProfile | null = null,
+): Promise<TracedSettings | null> {
+  const launch = readProcessLaunch(pid, proc);
+  if (launch === null) return null;
+  const program = launch.program ?? (profile?.isLibrary === true ? (profile.programs[0] ?? null) : null);
   try {
-    return await readProcessSettings(pid, proc);
+    return await fromLaunch({ ...launch, program }, 'process', LOCAL_FILES);
   } catch (error) {
     if (error instanceof InspectorError) return null; // One of its files is gone or not readable.
     throw error;
@@ -121,16 +153,6 @@ async function tryProcessSettings(pid: number, proc: string): Promise<ServerSett
 
 function configuredDataDir(config: ServerSettings | null): string | null {
   return config === null ? null : tryLocate(config, firstSetting(config.settings, 'data-dir'));
-}
-
-/** Translates a configured path into one on this host. Returns null if it exists only inside a container. */
-export function tryLocate(config: ServerSettings, name: string | null): string | null {
-  try {
-    return name === null ? null : config.locate(name);
-  } catch (error) {
-    if (error instanceof InspectorError) return null;
-    throw error;
-  }
 }
 
 /** Describes the new cluster that a server would create on an empty data directory, or returns null if it would not. */
@@ -169,35 +191,59 @@ export interface HostReport {
   readonly checks: readonly DoctorCheck[];
 }
 
-export interface HostOptions extends ServerSelector {
+export interface HostOptions extends ServerSelector, SearchPlaces {
   /** Whether the disk may be measured with a file in the data directory. */
   readonly measures: boolean;
   /** A certificate to check instead of those in the configuration. */
   readonly certificate?: Omit<CertificateFiles, 'name'>;
-  readonly proc?: string;
-  /** The usual locations of a server's data. */
-  readonly places?: readonly string[];
   readonly ask?: Ask;
 }
 
 /** Examines a host and the member on it. It writes nothing except the file with which it measures the disk. */
 export async function examineHost(options: HostOptions): Promise<HostReport> {
   const { proc = '/proc' } = options;
-  const server = await findServer(options, proc, options.places);
-  const { dataDir, kind, pid, config } = server;
+  const server = await findServer(options);
+  const { dataDir, kind, pid } = server;
   const uid = pid === null ? null : numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:');
+  const data = dataDir === null ? 'empty' : await readMemberData(dataDir, server.walDir, pid !== null);
+  const member = await checkMember(describeMember(server, uid), data, options.certificate);
   const checks = [
-    ...(dataDir === null ? [notFound(server)] : await checkData(server, dataDir, uid, options)),
+    ...(dataDir === null
+      ? [notFound(server)]
+      : [
+          member.content ?? judgeEmpty(server, dataDir),
+          ...member.settings,
+          ...(await checkFiles(server, dataDir, uid, options)),
+        ]),
     ...(hasProc(proc) ? [] : [notKnown('server', 'this system has no /proc, so a running server cannot be seen')]),
     judgeClock(await clockFacts(options.ask)),
     judgeFileLimit(readFileLimit(pid ?? process.ppid, proc), pid === null ? 'shell' : 'server'),
     ...judgeResources(readHostResources(pid, proc)),
-    ...(dataDir === null ? [] : [checkPorts(server, proc)]),
-    ...certificatesToCheck(server, options.certificate).map((files) =>
-      checkCertificate(files, { hosts: secureHosts(config.settings, files.name), uid, nowMs: Date.now() }),
-    ),
+    ...(dataDir === null ? [] : [checkPorts(server, member.ports, proc)]),
+    ...member.certificates,
   ];
   return { state: overallState(checks), dataDir, kind, pid, checks };
+}
+
+function describeMember({ profile: byData, config, pid }: HostServer, uid: number | null): Member {
+  const { launch = null, configurations = [] } = config.origin ?? {};
+  // The data of a new member shows nothing yet, and that of some programs does not show which one it is.
+  const bySettings =
+    SERVER_PROFILES.find(({ programs }) => programs.some(({ name }) => name === config.program)) ??
+    SERVER_PROFILES.find(({ installation }) => installation?.recognises(config.settings));
+  const profile = byData?.installation == null ? (bySettings ?? byData) : byData;
+  // The program of a disk that is mounted from another machine is not this machine's.
+  const isForeign = LOCAL_FILES.foreignRoot(launch?.file ?? configurations[0] ?? '/') !== null;
+  return {
+    machine: thisMachine(isForeign ? null : (launch?.start.at(-1) ?? profile?.programs[0]?.name ?? null)),
+    product: PRODUCTS.find(({ name }) => name === profile?.kind) ?? null,
+    usualPorts: profile?.usualPorts ?? [],
+    config,
+    launch,
+    configurationFile: configurations[0] ?? null,
+    isRunning: pid !== null,
+    uid,
+  };
 }
 
 function notFound({ unseen }: HostServer): DoctorCheck {
@@ -206,7 +252,7 @@ function notFound({ unseen }: HostServer): DoctorCheck {
     : unread('data', `${unseen} runs here as another user; run this as root`);
 }
 
-async function checkData(
+async function checkFiles(
   server: HostServer,
   dataDir: string,
   uid: number | null,
@@ -216,19 +262,18 @@ async function checkData(
   const expected: ExpectedOwner | null =
     uid !== null ? { uid, why: 'runs' } : config.user === undefined ? null : ownerNamed(config.user);
   const account = profile?.account ?? '';
-  const usualOwner = pid === null && lookUpUid(account) !== null ? account : null;
+  // A static pod, and a unit without a user, run as root even if a package has created the account.
+  const isRoot = ['manifest', 'unit'].includes(config.origin?.form ?? '');
+  const usualOwner = pid === null && !isRoot && lookUpUid(account) !== null ? account : null;
   const ownership = judgeOwnership(readOwnership(dataDir, expected), expected, profile, usualOwner);
-  const content = await judgeContent(server, dataDir);
   const disk = await checkDisk(logDirectory(server, dataDir), raftTiming(profile, config.settings), measures);
-  return [content, ...disk, ...ownership];
+  return [...disk, ...ownership];
 }
 
-async function judgeContent({ kind, config }: HostServer, dataDir: string): Promise<DoctorCheck> {
-  const { detectReader } = await loadReaders();
+function judgeEmpty({ config }: HostServer, dataDir: string): DoctorCheck {
   const name = 'data';
-  if (kind !== null) return good(name, `the data directory of a member (${kind})`);
   try {
-    const names = readPermitted(() => (detectReader(dataDir), listDirectory(dataDir)));
+    const names = readPermitted(() => listDirectory(dataDir));
     const bootstrap = bootstrapWarning(config);
     if (bootstrap !== null)
       return warning(name, `no Raft data, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
@@ -250,36 +295,12 @@ function logDirectory({ walDir, profile }: HostServer, dataDir: string): string 
   return candidates.map((name) => path.join(dataDir, name)).find(isOnOtherDevice) ?? dataDir;
 }
 
-function checkPorts({ profile, pid, config, hidden }: HostServer, proc: string): DoctorCheck {
-  const ports = memberPorts(profile, config.settings);
+function checkPorts({ pid, hidden }: HostServer, ports: MemberPorts, proc: string): DoctorCheck {
   const listeners = listenersOn(new Set(ports.ports.map(({ port }) => port)), pid, proc);
   // The listener may be the member's own server, running as another user.
   if (pid === null && hidden > 0 && listeners?.some((listener) => listener.pid === null) === true)
     return unread('ports', `${listeners[0]?.port} is in use, and only root can see by whom`);
   return judgePorts(ports, listeners, pid);
-}
-
-export function certificatesToCheck(
-  { config, profile }: Pick<HostServer, 'config' | 'profile'>,
-  given: HostOptions['certificate'],
-): CertificateFiles[] {
-  if (given !== undefined) return [{ name: 'certificate', ...given }];
-  const file = (role: SettingRole): string | null => tryLocate(config, findSetting(config.settings, role));
-  const [own, peer] = [file('cert'), file('peerCert')];
-  const ca = profile?.caIssuesServerCertificate === false ? null : file('ca');
-  return [
-    ...(own === null ? [] : [{ name: 'certificate', certificate: own, key: file('key'), ca }]),
-    ...(peer === null
-      ? []
-      : [{ name: 'peer-certificate', certificate: peer, key: file('peerKey'), ca: file('peerCa') }]),
-  ];
-}
-
-/** Returns the hosts of the https URLs that the member advertises, which its certificate must name. */
-export function secureHosts(settings: ReadonlyMap<string, string>, name: string): string[] {
-  const urls = findSetting(settings, name === 'peer-certificate' ? 'advertisedPeerUrls' : 'advertisedClientUrls');
-  const hosts = (urls ?? '').split(',').flatMap((url) => /^https:\/\/(\[[^\]]+\]|[^/:]+)/.exec(url.trim())?.[1] ?? []);
-  return [...new Set(hosts.map((host) => host.replace(/^\[(.*)\]$/, '$1')))];
 }
 
 function ownerNamed(user: string): ExpectedOwner | null {

@@ -6,19 +6,13 @@ import type { ServerSettings } from '../../../places/from.ts';
 import { findServer, type HostServer, type ServerHints } from '../../hosts/find-server.ts';
 import { SERVER_KINDS, type ServerKind } from '../../hosts/find/kinds.ts';
 import { ownProcesses } from '../../hosts/find/own-processes.ts';
-import { type DoctorCheck, good, notKnown, overallState, unread, warning, wrong } from '../check.ts';
-import { checkCertificate } from './certificates.ts';
+import { type DoctorCheck, good, notKnown, overallState, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { judgeClock } from './clock.ts';
 import { judgeFileSystem, judgeSyncs, raftTiming } from './disk.ts';
-import {
-  bootstrapWarning,
-  certificatesToCheck,
-  type HostOptions,
-  type HostReport,
-  secureHosts,
-} from './examine-host.ts';
-import { type ExpectedOwner, judgeOwnership, summarizeOwnership } from './ownership.ts';
-import { judgePorts, memberPorts } from './ports.ts';
+import { bootstrapWarning, type HostOptions, type HostReport } from './examine-host.ts';
+import { checkMember, type Member } from './member-checks.ts';
+import { type ExpectedOwner, judgeOwnership, type OwnedEntry, summarizeOwnership } from './ownership.ts';
+import { judgePorts, type MemberPorts } from './ports.ts';
 import {
   type KernelFacts,
   measureSyncsOn,
@@ -26,8 +20,8 @@ import {
   readFirstFileSystem,
   readKernelFacts,
   readListeners,
-  readPemFiles,
 } from './remote-facts.ts';
+import { hostMachine, readHostData } from './remote-member.ts';
 import { judgeFileLimit, judgeResources } from './resources.ts';
 
 export interface RemoteHostReport extends HostReport {
@@ -66,9 +60,7 @@ export async function examineHosts(
   const reports = await Promise.all(
     hosts.map(async (host): Promise<RemoteHostReport> => {
       try {
-        const report = await examineOne(host, hints, options);
-        const hasData =
-          report.kind !== null && report.checks.some(({ name, isUnknown }) => name === 'data' && isUnknown);
+        const { hasData, ...report } = await examineOne(host, hints, options);
         const place = hasData ? `${host.target}:${report.dataDir}` : null;
         return {
           ...report,
@@ -105,7 +97,11 @@ function fixOn(host: Host, check: DoctorCheck): DoctorCheck {
   return { ...check, fix: line, fixCommand: { line } };
 }
 
-async function examineOne(host: Host, hints: ServerHints, options: RemoteOptions): Promise<HostReport> {
+async function examineOne(
+  host: Host,
+  hints: ServerHints,
+  options: RemoteOptions,
+): Promise<HostReport & { hasData: boolean }> {
   const found = await findServer(host, hints).catch((error: unknown) => {
     if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
     return error;
@@ -125,10 +121,20 @@ async function examineOne(host: Host, hints: ServerHints, options: RemoteOptions
   };
   const kernel = await readKernelFacts(host, pid);
   const subject = { host, server, kind, config, kernel, pid };
-  const [ports, certificates] = await Promise.all([checkPorts(subject), checkCertificates(subject, options)]);
+  const files = dataDir === null ? [] : await readEntries(host, dataDir, server?.data.only ?? null);
+  const data =
+    dataDir === null || files.length < 2
+      ? 'empty'
+      : await readHostData(server?.data ?? { host, dataDir, walDir: null, only: null, owner: null }, pid !== null);
+  const member = await checkMember(describeMember(subject), data, options.certificate);
+  const ports = await checkPorts(subject, member.ports);
   const checks = [
     ...(dataDir !== null
-      ? await checkData(subject, dataDir, options.measures)
+      ? [
+          member.content ?? judgeEmpty(subject, dataDir, files.length === 0 ? null : files.length - 1),
+          ...member.settings,
+          ...(await checkFiles(subject, dataDir, files, options.measures)),
+        ]
       : found instanceof InspectorError
         ? [{ ...unread('data', found.message), fix: found.hint }]
         : []),
@@ -136,25 +142,41 @@ async function examineOne(host: Host, hints: ServerHints, options: RemoteOptions
     pid === null ? notKnown('open-files', 'no server is running') : judgeFileLimit(kernel.fileLimit, 'server'),
     ...judgeResources(kernel.resources),
     ports,
-    ...certificates,
+    ...member.certificates,
   ];
-  return { state: overallState(checks), dataDir, kind: kind?.profile.kind ?? null, pid, checks };
+  const hasData = kind !== null && data !== 'empty';
+  return { state: overallState(checks), dataDir, kind: kind?.profile.kind ?? null, pid, checks, hasData };
+}
+
+function describeMember({ host, server, kind, config, kernel, pid }: Subject): Member {
+  return {
+    machine: hostMachine(host, server, (uid) => nameOfUser(kernel, uid)),
+    product: server?.product ?? null,
+    usualPorts: kind?.profile.usualPorts ?? [],
+    config,
+    launch: server?.launch ?? null,
+    configurationFile: config.settings.get('config') ?? null,
+    isRunning: pid !== null,
+    uid: kernel.uid,
+  };
 }
 
 function nameOfUser({ users }: KernelFacts, uid: number): string {
   return [...users].find(([, each]) => each === uid)?.[0] ?? String(uid);
 }
 
-async function checkData(subject: Subject, dataDir: string, measures: boolean): Promise<DoctorCheck[]> {
-  const { host, server, kind, config, kernel } = subject;
+async function checkFiles(
+  { host, server, kind, config, kernel }: Subject,
+  dataDir: string,
+  [top, ...entries]: readonly OwnedEntry[],
+  measures: boolean,
+): Promise<DoctorCheck[]> {
+  if (top === undefined) return [];
   const profile = kind?.profile ?? null;
-  const [top, ...entries] = await readEntries(host, dataDir, server?.data.only ?? null);
   const logs = [
     server?.data.walDir ?? [],
     [profile?.logDirectory ?? []].flat().map((name) => path.join(dataDir, name)),
   ];
-  const content = judgeContent(subject, dataDir, top === undefined ? null : entries.length);
-  if (top === undefined) return [content];
 
   // A running server must not see a strange file among its log files, so only a disk of their own is measured there.
   const [data, log] = await Promise.all([readFirstFileSystem(host, [dataDir]), readFirstFileSystem(host, logs.flat())]);
@@ -172,7 +194,6 @@ async function checkData(subject: Subject, dataDir: string, measures: boolean): 
         ? null
         : { uid, why: 'unit' };
   return [
-    content,
     ...(disk === null
       ? [unread('disk-space', 'the file system does not answer')]
       : [judgeSyncs(times, raftTiming(profile, config.settings)), ...judgeFileSystem(disk.facts, disk.directory)]),
@@ -183,37 +204,18 @@ async function checkData(subject: Subject, dataDir: string, measures: boolean): 
 }
 
 /** @param count The number of entries in the directory; null if it does not exist. */
-function judgeContent({ server, config }: Subject, dataDir: string, count: number | null): DoctorCheck {
+function judgeEmpty({ server, config }: Subject, dataDir: string, count: number | null): DoctorCheck {
   const name = 'data';
-  if (count !== null && count > 0) return notKnown(name, 'the files are not read over ssh; inspect member reads them');
   if (count === null && server === null) return wrong(name, `${dataDir} is not a directory`, 'Check the path');
   const bootstrap = bootstrapWarning(config);
   const found = count === null ? `${dataDir} does not exist` : 'no Raft data';
   if (bootstrap !== null)
     return warning(name, `${found}, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
-  return count === null
-    ? warning(name, found, 'If it has a disk of its own, check that it is mounted')
-    : good(name, 'empty, as for a new member');
+  return count === 0
+    ? good(name, 'empty, as for a new member')
+    : warning(name, found, 'Check the path. If it has a disk of its own, check that it is mounted');
 }
 
-async function checkPorts({ host, kind, config, kernel, pid }: Subject): Promise<DoctorCheck> {
-  const ports = memberPorts(kind?.profile ?? null, config.settings);
+async function checkPorts({ host, kernel, pid }: Subject, ports: MemberPorts): Promise<DoctorCheck> {
   return judgePorts(ports, await readListeners(host, kernel, new Set(ports.ports.map(({ port }) => port)), pid), pid);
-}
-
-async function checkCertificates(
-  { host, kind, config, kernel }: Subject,
-  { certificate: given }: RemoteOptions,
-): Promise<DoctorCheck[]> {
-  const all = certificatesToCheck({ config, profile: kind?.profile ?? null }, given);
-  const names = new Set(all.flatMap(({ certificate, key, ca }) => [certificate, key ?? [], ca ?? []].flat()));
-  const machine = { read: await readPemFiles(host, [...names]), ownerName: (uid: number) => nameOfUser(kernel, uid) };
-  return all.map((files) =>
-    checkCertificate(files, {
-      hosts: secureHosts(config.settings, files.name),
-      uid: kernel.uid,
-      nowMs: Date.now(),
-      machine,
-    }),
-  );
 }

@@ -4,7 +4,16 @@ import { isNotData } from '../../../system/not-data.ts';
 import { ownerName } from '../../../system/permission.ts';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
-import { type DoctorCheck, good, notKnown, unread, warning, wrong, type FixCommand, shellFix } from '../check.ts';
+import {
+  type DoctorCheck,
+  good,
+  notKnown,
+  unread,
+  warning,
+  wrong,
+  type FixCommand,
+  shellFix,
+} from '../../../model/doctor-check.ts';
 import { tryListing } from '../../../system/proc.ts';
 import { formatCommand } from '../../../model/command.ts';
 import { orElse } from '../../../system/or-else.ts';

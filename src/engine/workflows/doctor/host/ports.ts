@@ -1,8 +1,7 @@
 import net from 'node:net';
 import path from 'node:path';
-import type { ServerProfile } from '../../../model/host-rules.ts';
-import { findSetting } from '../../../places/from/launch.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import type { ConfiguredListener } from '../../../live/host-checks.ts';
+import { type DoctorCheck, good, notKnown, warning, wrong } from '../../../model/doctor-check.ts';
 import { listProcesses, readProcFile, tryListing, tryReadLink } from '../../../system/proc.ts';
 
 /** Where a member listens. */
@@ -10,6 +9,7 @@ export interface MemberPort {
   /** An address or a name; `*` for every address. */
   readonly host: string;
   readonly port: number;
+  readonly opensLater?: true;
 }
 
 export interface MemberPorts {
@@ -18,12 +18,10 @@ export interface MemberPorts {
   readonly areAssumed: boolean;
 }
 
-export function memberPorts(profile: ServerProfile | null, settings: ReadonlyMap<string, string>): MemberPorts {
-  const configured = [findSetting(settings, 'clientListeners'), findSetting(settings, 'peerListeners')].flatMap(
-    (text) => (text ?? '').split(',').flatMap(parsePort),
-  );
+export function memberPorts(listeners: readonly ConfiguredListener[], usualPorts: readonly number[]): MemberPorts {
+  const configured = listeners.flatMap(({ address, ...rest }) => parsePort(address).map((at) => ({ ...at, ...rest })));
   if (configured.length > 0) return { ports: configured, areAssumed: false };
-  return { ports: (profile?.usualPorts ?? []).map((port) => ({ host: '*', port })), areAssumed: true };
+  return { ports: usualPorts.map((port) => ({ host: '*', port })), areAssumed: true };
 }
 
 /** Parses `https://10.0.0.11:2380` or `10.0.0.11:7001`. A Unix socket has no port. */
@@ -59,8 +57,9 @@ export function judgePorts(
       : wrong(name, detail, 'Stop that process, or give the member another port');
   }
   if (pid === null) return good(name, `${list} free`);
-  const silent = held.filter(({ by }) => by.length === 0).map(({ wanted }) => wanted.port);
-  if (silent.length === 0) return good(name, `the server listens on ${list}`);
+  const silent = held.flatMap(({ wanted, by }) => (by.length === 0 && wanted.opensLater !== true ? wanted.port : []));
+  const used = new Set(held.flatMap(({ wanted, by }) => (by.length > 0 ? wanted.port : [])));
+  if (silent.length === 0) return good(name, `the server listens on ${[...used].join(', ')}`);
   return areAssumed
     ? notKnown(name, 'name its configuration with --from')
     : warning(name, `the server is running but does not listen on ${silent.join(', ')}`, 'See why in its log');

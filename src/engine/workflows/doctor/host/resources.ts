@@ -1,7 +1,7 @@
 import os from 'node:os';
 import path from 'node:path';
 import { showSize } from '../../../model/measure-words.ts';
-import { type DoctorCheck, good, notKnown, warning, wrong } from '../check.ts';
+import { type DoctorCheck, good, notKnown, warning, wrong } from '../../../model/doctor-check.ts';
 import { numberAfter, readProcFile, tryListing } from '../../../system/proc.ts';
 
 /** The resources that the host and the control group give a server. Null means unknown. */

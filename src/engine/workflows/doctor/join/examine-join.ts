@@ -4,9 +4,19 @@ import type { ClusterKind } from '../../../live/cluster.ts';
 import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { productNamed, loadReaders } from '../../../products/index.ts';
-import { type DoctorCheck, good, notKnown, overallState, warning, wrong, shellFix, unread } from '../check.ts';
+import {
+  type DoctorCheck,
+  good,
+  notKnown,
+  overallState,
+  warning,
+  wrong,
+  shellFix,
+  unread,
+} from '../../../model/doctor-check.ts';
 import { answersReads, type ClusterAccess } from '../cluster/examine.ts';
 import { fetchPage } from '../cluster/probes.ts';
+import { measureRoundTrips, newMemberRoundTrip } from '../cluster/round-trip.ts';
 import { isAmong } from '../cluster/checks.ts';
 import { type CertificateFiles, checkCertificate } from '../host/certificates.ts';
 import { type Listener, listenersOn, overlaps } from '../host/ports.ts';
@@ -257,7 +267,9 @@ export function judgeMembership(
   newcomer: Newcomer,
   { majorityAnswers, down }: { majorityAnswers: boolean | null; down: readonly LiveMember[] },
 ): DoctorCheck[] {
-  const cluster = judgeCluster(kind, list, majorityAnswers, down);
+  // The member that is being replaced is expected to be down.
+  const others = down.filter(({ addresses }) => !addresses.includes(newcomer.address));
+  const cluster = judgeCluster(kind, list, majorityAnswers, others);
   return list.leader === null ? [cluster] : [cluster, ...judgeRoom(kind, list, newcomer)];
 }
 
@@ -288,6 +300,16 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
   const free = good('name', `${name} is free`);
   if (present?.hasStarted === false)
     return [good('membership', 'added already, and not started yet: member add prints its settings'), free];
+  if (present?.healthy === false) {
+    const old = nameOf(list, present.id);
+    return [
+      wrong(
+        'membership',
+        `${old} is still a member at ${address}, and is down. If its data is lost, it has to be replaced`,
+        command('member replace', [old, name, address]),
+      ),
+    ];
+  }
   try {
     // Only the names and addresses that are taken matter here, so every member is treated as healthy.
     const members = list.members.map((member) => ({ ...member, healthy: true }));
@@ -298,7 +320,13 @@ function judgeRoom(kind: ClusterKind, list: MemberList, { name, address }: Newco
     return [wrong(isName ? 'name' : 'membership', error.reason, error.hint)];
   }
   if (present !== undefined)
-    return [wrong('membership', `${nameOf(list, present.id)} is a member at ${address} already`, 'Nothing to join')];
+    return [
+      wrong(
+        'membership',
+        `${nameOf(list, present.id)} is a member at ${address} already`,
+        'It runs already. For another member, name another address',
+      ),
+    ];
   return [judgeLearners(kind, list, { name, address }) ?? judgeMargin(list), free];
 }
 
@@ -377,7 +405,10 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
     const address = asPeerAddress(kind, request.address, list);
     const facts = await addressFacts(address, limit);
     const { host, isHere } = facts;
-    const name = request.name ?? nextName(list, host);
+    // A host that was reinstalled keeps its name, unless that is the id, which is never used twice.
+    const former = list.members.find((member) => member.hasStarted !== false && member.addresses.includes(address));
+    const name =
+      request.name ?? (productNamed(kind).membership.assignsIds ? former?.name : null) ?? nextName(list, host);
     const canDial = facts.resolved.length > 0 && !isHere;
     const [majorityAnswers, dialled, version, aheadMs] = await Promise.all([
       list.leader === null ? null : answersReads(cluster, timeoutMs),
@@ -396,10 +427,15 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
       judgeExistingData(request.dataDir, contents, list),
       ...checkOwnCertificate(request.certificate, health.certificateNamesHost ? [host] : [], isSecure(list, address)),
       ...(isHere ? [judgeClock(aheadMs)] : []),
+      ...(isHere && access.route === undefined
+        ? [newMemberRoundTrip(await measureRoundTrips(access.endpoints, limit))]
+        : []),
     ];
+    // A member that still has its data must be started, and not replaced.
+    const hasOwnData = !isUp && former !== undefined && contents?.member?.id === former.id;
     const checks = [
       judgeAddress(facts, list),
-      ...membership,
+      ...membership.filter((check) => !hasOwnData || check.name !== 'membership'),
       ...unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX })),
       ...(isUp ? [] : own),
     ];
@@ -432,7 +468,7 @@ function checkOwnCertificate(
   isNeeded: boolean,
 ): DoctorCheck[] {
   const name = 'certificate';
-  if (files !== null) return [checkCertificate({ name, ...files }, { hosts, uid: null, nowMs: Date.now() })];
+  if (files !== null) return [checkCertificate({ name, ...files, names: hosts }, { uid: null, nowMs: Date.now() })];
   return isNeeded ? [notKnown(name, 'name the certificate of the new member with --peer-cert and --peer-key')] : [];
 }
 

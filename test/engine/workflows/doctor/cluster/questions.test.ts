@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { RefusedError, UnreachableError } from '../../../../../src/engine/errors.ts';
-import { checkStatus, overallState } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { checkStatus, overallState } from '../../../../../src/engine/model/doctor-check.ts';
 import {
   conditionChecks,
   type ClusterFacts,
@@ -9,8 +9,12 @@ import {
   addressCheck,
   endpointCheck,
   basicChecks,
+  listChecks,
   stateCheck,
 } from '../../../../../src/engine/workflows/doctor/cluster/checks.ts';
+import { planCures } from '../../../../../src/engine/workflows/doctor/cluster/maintenance.ts';
+import { roundTripCheck } from '../../../../../src/engine/workflows/doctor/cluster/round-trip.ts';
+import { endpointState } from '../../../../../src/engine/live/endpoint-state.ts';
 import { hostCommands } from '../../../../../src/engine/workflows/doctor/cluster/host-commands.ts';
 import { nextOnHosts } from '../../../../../src/engine/workflows/doctor/cluster/next-steps.ts';
 import {
@@ -29,6 +33,10 @@ const leaderless = listOf([member('n1'), member('n2'), down('n3')], { leader: nu
 function facts(other: Partial<ClusterFacts> = {}): ClusterFacts {
   const last = other.last ?? healthy;
   return {
+    product: productNamed('etcd'),
+    peerCertificates: [],
+    roundTrips: [],
+    rows: [],
     first: last,
     last,
     betweenMs: 1000,
@@ -43,7 +51,7 @@ function facts(other: Partial<ClusterFacts> = {}): ClusterFacts {
 
 function vitals(id: string, other: Partial<MemberVitals> = {}): MemberVitals {
   const rest = { syncMs: 4, cutOff: [], openFiles: 20, maxFiles: 1000, leaderChanges: 1, aheadMs: 0 };
-  return { member: id, ...rest, ...other };
+  return { member: id, quotaBytes: null, usedBytes: null, roundTrips: [], ...rest, ...other };
 }
 
 const silent = (endpoint: string): EndpointReply => ({
@@ -180,6 +188,10 @@ describe('what doctor asks a cluster', () => {
       'etcd_network_active_peers{Local="ddd67b312462fd7b",Remote="628170c800dbcee"} 0',
       'etcd_network_active_peers{Local="ddd67b312462fd7b",Remote="9e737febb6b99eee"} 1',
       ...[bucket('0.008', 980), bucket('0.016', 991), bucket('+Inf', 1000)],
+      'etcd_server_quota_backend_bytes 8e+06',
+      ...['0.0512"} 2', '0.1024"} 9', '+Inf"} 10'].map(
+        (end) => `etcd_network_peer_round_trip_time_seconds_bucket{To="62",le="${end}`,
+      ),
       'process_open_fds 19',
       'process_max_fds 1.048576e+06',
     ].join('\n');
@@ -189,8 +201,54 @@ describe('what doctor asks a cluster', () => {
       cutOff: ['628170c800dbcee'],
       openFiles: 19,
       maxFiles: 1_048_576,
+      quotaBytes: 8_000_000,
+      usedBytes: null,
+      roundTrips: [{ to: '62', ms: 102.4 }],
     });
     assert.equal(productNamed('etcd').health.parseVitals?.('<html>not metrics</html>'), null);
+  });
+
+  it('round trips between the members, or else from this machine', () => {
+    const slow = [vitals('n1', { roundTrips: [{ to: 'n2', ms: 102.4 }] })];
+    assert.match(roundTripCheck(healthy, slow, [])[0]?.detail ?? '', /^usually up to 102 ms between n1 and n2/);
+    const fromHere = (...times: number[]) =>
+      roundTripCheck(
+        healthy,
+        [],
+        times.map((ms, at) => ({ endpoint: `e${at}`, ms })),
+      ).map(checkStatus)[0];
+    assert.deepEqual([fromHere(140, 150), fromHere(1, 90), fromHere()], ['good', 'warning', 'unknown']);
+  });
+
+  it('ends the alarm of a removed member only while all voters hold equal data', () => {
+    const list = { ...healthy, alarmKinds: ['corrupt' as const] };
+    const planned = (raisedBy: string | null, ...values: number[]) => {
+      const hashes = values.map((hash, at) => ({ member: `n${at + 1}`, hash, revision: 5, index: null }));
+      return planCures({ list, space: [], hashes, alarms: [{ kind: 'corrupt', member: raisedBy }] });
+    };
+    assert.deepEqual(planned('gone', 1, 1, 1), [{ kind: 'end-stale-alarm', member: 'gone' }]);
+    for (const cures of [
+      planned('gone', 1, 1, 2),
+      planned('gone', 1, 1),
+      planned('n3', 1, 1, 1),
+      planned(null, 1, 1, 1),
+    ])
+      assert.deepEqual(cures, []);
+  });
+
+  it('servers that have moved get the command that plans the move', () => {
+    const last = { ...healthy, leader: null };
+    const rows = ['n1', 'n2'].map((memberId, at) => ({
+      ...endpointState('', { memberId, state: 'no-leader', peerAddress: `10.0.1.${at}:4647` }),
+      host: null,
+    }));
+    const checks = listChecks(facts({ last, rows, product: productNamed('nomad') }), [], '');
+    const [moved, ...others] = checks.filter(({ name }) => name === 'addresses');
+    assert.deepEqual([moved?.ok, others], [false, []]);
+    assert.match(
+      moved?.fix ?? '',
+      /--new-address n1=10\.0\.1\.0:4647 --new-address n2=\S+ --new-address n3=<host:port>$/,
+    );
   });
 
   it('certificates that end', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import { examineHost } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 

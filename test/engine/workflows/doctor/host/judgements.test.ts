@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import { clockFacts, judgeClock } from '../../../../../src/engine/workflows/doctor/host/clock.ts';
 import { judgeFileSystem, judgeSyncs, raftTiming } from '../../../../../src/engine/workflows/doctor/host/disk.ts';
 import { type Listener, judgePorts, memberPorts } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
@@ -93,11 +93,11 @@ describe('what doctor makes of a host', () => {
   });
 
   it('ports: free, its own, or taken by another process', () => {
-    const settings = new Map([
-      ['listen-client-urls', 'https://10.0.0.11:2379,http://localhost:2379'],
-      ['listen-peer-urls', 'https://0.0.0.0:2380'],
-    ]);
-    const ports = memberPorts(profile('etcd'), settings);
+    const urls = ['https://10.0.0.11:2379', 'http://localhost:2379', 'https://0.0.0.0:2380'];
+    const ports = memberPorts(
+      urls.map((address) => ({ address })),
+      [],
+    );
     assert.deepEqual(ports.ports, [
       { host: '10.0.0.11', port: 2379 },
       { host: 'localhost', port: 2379 },
@@ -119,13 +119,13 @@ describe('what doctor makes of a host', () => {
       checkStatus(judgePorts({ ...ports, ports: ports.ports.slice(0, 1) }, [by(2379, 77, '127.0.0.1')], null)),
       'good',
     );
-    const vault = memberPorts(profile('vault'), new Map());
+    const vault = memberPorts([], profile('vault')?.usualPorts ?? []);
     assert.deepEqual(
       vault.ports.map(({ port }) => port),
       [8200, 8201],
     );
     // Without its configuration the ports are only the usual ones.
     assert.equal(checkStatus(judgePorts(vault, [by(8200, 77)], null)), 'warning');
-    assert.equal(checkStatus(judgePorts(memberPorts(null, new Map()), [], null)), 'unknown');
+    assert.equal(checkStatus(judgePorts(memberPorts([], []), [], null)), 'unknown');
   });
 });

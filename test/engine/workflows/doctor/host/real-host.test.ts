@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import { examineHost, type HostOptions } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
 import { listenersOn } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
 import { measureSyncs } from '../../../../../src/engine/workflows/doctor/host/disk.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { type DoctorCheck, checkStatus } from '../../../../../src/engine/workflows/doctor/check.ts';
+import { type DoctorCheck, checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import {
   addressFacts,
   type AddressFacts,

@@ -1,5 +1,5 @@
-import type { CheckLine } from '../../model/check-line.ts';
-import { formatCommand, type ShellCommand, type ToolCommand } from '../../model/command.ts';
+import type { CheckLine } from './check-line.ts';
+import { formatCommand, type ShellCommand, type ToolCommand } from './command.ts';
 
 /**
  * One check of `doctor`. Scripts rely on its `name`. If `ok` is null, the check is a warning when it has a `fix`.
@@ -15,7 +15,7 @@ export interface DoctorCheck extends CheckLine {
 }
 
 /** A fix that the operator can type as it is. */
-export type FixCommand = ShellCommand | ToolCommand<'member promote'>;
+export type FixCommand = ShellCommand | ToolCommand<'member promote' | 'member replace'>;
 
 export function shellFix(line: string): FixCommand {
   return { line };

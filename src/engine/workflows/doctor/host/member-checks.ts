@@ -1,0 +1,190 @@
+// The checks that compare a member's settings with its data and its certificates, on this machine or on a host.
+import { InspectorError, PermissionError } from '../../../errors.ts';
+import type {
+  ConfiguredCertificate,
+  ConfiguredServer,
+  ProgramVersion,
+  StoredMember,
+} from '../../../live/host-checks.ts';
+import { probeHttp } from '../../../live/probes.ts';
+import { helpText } from '../../../model/command.ts';
+import { type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
+import type { Finding } from '../../../model/finding.ts';
+import type { ServerSettings } from '../../../places/from.ts';
+import type { Launch } from '../../../places/from/launch.ts';
+import { loadReaders } from '../../../products/index.ts';
+import type { Product } from '../../../products/product.ts';
+import { orElse } from '../../../system/or-else.ts';
+import { readPermitted } from '../../../system/permission.ts';
+import type { Route } from '../../../system/route.ts';
+import { type CertificateFiles, checkCertificates, type PemSource } from './certificates.ts';
+import { NEEDS_ROOT } from './ownership.ts';
+import { type MemberPorts, memberPorts } from './ports.ts';
+
+/** The machine of a member. */
+export interface Machine {
+  /** Its name in sentences. */
+  readonly name: string;
+  hostname(): Promise<string>;
+  /** Prepares to read small files. What is read is held only in memory. */
+  files(paths: readonly string[]): Promise<PemSource>;
+  /** Runs the server's program, and returns what it prints. Null if it cannot be run. */
+  runProgram(argument: string): Promise<{ readonly program: string; readonly stdout: string } | null>;
+  /** Leads connections out from that machine. Undefined for this one. */
+  readonly route: Route | undefined;
+}
+
+export interface Member {
+  readonly machine: Machine;
+  /** Null if the tool knows nothing about its program. */
+  readonly product: Product | null;
+  readonly usualPorts: readonly number[];
+  readonly config: ServerSettings;
+  /** How it is started. Null if only its configuration is known. */
+  readonly launch: Launch | null;
+  readonly configurationFile: string | null;
+  readonly isRunning: boolean;
+  /** The user that its server runs as, if that is known. */
+  readonly uid: number | null;
+}
+
+/** The data of a member, or the check that says why it was not read. */
+export type MemberData = Exclude<StoredMember, 'unread'> | DoctorCheck;
+
+/**
+ * Reads a data directory on this machine. The state of a running server is skipped, since it changes meanwhile and the
+ * server has accepted it.
+ */
+export async function readMemberData(dataDir: string, walDir: string | null, isRunning: boolean): Promise<MemberData> {
+  const { detectReader } = await loadReaders();
+  const options = { depth: isRunning ? 'log' : 'full', ...(walDir !== null && { walDir }) } as const;
+  try {
+    return readPermitted(() => detectReader(dataDir, options)?.read(dataDir, options) ?? 'empty');
+  } catch (error) {
+    if (error instanceof PermissionError) return unread('data', NEEDS_ROOT);
+    if (!(error instanceof InspectorError)) throw error;
+    return isRunning ? unread('data', error.message) : wrong('data', error.message, damageAdvice(error.hint));
+  }
+}
+
+function damageAdvice(otherwise: string): string {
+  const replace = `If the other members have a leader, replace this one: ${helpText('member replace')}`;
+  return otherwise === '' ? replace : `${otherwise.replace(/\.$/, '')}. ${replace}`;
+}
+
+export interface MemberChecks {
+  /** Null if there is no Raft data. */
+  readonly content: DoctorCheck | null;
+  readonly settings: readonly DoctorCheck[];
+  readonly certificates: readonly DoctorCheck[];
+  readonly ports: MemberPorts;
+}
+
+/** @param given A certificate to check instead of those in the settings. */
+export async function checkMember(
+  member: Member,
+  data: MemberData,
+  given: Omit<CertificateFiles, 'name'> | undefined,
+): Promise<MemberChecks> {
+  const { machine, product, uid } = member;
+  const rules = await product?.health.loadHostChecks?.();
+  const server = describeServer(member);
+  const stored = typeof data === 'object' && 'ok' in data ? 'unread' : data;
+  const [comparison, listeners = [], configured = []] = await Promise.all([
+    rules?.compare(server, stored),
+    rules?.listeners(server),
+    rules?.certificates(server),
+  ]);
+  const own = configured.find(({ name }) => name === 'certificate');
+  const all: ConfiguredCertificate[] =
+    given === undefined ? configured : [{ name: 'certificate', names: own?.names ?? [], ...given }];
+  const paths = all.flatMap(({ certificate, key, ca, trusts = [] }) =>
+    [certificate, key ?? [], ca ?? [], trusts].flat(),
+  );
+  return {
+    content: judgeContent(member, data, comparison?.explained ?? []),
+    settings: comparison?.checks ?? [],
+    certificates: checkCertificates(all, { uid, nowMs: Date.now(), machine: await machine.files([...new Set(paths)]) }),
+    ports: memberPorts(listeners, member.usualPorts),
+  };
+}
+
+function judgeContent(
+  { product, isRunning }: Member,
+  data: MemberData,
+  explained: readonly Finding[],
+): DoctorCheck | null {
+  if (data === 'empty') return null;
+  if ('ok' in data) return data;
+  const { report, findings } = data;
+  const content = `the data directory of a member (${product?.name ?? report.store})`;
+  // The files of a running server are read at different moments, so they need not fit each other.
+  if (isRunning) return good('data', `${content}; its server has it open, so a second one cannot start on it`);
+  const errors = findings.filter(({ severity }) => severity === 'error');
+  const fault = errors.find((found) => !explained.includes(found));
+  if (fault !== undefined) return wrong('data', fault.message, damageAdvice(fault.fix));
+  if (report.serverStarts !== false) return good('data', content);
+  if (explained.length > 0 && errors.length > 0) return { name: 'data', ok: null, detail: content };
+  const says = report.serverSays ? `: "${report.serverSays}"` : '';
+  return wrong('data', `the server does not start on it${says}`, damageAdvice(''));
+}
+
+const FETCH_MS = 3000;
+
+function describeServer(member: Member): ConfiguredServer {
+  const { machine, config, configurationFile, isRunning } = member;
+  const locate = (name: string | null): string | null => tryLocate(config, name);
+  const read = async (file: string | null): Promise<string | null> => {
+    if (file === null) return null;
+    const files = await machine.files([file]);
+    return orElse(() => files.read(file).text, null);
+  };
+  return {
+    host: machine.name,
+    foundIn: configurationFile ?? member.launch?.file ?? '',
+    settings: config.settings,
+    program: config.program,
+    isRunning,
+    locate,
+    hostname: () => machine.hostname(),
+    readFile: (name) => read(locate(name)),
+    async readConfiguration() {
+      const text = await read(configurationFile);
+      return text === null || configurationFile === null ? null : { file: configurationFile, text };
+    },
+    version: () => readVersion(member),
+    async fetch(url, pair) {
+      const [certificate, key] = await Promise.all([read(pair?.cert ?? null), read(pair?.key ?? null)]);
+      const signal = AbortSignal.timeout(FETCH_MS);
+      const page = await probeHttp(url, { tls: { ca: null, certificate, key }, signal, route: machine.route });
+      return page.kind === 'answer' && page.status === 200 ? page.body : null;
+    },
+  };
+}
+
+/** Translates a configured path into one on its machine. Returns null if it exists only inside a container. */
+export function tryLocate(config: ServerSettings, name: string | null): string | null {
+  try {
+    return name === null ? null : config.locate(name);
+  } catch (error) {
+    if (error instanceof InspectorError) return null;
+    throw error;
+  }
+}
+
+/** The tag of an image, which may be followed by a digest. */
+const IMAGE_TAG = /^[^\s=@]+:v?(\d+\.\d+(?:\.\d+)?)[\w.-]*(?:@\S+)?$/;
+
+async function readVersion({ machine, product, launch }: Member): Promise<ProgramVersion | null> {
+  if (launch?.isContained === true) {
+    // A manifest names the image first, and `docker run` after its options.
+    const image = [launch.start[0], launch.start.at(-1)].find((word) => IMAGE_TAG.test(word ?? ''));
+    const version = IMAGE_TAG.exec(image ?? '')?.[1];
+    return version === undefined ? null : { version, source: `the image ${image}`, isGuess: false };
+  }
+  const query = product?.health.versionQuery ?? null;
+  const said = query === null ? null : await machine.runProgram(query.argument);
+  const version = query?.pattern.exec(said?.stdout ?? '')?.[1];
+  if (said === null || version === undefined) return null;
+  return { version, source: said.program, isGuess: (launch?.start.length ?? 0) === 0 };
+}

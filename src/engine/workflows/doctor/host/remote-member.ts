@@ -1,0 +1,56 @@
+import path from 'node:path';
+import { InspectorError } from '../../../errors.ts';
+import type { HostData } from '../../../hosts/data.ts';
+import { listData } from '../../../hosts/data/listing.ts';
+import { updateMirror } from '../../../hosts/data/mirror.ts';
+import { isSpareFile } from '../../../hosts/data/shape.ts';
+import { type Host, HostError } from '../../../hosts/host.ts';
+import { commandText } from '../../../model/command.ts';
+import { notKnown, unread } from '../../../model/doctor-check.ts';
+import { showSize } from '../../../model/measure-words.ts';
+import { scratchDirectory } from '../../../places/unpack-room.ts';
+import type { HostServer } from '../../hosts/find-server.ts';
+import { routeThrough } from '../../hosts/route.ts';
+import { type Machine, type MemberData, readMemberData } from './member-checks.ts';
+import { readPemFiles } from './remote-facts.ts';
+
+const RUN_AS = `user=$1; shift; cd /
+[ -n "$user" ] && [ "$user" != "$(id -un)" ] || exec timeout 10 "$@"
+exec timeout 10 sudo -n -u "$user" -- "$@"`;
+
+export function hostMachine(host: Host, server: HostServer | null, ownerName: (uid: number) => string): Machine {
+  return {
+    name: host.name,
+    hostname: async () => (await host.run('uname -n', [], { asLoginUser: true })).stdout.trim(),
+    files: async (paths) => ({ read: await readPemFiles(host, paths), ownerName }),
+    async runProgram(argument) {
+      if (server?.program == null) return null;
+      const { stdout } = await host.run(RUN_AS, [server.data.owner ?? '', ...server.program, argument]);
+      return { program: server.program.join(' '), stdout };
+    },
+    route: routeThrough(new Map(), () => [host]),
+  };
+}
+
+/** A running server has accepted its data, so only a small copy is worth the time. */
+const MAX_COPY_BYTES = { running: 256e6, stopped: 2e9 };
+
+/** Copies the member's files, without its keys, to a private temporary directory, and reads them there. */
+export async function readHostData(data: HostData, isRunning: boolean): Promise<MemberData> {
+  const copy = path.join(scratchDirectory(), 'data');
+  const notRead = isRunning ? notKnown : unread;
+  try {
+    const listing = await listData(data);
+    const files = listing.files.filter((file) => !isSpareFile(file.path));
+    const bytes = files.reduce((sum, file) => sum + Math.min(file.bytes, file.allocatedBytes), 0);
+    if (bytes > MAX_COPY_BYTES[isRunning ? 'running' : 'stopped']) {
+      const instead = `to compare them with the settings, run ${commandText('doctor host')} on the host`;
+      return notRead('data', `its ${showSize(bytes)} are not copied; ${instead}`);
+    }
+    await updateMirror(listing, copy);
+  } catch (error) {
+    if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
+    return notRead('data', error.message);
+  }
+  return readMemberData(copy, null, isRunning);
+}
