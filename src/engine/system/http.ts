@@ -168,8 +168,8 @@ export class HttpClient {
               ...options,
               // Always stated, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
               rejectUnauthorized: acceptsAnyCertificate !== true,
-              ...(pem?.ca == null ? {} : { ca: pem.ca }),
-              ...(pem?.certificate == null || pem.key === null ? {} : { cert: pem.certificate, key: pem.key }),
+              // A route changes which certificates are trusted, which is a part of the context.
+              ...(pem == null ? {} : this.options.route === undefined ? sharedContext(pem) : certificateOptions(pem)),
               ...(serverName == null ? {} : verifiedAs(serverName)),
             })
           : http.request(url, options);
@@ -185,6 +185,24 @@ export class HttpClient {
       }
     });
   }
+}
+
+type Pem = NonNullable<HttpClientOptions['tls']>;
+
+function certificateOptions({ ca, certificate, key }: Pem): tls.SecureContextOptions {
+  return {
+    ...(ca === null ? {} : { ca }),
+    ...(certificate === null || key === null ? {} : { cert: certificate, key }),
+  };
+}
+
+const CONTEXTS = new WeakMap<Pem, { secureContext: tls.SecureContext }>();
+
+/** Parsing the certificates and the key takes longer than a request, so it is done once. */
+function sharedContext(pem: Pem): { secureContext: tls.SecureContext } {
+  const context = CONTEXTS.get(pem) ?? { secureContext: tls.createSecureContext(certificateOptions(pem)) };
+  CONTEXTS.set(pem, context);
+  return context;
 }
 
 /** Checks the certificate against this name. An IP address may not be sent as the server name. */
