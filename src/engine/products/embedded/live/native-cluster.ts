@@ -22,10 +22,13 @@ import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoi
 import { connectBy } from './ask-endpoint.ts';
 import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
+import { waitUntil } from '../../../system/wait.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
 
 /** The timeout of a status request, as long as some members answer. A leader that misses it is asked again. */
 const STATUS_MS = 2000;
+/** A majority elects a leader sooner than this. */
+const ELECTION_MS = 10_000;
 /** The key that a probe reads. Its value does not matter. */
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
 
@@ -80,6 +83,13 @@ class NativeCluster implements LiveCluster {
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client } = this;
+    // The timeout is meant for the download. The client would spend all of it waiting for a leader.
+    const wait = { timeoutMs: Math.min(timeoutMs, ELECTION_MS), intervalMs: 250 };
+    if ((await waitUntil(async () => (await this.leader(wait)).leader, wait)) === null)
+      throw new UnreachableError(
+        'take a snapshot: the cluster has no leader',
+        `See which members are up: ${commandText('member list')}`,
+      );
     const { id, index, term, member } = await client
       .takeSnapshot({ timeoutMs })
       .catch(failAs('take a snapshot', 'You can run it again'));
