@@ -208,7 +208,7 @@ export function clusterFindings(list: List): Finding[] {
 /** While a member is down, its endpoint is not reported. One that answers and is of no use is, since that is the reason. */
 function deniedFindings({ members, unreadEndpoints = [] }: List, rows: readonly EndpointRow[]): Finding[] {
   if (members.every(({ healthy }) => healthy)) return [];
-  const denied = rows.flatMap(({ state, endpoint }) => (state === 'denied' ? [endpoint] : []));
+  const denied = rows.flatMap(({ state, endpoint }) => (state === 'denied' || state === 'sealed' ? [endpoint] : []));
   return unreadFindings({ unreadEndpoints: unreadEndpoints.filter(({ endpoint }) => denied.includes(endpoint)) });
 }
 
