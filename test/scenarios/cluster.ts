@@ -19,6 +19,8 @@ export interface ScenarioCluster {
   readonly guardsMemberList: boolean;
   /** Whether a removed server joins again by itself while it runs. */
   readonly rejoins: boolean;
+  /** The rule by which endpoints of another cluster are refused. */
+  readonly strangerRule: 'mixed-clusters' | 'wrong-lineage';
   /** The value of `variable`, or null if the task needs no more than the certificate. */
   secret(task: Task): string | null;
   directory(at: number): string;

@@ -155,8 +155,10 @@ export class Operator {
       return this.confirming(words);
     };
     const works: Judge = ({ exit }) => assert.equal(exit.code, 0, `${source}, failed`);
-    const isRepeatable = !words.includes('--execute');
-    return judged(run, look === undefined ? works : truth[look], isRepeatable ? RETRY_MS : 0);
+    if (!words.includes('--execute')) return judged(run, look === undefined ? works : truth[look]);
+    // A change is repeated only if the servers were too slow for it to begin.
+    const answer = await judged(run, ({ exit }) => assert.notEqual(exit.code, 6, source));
+    return judged(async () => answer as Answer<never>, works, 0);
   }
 
   /** At a terminal, the operator would be asked to type the id of the cluster. */

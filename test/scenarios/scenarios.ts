@@ -195,11 +195,15 @@ async function allSealed(stage: Scene): Promise<void> {
 
 async function twoClusters(stage: Scene): Promise<void> {
   const { cluster, operator } = stage;
+  // The other rule names only an endpoint that differs from the first to answer.
+  const isSymmetric = cluster.strangerRule === 'mixed-clusters';
   const stranger = await cluster.startStranger();
   try {
     const truth = allFail(stage, (answer) => {
-      refuses(answer, 'mixed-clusters');
-      for (const endpoint of operator.endpoints) assert.ok(answer.error?.message.includes(endpoint), endpoint);
+      refuses(answer, cluster.strangerRule);
+      const named = operator.endpoints.filter((endpoint) => answer.error?.message.includes(endpoint));
+      if (isSymmetric) assert.deepEqual(named, operator.endpoints);
+      else assert.ok(named.length > 0, 'it names no endpoint');
     });
     const messages: unknown[] = [];
     for (const endpoints of [
@@ -211,7 +215,7 @@ async function twoClusters(stage: Scene): Promise<void> {
       await judged(() => operator.run('doctor', 'join', '127.0.0.1:1'), truth.doctor);
       messages.push((await operator.expect('member list', truth)).error?.message);
     }
-    assert.equal(messages[0], messages[1], 'the order of the endpoints matters');
+    if (isSymmetric) assert.equal(messages[0], messages[1], 'the order of the endpoints matters');
   } finally {
     await stranger.end();
   }
@@ -224,7 +228,7 @@ async function memberCertificate(stage: Scene): Promise<void> {
   // Open connections outlive a certificate, so the leader may or may not count the member as healthy.
   const namesIt = (answer: Answer): void => {
     exits(answer, 3, 11);
-    assert.match(said(answer), /expired/);
+    assert.match(said(answer), /expired/i);
   };
   try {
     await operator.examine(
@@ -249,7 +253,7 @@ async function ownCertificate(stage: Scene): Promise<void> {
   stage.operator.useCertificate(await stage.certificates.client('operator', expiredValidity()));
   const truth = allFail(stage, (answer) => {
     exits(answer, 2, 4, 6);
-    assert.match(answer.error?.message ?? '', /expired/);
+    assert.match(answer.error?.message ?? '', /expired/i);
   });
   await stage.operator.examine(truth);
 }

@@ -63,6 +63,7 @@ export const etcd: ClusterMaker = {
       version: (await findEtcd(path.join(etcdBinaries(MINORS.current), 'etcd')))?.version ?? '',
       variable: 'ETCDCTL_USER',
       guardsMemberList: false,
+      strangerRule: 'mixed-clusters',
       rejoins: false,
       secret: (task) => (hasUsers ? (task === 'look' ? USER_WITHOUT_ROLE : ROOT_USER) : null),
       directory: (at) => file(name(at)),

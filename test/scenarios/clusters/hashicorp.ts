@@ -111,6 +111,7 @@ export function hashicorp(product: HashicorpProduct): ClusterMaker {
         version: /v(\d+\.\d+\.\d+)/.exec(execFileSync(current, ['version'], { encoding: 'utf8' }))?.[1] ?? '',
         variable,
         guardsMemberList: true,
+        strangerRule: 'mixed-clusters',
         rejoins: product !== 'vault',
         secret: (task) => secrets.get(task) ?? null,
         directory: (at) => servers.directory(at),

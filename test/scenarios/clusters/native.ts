@@ -49,6 +49,7 @@ export const native: ClusterMaker = {
       version: runJson<{ build: string }>(['version']).envelope.data.build,
       variable: 'RAFT_INSPECTOR_TOKEN',
       guardsMemberList: false,
+      strangerRule: 'wrong-lineage',
       rejoins: false,
       secret: (task) => (task === 'look' ? null : operate),
       directory: (at) => path.join(trio.root, `${name(at)}.data`),
