@@ -1,7 +1,9 @@
+import { X509Certificate } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import tls from 'node:tls';
+import { orElse } from './or-else.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 
 export interface HttpClientOptions {
@@ -160,7 +162,7 @@ export class HttpClient {
       let wasConnected = false;
       let wasSent = false;
       const fail = (cause: unknown): void =>
-        reject(new NoAnswerError(describeFailure(cause), wasSent, cause, wasConnected));
+        reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
       const options = { method, headers, agent: false as const, signal, lookup, ...routed };
       try {
         const request = isSecure
@@ -260,10 +262,15 @@ function isTimeout(cause: unknown): boolean {
   return cause instanceof Error && (cause.name === 'TimeoutError' || cause.name === 'AbortError');
 }
 
-function describeFailure(cause: unknown): string {
+function describeFailure(cause: unknown, own: string | null = null): string {
   if (!(cause instanceof Error)) return String(cause);
   if (isTimeout(cause)) return 'no answer in time';
   const { code = '' } = cause as NodeJS.ErrnoException;
+  if (/ALERT|HANDSHAKE/.test(code) && hasExpired(own)) return 'it refused the client certificate, which has expired';
   if (/ALERT|HANDSHAKE/.test(code)) return 'it refused the client certificate, or wants one: --cert and --key';
   return REASONS[code] ?? cause.message;
+}
+
+function hasExpired(certificate: string | null): boolean {
+  return certificate !== null && orElse(() => Date.parse(new X509Certificate(certificate).validTo) < Date.now(), false);
 }
