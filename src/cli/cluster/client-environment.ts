@@ -7,26 +7,11 @@ import { UsageError, UnreadableError, InspectorError } from '../../engine/errors
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { orElse } from '../../engine/system/or-else.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
-import { shellQuote } from '../../engine/model/shell-quote.ts';
+import { readPem } from '../../engine/system/pem-file.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
 
 const MAX_BYTES = 1024 * 1024;
-
-/** Reads a certificate or a key. @throws {UnreadableError} When it is not a usable PEM file. */
-export function readPem(file: string): string {
-  const text = readTextFile(file, MAX_BYTES);
-  if (!text.includes('-----BEGIN '))
-    throw new UnreadableError(file, 'is not a PEM file', 'A PEM file begins with -----BEGIN');
-  if (/^\s*(?:-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED)/m.test(text))
-    throw new UnreadableError(
-      file,
-      'holds an encrypted private key, which cannot be used',
-      `Save a copy without the passphrase: openssl pkey -in ${shellQuote(file)} -out <new file>`,
-    );
-  // A certificate that was copied from a YAML file or an email is indented, and TLS silently skips such lines.
-  return text.replaceAll(/^[\t ]+/gm, '');
-}
 
 const MAX_AUTHORITY_FILES = 1000;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;

@@ -6,6 +6,7 @@ import { CLUSTER_KINDS, productNamed, PRODUCTS } from '../../engine/products/ind
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { OperatorCredentials } from '../../engine/workflows/hosts/access.ts';
 import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import { readPem } from '../../engine/system/pem-file.ts';
 import {
   authorityOf,
   checkEndpoint,
@@ -13,7 +14,6 @@ import {
   clientEnvironment,
   isNamedIn,
   readAuthority,
-  readPem,
   readToken,
   renewableToken,
   withTls,

@@ -3,6 +3,7 @@ import type { LiveCluster } from '../../engine/live/cluster.ts';
 import { type MemberList, memberOf } from '../../engine/live/member-list.ts';
 import { writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
+import { parseTypedYaml } from '../../engine/system/typed-yaml.ts';
 import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
 import { isPlannedOnHosts, UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { liveFlags, type LiveFlagValues, profileOf } from './live-flags.ts';
@@ -33,7 +34,7 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   const { load } = await import('js-yaml');
   let value: unknown;
   try {
-    value = withBoundedAliases(load(text));
+    value = withBoundedAliases(parseTypedYaml(text, load).value);
   } catch (cause) {
     const [reason = ''] = (cause as Error).message.split('\n');
     throw new UsageError(`${file} is not YAML: ${reason}`, `Make it again: ${commandText('upgrade plan')}`, { cause });

@@ -46,12 +46,18 @@ async function suggestRightPlaces(
   return opened.map((member) => {
     if (member.kind !== 'unreadable' || !(member.error instanceof UnknownStoreError)) return member;
     const members = below.get(member);
-    if (members === undefined) return { ...member, error: isSnapshot(member.path) };
+    if (members === undefined) return { ...member, error: isSnapshot(member.path, id) };
     return members.length === 0 ? member : { ...member, error: areBelow(member.path, members, next) };
   });
 }
 
-function isSnapshot(place: string): InspectorError {
+function isSnapshot(place: string, id: 'inspect member' | 'recover pick'): InspectorError {
+  if (id === 'recover pick')
+    return new UnknownStoreError(
+      `${place} is a snapshot, not the data of a member`,
+      'A snapshot is restored with snapshot restore, and needs no plan',
+      { next: [command('recover pick', [place])] },
+    );
   return new UnknownStoreError(`${place} is a snapshot, not the data of a member`, 'Inspect it as a snapshot', {
     next: [command('snapshot inspect', [place])],
   });
@@ -117,6 +123,7 @@ export async function openNamed(
   const opened = await openPlaces(remote === null ? words : [...words, remote.word], {
     ...options,
     ...keysFrom(flags),
+    ...(remote?.id !== undefined && { configuredId: { file: flags.from ?? '', id: remote.id } }),
     ...(walDir === undefined ? {} : { walDir }),
     ...(flags.from === undefined || remote !== null ? {} : { from: flags.from }),
   });
@@ -126,14 +133,17 @@ export async function openNamed(
 }
 
 /** The data directory that `--from host:file` names. Null if that file is on this machine. */
-async function placeFromHost(from: string | undefined): Promise<{ word: string; walDir: string | undefined } | null> {
+async function placeFromHost(
+  from: string | undefined,
+): Promise<{ word: string; walDir: string | undefined; id: string | undefined } | null> {
   const file = from === undefined ? null : parseHostPath(from);
   if (file === null) return null;
   const { hostOf } = await import('../../engine/places/ssh.ts');
   const { findServer } = await import('../../engine/workflows/hosts/find-server.ts');
-  const { data } = await findServer(hostOf(file), { from: file.path });
+  const { data, facts } = await findServer(hostOf(file), { from: file.path });
   return {
     word: `${file.host}:${data.dataDir}`,
+    id: facts.serverId,
     walDir: data.walDir === null ? undefined : `${file.host}:${data.walDir}`,
   };
 }

@@ -70,6 +70,11 @@ export function showKey(key: string, redaction: Redaction): string {
   return redaction === 'all' ? hashKey(key) : escapeControl(key);
 }
 
+/** Like `showKey`, for a key from an evidence file or a plan, which may have been hashed when that was written. */
+export function showStoredKey(key: string, redaction: Redaction): string {
+  return /^sha256:[0-9a-f]{16}$/.test(key) ? key : showKey(key, redaction);
+}
+
 /** A key for JSON, where the encoder escapes: as it is, or hashed under `all`. */
 export function jsonKey(key: string | null, redaction: Redaction): string | null {
   return key === null || redaction !== 'all' ? key : hashKey(key);

@@ -5,12 +5,12 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { type ApplyWorld, REAL_WORLD } from '../../engine/workflows/recover/apply/world.ts';
 import { findProduct } from '../../engine/products/index.ts';
+import { readPem } from '../../engine/system/pem-file.ts';
 import {
   authorityOf,
   checkEndpoint,
   clientEnvironment,
   readAuthority,
-  readPem,
   readToken,
   withPlainScheme,
   withTls,

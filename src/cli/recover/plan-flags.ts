@@ -4,6 +4,7 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
+import { addressOf } from '../../engine/system/route.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 
 const helpGroup = 'PLAN';
@@ -127,8 +128,10 @@ export async function addressFindings(
   plan: RecoveryPlan,
   flags: Source & { 'self-address'?: string | undefined },
 ): Promise<Finding[]> {
-  const addresses = flags['self-address'] === undefined ? ((await configured(flags))?.peerAddresses ?? []) : [];
+  const given = flags['self-address'] === undefined ? ((await configured(flags))?.peerAddresses ?? []) : [];
   const stored = plan.cluster.members.find((member) => member.id === plan.outcome.memberId)?.addresses ?? [];
+  // Vault's settings have a URL where its data has only the host and the port.
+  const addresses = stored.some((address) => address.includes('://')) ? given : given.map(addressOf);
   if (addresses.length === 0 || stored.length === 0 || addresses.some((id) => stored.includes(id))) return [];
   return [
     finding(

@@ -1,16 +1,20 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Progress } from '../../engine/model/reading.ts';
+import { BIND_MOUNT_DATA_AND_WAL } from '../../engine/disk/recovery-description.ts';
+import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
 import type { OpenedMember } from '../../engine/places/open.ts';
 import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
 import { compareDisks, surveyDisks, type SurveyedDisk } from '../../engine/workflows/recover/pick/open-survey.ts';
+import { withBackups } from '../../engine/workflows/recover/pick/backups.ts';
 import { examine } from '../../engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import { NoSourceError } from '../../engine/workflows/recover/plan/refusals.ts';
 import { openNamed, type PlaceFlagValues, refuseUnpermitted, refuseUnreached, wrongPlaces } from '../flags/places.ts';
+import { keysFrom } from '../flags/encryption.ts';
 import { hashKey, type Redaction } from '../frame/escape.ts';
 import type { LogPosition } from '../../engine/raft/core/types.ts';
-import { UsageError } from '../../engine/errors.ts';
+import { RefusedError, UsageError } from '../../engine/errors.ts';
 import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
 import {
@@ -18,6 +22,8 @@ import {
   findRestorableSnapshot,
   adviceFromFindings,
 } from '../../engine/workflows/recover/pick/advice.ts';
+import { storeNamed } from '../../engine/products/index.ts';
+import { isFile } from '../../engine/system/file-source.ts';
 import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
 import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
@@ -103,20 +109,30 @@ export interface SurveyedPick {
 /**
  * Reads the places and picks a source: the first half of every command that ends in a plan.
  * @param options.need `records` if the files themselves are needed later, so that evidence is not enough.
+ * @param options.takesBackups Whether a snapshot file is a candidate, and not a wrong place.
  */
 export async function surveyAndPick(
   words: string[],
   flags: FactFlagValues & PlaceFlagValues & { redact: Redaction },
-  { need, progress, tool }: { need: 'report' | 'records'; progress: Progress; tool: string },
+  {
+    need,
+    progress,
+    tool,
+    takesBackups,
+  }: { need: 'report' | 'records'; progress: Progress; tool: string; takesBackups?: true },
 ): Promise<SurveyedPick> {
   const { redact } = flags;
-  const opened = await openNamed(words, flags, {
+  const named = await openNamed(words, flags, {
     progress,
     need,
     joinsLog: need === 'records',
     command: 'recover pick',
   });
-  refuseUnpermitted(opened);
+  refuseUnpermitted(named);
+  const { members: opened, backups } =
+    takesBackups && named.some(({ kind }) => kind === 'unreadable')
+      ? await (await import('./backups.ts')).separateBackups(named, { progress, ...keysFrom(flags) })
+      : { members: named, backups: [] };
   const [error] = wrongPlaces(opened) ?? [];
   if (error !== undefined && need === 'records')
     throw new NoSourceError(error.message, error.hint, { next: error.next });
@@ -128,10 +144,41 @@ export async function surveyAndPick(
   const evidences = disks.map((disk) => disk.evidence);
   const pairs = compareDisks(disks);
   const showKey = (key: string): string => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key);
-  const outcome = examine(evidences, facts, { pairs, showKey });
+  const examined = examine(evidences, facts, { pairs, showKey });
+  const outcome = { ...examined, report: withBackups(examined, backups, facts) };
   // A host that was not reached may hold the source, so it is too early to say that there is none.
   if (outcome.report.source === null && !outcome.isMixed && outcome.histories.length === 0) refuseUnreached(opened);
-  return { opened, disks, evidences, facts, outcome };
+  const surveyed = { opened, disks, evidences, facts, outcome };
+  if (need === 'records') {
+    refuseUnknownId(surveyed);
+    const next = await restoreInsteadOfPlan(surveyed);
+    if (next.length > 0)
+      throw new RefusedError(
+        'no-data-directory',
+        `${outcome.report.source} has its database but no log, and a recovery needs both`,
+        'If the log is lost, restore the database: what was written after it is lost then. If the log is elsewhere, name ' +
+          `one directory that has both, as data/ and wal/:\n${BIND_MOUNT_DATA_AND_WAL}`,
+        { next },
+      );
+  }
+  return surveyed;
+}
+
+/** A server whose settings give it an id that the cluster does not know would not find itself in the result either. */
+function refuseUnknownId({ outcome: { findings, report }, facts }: SurveyedPick): void {
+  const found = findings.find(({ rule, member }) => rule === CONFIGURED_ID_UNKNOWN && member === report.source);
+  if (found === undefined || facts.ids?.[report.source ?? ''] !== undefined) return;
+  throw new RefusedError('server-id-not-in-configuration', found.message, found.fix);
+}
+
+/** The command that restores the source's database, if that is all that is left of it on this machine. */
+export async function restoreInsteadOfPlan({ disks, outcome }: SurveyedPick): Promise<Command[]> {
+  const source = disks.find(({ evidence }) => evidence.report.label === outcome.report.source);
+  if (source?.place?.isOriginal !== true) return [];
+  const { report } = source.evidence;
+  const { traits, recovery } = storeNamed(report.store);
+  if (traits.lastResort !== 'state-file' || report.log.entries > 0 || report.state?.hash == null) return [];
+  return (await recovery.findDataRoot(source.place.directory)) === null ? restoreDatabase(report) : [];
 }
 
 /**
@@ -157,19 +204,25 @@ function ofSnapshot(reports: readonly MemberReport[]): Command[] {
 function ofDatabase(reports: readonly MemberReport[]): Command[] {
   const whole = reports.filter(hasRestorableDb);
   whole.sort((a, b) => (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
-  return whole.slice(0, 1).flatMap((member) => {
-    const place = path.posix.dirname(member.snapshots[0]?.file ?? 'member/snap/db');
-    const db = path.join(member.path, place, 'db');
-    if (!fs.existsSync(db)) return [];
-    const root = path.basename(member.path) === 'member' ? path.dirname(member.path) : member.path;
-    const own = member.confState?.members.find((info) => info.id === member.memberId);
-    return command('snapshot restore', [db], {
-      into: `${root.replace(/\/+$/, '')}-restored`,
+  return whole.slice(0, 1).flatMap(restoreDatabase);
+}
+
+function restoreDatabase(member: MemberReport): Command[] {
+  const place = path.posix.dirname(member.snapshots[0]?.file ?? 'member/snap/db');
+  const db = [path.join(member.path, place, 'db'), member.path].find(isFile);
+  if (db === undefined) return [];
+  // The new directory must not be inside the old one.
+  const root = member.path.replace(/\/+$/, '').replace(/(?<=.)\/member(?:\/snap(?:\/db)?)?$/, '');
+  const members = member.confState?.members ?? [];
+  const own = members.length === 1 ? members[0] : members.find((info) => info.id === member.memberId);
+  return [
+    command('snapshot restore', [db], {
+      into: `${root}-restored`,
       name: own?.name,
       address: own?.addresses,
       override: UNVERIFIED,
-    });
-  });
+    }),
+  ];
 }
 
 /** @throws {NoSourceError} With the command that says why. */

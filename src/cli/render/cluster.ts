@@ -144,6 +144,12 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
     { header: 'LAG', cell: (row) => row.lag },
     { header: watch?.header ?? '', cell: (row) => watch?.history.get(row.id), drop: 4, when: watch !== undefined },
     { header: 'SEEN', cell: seen, align: 'right' },
+    {
+      header: 'LAST REJECTION',
+      cell: describeRejection,
+      drop: 4,
+      when: members.some((row) => row.lastRejection !== undefined),
+    },
     { header: '', cell: state },
   ]);
   if (pendingChange !== null)
@@ -158,6 +164,13 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   for (const alarm of list.alarms ?? [])
     yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
   for (const event of watch?.events ?? []) yield style.dim(`  ${event}`);
+}
+
+/** `at 120 (term 3), 2 s ago`, or `at 120 (ends at 80), 2 s ago`. */
+function describeRejection({ lastRejection }: LiveMember): string | null {
+  if (lastRejection === undefined) return null;
+  const { index, conflictTerm, lastIndex, ageMs } = lastRejection;
+  return `at ${index} (${conflictTerm === null ? `ends at ${lastIndex}` : `term ${conflictTerm}`}), ${showDuration(ageMs)} ago`;
 }
 
 const NOTES = { preview: ', nothing changed', done: '', already: ': nothing to do', partial: ', resumable' };

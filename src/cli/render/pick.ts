@@ -6,6 +6,8 @@ import { describeEntries, lacksCommitIndex, highestHeldIndex } from '../../engin
 import { FACT_RULES } from '../../engine/workflows/recover/pick/check-facts.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
+import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
+import { quorumOf } from '../../engine/raft/core/types.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
 import { type Lines, type Style, displayWidth } from './style.ts';
 import type { Column } from './table.ts';
@@ -117,6 +119,7 @@ export interface PickScreen {
 }
 
 const UNREACHED = 'place-unreachable';
+const IDENTITY_RULES = new Set(['duplicate-member', CONFIGURED_ID_UNKNOWN]);
 const LABEL_WIDTH = 8;
 const UNREAD = { mark: '-', reason: '', disk: undefined, lastEntry: undefined, currentTerm: null, commitFloor: null };
 
@@ -126,19 +129,23 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const { report, surveys, findings, refused, clusters, isMixed } = outcome;
   const { loss, advice, nothingToRecover: present } = report;
   const source = surveys.find((survey) => survey.member.label === report.source);
+  if (source === undefined && report.backups !== undefined && (report.source !== null || surveys.length === 0))
+    return yield* backupScreen(outcome, style);
   const isCertain = loss.verdict === 'certain';
   // A requested width also applies to a pipe.
   const fitted = { ...style, terminal: true };
   if (present !== undefined) yield* head(fitted, 'NOTHING TO RECOVER', present.statement);
   const words = source && lossWords(style, loss, isCertain ? certainWords(screen, source) : undefined);
   const read = (source ? [source] : surveys).map((survey) => survey.evidence.report);
-  const { voters, quorum } = report.quorum;
+  // The proof may rest on an older configuration, but the members that are started go by the newest.
+  const voters = (present && source?.evidence.report.confState?.voters.length) ?? report.quorum.voters;
+  const quorum = present === undefined ? report.quorum.quorum : quorumOf(voters);
   const context = describeCluster(
     read.filter((disk) => disk.health !== 'unreadable'),
     voters > 0 ? [`${counted(voters, 'voter')}, quorum ${quorum}`] : isMixed ? [`${clusters.length} clusters`] : [],
   );
   yield* head(fitted, source ? `SOURCE ${report.source}` : 'NO SOURCE', words ?? '', context);
-  if (surveys.length > 1 || source === undefined) yield* rankingLines(outcome, style);
+  if (report.ranking.length > 1 || source === undefined) yield* rankingLines(outcome, style);
   yield* pickBars(outcome, explain ? 'all' : 'source', style);
   const facts = findings.filter((finding) => FACT_RULES.some((rule) => rule === finding.rule));
   const isLive = report.preliminary && present === undefined;
@@ -148,17 +155,45 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const unread = findings
     .filter(({ rule }) => rule === 'state-not-read' || rule === UNREACHED)
     .map(({ message }) => message);
+  const identities = findings.filter(({ rule }) => IDENTITY_RULES.has(rule));
   const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
     ['Refused', source ? null : (refused ?? ''), style.bad],
     ['You said', facts.map(({ message, fix }) => (fix === null ? message : `${message}. ${fix}`)), style.caution],
     ['Running', source ? live : null, style.caution],
     ['Unread', unread, style.caution],
+    ['Identity', identities.map(({ message, fix }) => `${message}. ${fix}`), style.caution],
     ['Meaning', meaning, isCertain ? style.bad : undefined],
     ['Start', fault && `it cannot start unchanged: ${fault}`, style.caution],
     ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],
     ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
     ['Advice', source && !explain ? null : advice],
+  ];
+  yield* paragraphs(style, list, LABEL_WIDTH);
+}
+
+/** The screen for a source that is a snapshot file, or for snapshot files alone. */
+function* backupScreen(outcome: PickOutcome, style: Style): Lines {
+  const { source, loss, advice, backups = [], preliminary } = outcome.report;
+  const backup = backups.find(({ label }) => label === source);
+  const fitted = { ...style, terminal: true };
+  if (backup === undefined) yield* head(fitted, 'NO SOURCE', '');
+  else
+    yield* head(
+      fitted,
+      `SOURCE ${backup.label}`,
+      lossWords(style, loss),
+      `a backup  ${backup.format}  ${backup.verdict}`,
+    );
+  yield* rankingLines({ ...outcome, unread: [] }, style);
+  const list: Paragraph[] = [
+    [
+      'Running',
+      preliminary ? 'one of these members is running. Stop it and run this command again' : null,
+      style.caution,
+    ],
+    ['Meaning', backup === undefined ? null : loss.statement, loss.verdict === 'certain' ? style.bad : undefined],
+    ['Advice', advice],
   ];
   yield* paragraphs(style, list, LABEL_WIDTH);
 }

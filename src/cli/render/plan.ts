@@ -3,6 +3,7 @@ import { RESTART_KUBERNETES } from '../../engine/model/kubernetes.ts';
 import { bumpedRevision, type FileChange, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import { keepsVoters, targetNamed } from '../../engine/workflows/recover/targets.ts';
 import { storeNamed } from '../../engine/products/index.ts';
+import { type Redaction, showStoredKey } from '../frame/escape.ts';
 import { describeEntries } from '../../engine/workflows/recover/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
@@ -22,7 +23,13 @@ const SHORT_DATE_MS = 12 * 3_600_000;
  * A plan on one screen: the state before and after, the steps, the members to fence, and how to undo it. `undo` is the
  * command for that.
  */
-export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), undo = plan.rollback.command): Lines {
+export function* planScreen(
+  plan: RecoveryPlan,
+  style: Style,
+  now = new Date(),
+  undo = plan.rollback.command,
+  redaction: Redaction = 'values',
+): Lines {
   const { steps, files, notes, overrides, why, keepTo, rollback } = plan;
   const deed = keepsVoters(plan)
     ? `give all voters their new addresses, on ${counted(1 + (plan.copies?.length ?? 0), 'disk')}`
@@ -55,7 +62,7 @@ export function* planScreen(plan: RecoveryPlan, style: Style, now = new Date(), 
   ]);
   yield* rest(style, notes.length - SHOWN_NOTES, 'more notes');
   yield* paragraphs(style, [
-    [keepTo >= (why.loss.inDoubt?.to ?? 0) ? 'Kept' : 'Dropped', doubtWords(plan)],
+    [keepTo >= (why.loss.inDoubt?.to ?? 0) ? 'Kept' : 'Dropped', doubtWords(plan, redaction)],
     ['Undo', `${undo}, until ${rollback.until}`],
   ]);
   if (!style.verbose) return;
@@ -185,10 +192,11 @@ function fenceWords({ fences, outcome, cluster }: RecoveryPlan): string[] {
 }
 
 /** Describes the contents of the entries in doubt. */
-function doubtWords({ doubt, why, store }: RecoveryPlan): string | null {
+function doubtWords({ doubt, why, store }: RecoveryPlan, redaction: Redaction): string | null {
   const { inDoubt, verdict } = why.loss;
   if (inDoubt === null || doubt?.from !== inDoubt.from) return null;
-  const what = describeEntries(doubt, (key) => key) ?? counted(inDoubt.entries, 'entry', 'entries');
+  const what =
+    describeEntries(doubt, (key) => showStoredKey(key, redaction)) ?? counted(inDoubt.entries, 'entry', 'entries');
   if (!storeNamed(store).traits.alwaysSavesCommitIndex)
     return `${what}: the store does not say whether it was committed, but it usually was`;
   return `${what}: ${verdict === 'none' ? 'it was never acknowledged to a client' : 'it may have been acknowledged to a client'}`;

@@ -2,6 +2,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UnreadableError, UsageError } from '../../engine/errors.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
+import { parseTypedYaml } from '../../engine/system/typed-yaml.ts';
+import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
 import { isRecord } from '../../engine/model/is-record.ts';
 import { PLAN_FORMAT } from '../../engine/model/plan.ts';
 import type { RunbookFile } from '../../engine/workflows/runbook/runbook-file.ts';
@@ -10,6 +12,8 @@ import { command, commandText, unquoted } from '../../engine/model/command.ts';
 const MAX_BYTES = 1024 * 1024;
 const RENDER = commandText('runbook render', [], { o: unquoted('<file>.yaml') });
 const HINT = `Create one with ${RENDER}; docs/runbooks.md describes the fields`;
+
+const SWITCHES = new Map(Object.entries({ true: true, yes: true, false: false, no: false }));
 
 /** A runbook as it was read. */
 export interface OpenedRunbook {
@@ -42,7 +46,9 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
     const [issue] = parsed.error.issues;
     // A field that is not known is named in the message, and stands below the place that does not know it.
     const at = [...(issue?.path ?? []), ...(issue?.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [])];
-    throw wrong(word, lineOf(at), describeField(value, at), issue?.message ?? 'unknown format');
+    const message =
+      issue?.code === 'invalid_type' ? describeMismatch(issue.expected, valueAt(value, at)) : issue?.message;
+    throw wrong(word, lineOf(at), describeField(value, at), message ?? 'unknown format');
   }
   const runbook = parsed.data;
   for (const [at, step] of runbook.steps.entries())
@@ -81,10 +87,17 @@ function refusePlan(file: string, value: unknown): void {
   });
 }
 
+/** Every value but `resumable` is text, so `8080`, `1.10` and `true` are taken as they are written. */
 async function parseYaml(file: string, text: string): Promise<unknown> {
-  const { load } = await import('js-yaml');
+  const { FAILSAFE_SCHEMA, load, mergeTag, nullCoreTag } = await import('js-yaml');
+  const schema = FAILSAFE_SCHEMA.withTags(mergeTag, nullCoreTag);
   try {
-    return load(text, { maxAliases: 0 });
+    const value = withBoundedAliases(parseTypedYaml(text, (each) => load(each, { schema })).value);
+    const steps: unknown[] = isRecord(value) && Array.isArray(value['steps']) ? value['steps'] : [];
+    for (const step of steps.filter(isRecord))
+      if (typeof step['resumable'] === 'string')
+        step['resumable'] = SWITCHES.get(step['resumable'].toLowerCase()) ?? step['resumable'];
+    return value;
   } catch (cause) {
     const { reason = String(cause), mark } = cause as { reason?: string; mark?: { line: number } };
     throw new UsageError(
@@ -93,6 +106,19 @@ async function parseYaml(file: string, text: string): Promise<unknown> {
       { cause },
     );
   }
+}
+
+function valueAt(document: unknown, at: Path): unknown {
+  return at.reduce((holder, key) => (holder as Record<PropertyKey, unknown> | null | undefined)?.[key], document);
+}
+
+function describeMismatch(expected: string, found: unknown): string {
+  if (found === undefined) return 'is missing';
+  if (found === null) return 'has no value; write "" for an empty text';
+  if (expected === 'boolean') return 'takes true or false';
+  if (expected === 'object' || expected === 'record') return 'takes lines of the form "name: value"';
+  if (typeof found === 'string') return 'takes a list, with a dash before each item';
+  return 'is not a text or a list of the right kind: put quotes around text that contains ": " or starts with [ or {';
 }
 
 /** `step apply, timeout` for `steps.3.timeout`. */

@@ -15,7 +15,12 @@ import { command } from '../../engine/model/command.ts';
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {
   static override summary = 'Show the decoded entries of a log';
   static override description = `Values are hidden unless you add --redact none. The decoder is chosen to match the
-store, unless you add --decode. Memory use does not grow with the size of the log.`;
+store, unless you add --decode. With --redact none, a payload that cannot be decoded is shown in hex.
+
+A transaction is shown with its first operations, or with all if you add --verbose. Those after "else" run if its
+comparisons fail. The log does not record which branch ran.
+
+Memory use does not grow with the size of the log.`;
   static override examples = [
     '<%= config.bin %> inspect log n1 --tail 20',
     '<%= config.bin %> inspect log n1.tgz --around 2172',
@@ -68,8 +73,7 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
       findings: reading.findings,
       next: [command('inspect fsck', place, source)],
       rows: () => entries,
-      screen: (style) =>
-        logLines(headingLines(reading, range, this.globals.redact, style), entries, this.globals.redact, style),
+      screen: (style) => logLines(headingLines(reading, range, this.globals.redact, style), entries, style),
     };
   }
 
@@ -102,7 +106,7 @@ store, unless you add --decode. Memory use does not grow with the size of the lo
         bytes,
         file,
         byteOffset,
-        ...decodedFields(decode(record), this.globals.redact),
+        ...decodedFields(decode(record), this.globals.redact, record),
         ...(appendedAt === undefined ? {} : { appendedAt }),
       };
     }

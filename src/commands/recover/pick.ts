@@ -1,21 +1,24 @@
 import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
-import { escapeControl, showKey } from '../../cli/frame/escape.ts';
+import { escapeControl, showStoredKey } from '../../cli/frame/escape.ts';
 import {
   type FactFlagValues,
   factFlags,
   movePeersFile,
   restoreCommands,
+  restoreInsteadOfPlan,
   surveyAndPick,
 } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/flags/places.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { EXIT, type ExitCode, type InspectorError } from '../../engine/errors.ts';
 import type { LossVerdict, PickReport } from '../../engine/model/pick-report.ts';
+import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
 import { isAlarmed } from '../../engine/workflows/recover/pick/advice.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
@@ -30,6 +33,8 @@ as a Raft election does. The length of the log, the current term and file times 
 
 It also reports what can be proven about data loss. If the data of a majority of the voters is intact, no committed
 write is missing.
+
+A snapshot file can be named too. It becomes the source if no member can be, or if it is newer than all of them.
 
 Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse than --max-loss.`;
   static override examples = [
@@ -54,12 +59,22 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
     const { argv, flags } = await this.parse(RecoverPick);
     const places = argv as string[];
     const { redact } = this.globals;
-    const reading = { need: 'report', progress: this.progress, tool: this.config.version } as const;
-    const { opened, facts, outcome } = await surveyAndPick(places, flags, reading);
+    const reading = { need: 'report', progress: this.progress, tool: this.config.version, takesBackups: true } as const;
+    const surveyed = await surveyAndPick(places, flags, reading);
+    const { opened, facts, outcome } = surveyed;
     // The run is recorded only if this cluster already has a case directory. Reading never creates one.
     this.keepIn(caseDirectory(undefined, outcome.clusterId, outcome.report.source ?? 'unknown'), originals(opened));
     const { report } = outcome;
-    const wrong = wrongPlaces(opened);
+    const wrong = report.backups === undefined ? wrongPlaces(opened) : null;
+    const backup = report.backups?.find(({ label }) => label === report.source);
+    const restore =
+      backup === undefined
+        ? await restoreInsteadOfPlan(surveyed)
+        : [(await import('../../cli/recover/backups.ts')).restoreBackup(backup, givenFlags(encryptionFlags, flags))];
+    // A plan is made from the members alone.
+    const disks = places.filter(
+      (word) => !report.backups?.some(({ path, label }) => word === path || word === `${label}=${path}`),
+    );
     // No flag can choose between these groups, so the operator has to name the data directories of one.
     const sides = [
       ...outcome.histories.map(({ members }) => members),
@@ -72,7 +87,12 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
       WORSE.indexOf(report.loss.verdict) > WORSE.indexOf(flags['max-loss'] as LossVerdict)
     )
       exits.push(EXIT['objective-missed']);
-    const shown = { outcome, facts, explain: flags.explain === true, showKey: (key: string) => showKey(key, redact) };
+    const shown = {
+      outcome,
+      facts,
+      explain: flags.explain === true,
+      showKey: (key: string) => showStoredKey(key, redact),
+    };
     return {
       data: report,
       findings: outcome.findings,
@@ -82,12 +102,16 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
           : sides.length > 0
             ? sides.map((members) => {
                 // Places come in the order in which they were named; a server's configuration names one more.
-                const disks = opened.flatMap((member, at) =>
-                  members.includes(member.label) ? [places[at] ?? member.path] : [],
+                const side = opened.flatMap((member, at) =>
+                  members.includes(member.label) ? [disks[at] ?? member.path] : [],
                 );
-                return command('recover pick', disks);
+                return command('recover pick', side);
               })
-            : nextAfter(outcome, places, flags),
+            : restore.length > 0 && !report.preliminary
+              ? restore
+              : disks.length === 0 && flags.from === undefined
+                ? []
+                : nextAfter(outcome, disks, flags),
       exits,
       findingsDecide: false,
       screen: (style) => (wrong !== null ? wrongPlaceLines(wrong, style) : pickScreen(shown, style)),
@@ -119,6 +143,7 @@ function nextAfter(
   if (isMixed && ids.length > 0) return ids.map((id) => pick({ 'cluster-id': id }));
   const explain = flags.explain ? [] : [withFlags(pick({}), { explain: true })];
   if (report.source === null) return [...explain, ...restoreCommands(outcome)];
+  if (findings.some(({ rule }) => rule === CONFIGURED_ID_UNKNOWN)) return explain;
   // The answer says what to start; a plan would be refused.
   if (report.nothingToRecover !== undefined || report.preliminary || isCorrupt) return explain;
   // `recover plan` would refuse this --dead, so suggest the value that it accepts: the members that were not read.

@@ -103,6 +103,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
     writeNewFile(file, planText(plan));
     if (flags.output === undefined) keepLossTimes(this.readers, caseDir, plan, disks);
     // A screen says where the plan was written; for scripts the commands to type do.
+    const { redact } = this.globals;
     const isForPeople = !this.globals.json && ['table', 'md'].includes(this.globals.format ?? 'table');
     const name = isForPeople ? shortestPlanName(file, caseDir, flags.case) : { plan: file };
     return {
@@ -113,7 +114,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
       // A plan of a copy does not know where the data is, and rehearse and apply have to be told.
       next: nextAfter(plan, name, givenFlags(encryptionFlags, flags)),
       *screen(style) {
-        yield* planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name)));
+        yield* planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name)), redact);
         yield* warningLines(warnings, style);
         yield `  ${'Written'.padEnd(12)}${file}`;
       },

@@ -31,7 +31,8 @@ reasons, the steps for adding members again, the evidence and the digests.`;
         withFlags(planCommand('recover rehearse', name), { data }),
         withFlags(planCommand('recover apply', name), { data, into }),
       ],
-      screen: (style) => planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name))),
+      screen: (style) =>
+        planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name)), this.globals.redact),
     };
   }
 }

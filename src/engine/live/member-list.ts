@@ -1,5 +1,6 @@
 import { RefusedError } from '../errors.ts';
 import { quorumOf, type LogIndex, type MemberId, type Term } from '../raft/core/types.ts';
+import type { AppendRejection } from '../raft/ports/node-api.ts';
 import type { UnreadEndpoint } from './unread-endpoints.ts';
 import { helpText } from '../model/command.ts';
 
@@ -12,6 +13,8 @@ export interface LiveMember {
   readonly isLeader: boolean;
   /** The highest entry that the leader knows the member has stored, or null if no leader could be asked. */
   readonly matchIndex: LogIndex | null;
+  /** The last append of this leader that it refused. Absent if there was none, or the product does not report it. */
+  readonly lastRejection?: AppendRejection;
   /** The number of entries that it is behind the commit index, or null if that is unknown. */
   readonly lag: number | null;
   readonly version: string | null;

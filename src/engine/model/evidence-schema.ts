@@ -228,6 +228,11 @@ export const doubtSchema = z.strictObject({
   single: z
     .strictObject({ index: counter, op: text, key: maybeText, valueBytes: maybeCounter, detail: text })
     .nullable(),
+  /** The last writes inside transactions, oldest first. Absent if there are none, and in files of older versions. */
+  writes: z
+    .array(z.strictObject({ index: counter, op: text, key: text }))
+    .max(100)
+    .exactOptional(),
   /**
    * The revisions before `from` and after `to`, if the store has revisions. `exact` is false if transactions or range
    * deletions may have left a revision unused.

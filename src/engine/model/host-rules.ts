@@ -4,6 +4,7 @@ export type Settings = Map<string, string>;
 /** The meaning of a setting, whatever a product calls it. The data directory is always `data-dir`. */
 export type SettingRole =
   | 'name'
+  | 'serverId'
   | 'walDir'
   | 'clientAddresses'
   | 'peerAddresses'

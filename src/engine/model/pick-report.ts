@@ -1,5 +1,6 @@
 import type { LogIndex, Term } from '../raft/core/types.ts';
 import type { RecoveryPlan } from './plan-schema.ts';
+import type { SnapshotFileReport } from './snapshot-file.ts';
 
 /** A plan stores the ranking and the loss, so their fields are described in `plan-schema.ts`. */
 export type RankedMember = RecoveryPlan['why']['ranking'][number];
@@ -46,6 +47,14 @@ export interface NothingToRecover {
   statement: string;
 }
 
+/** A snapshot file that was named as a candidate. */
+export interface RankedBackup
+  extends
+    Pick<SnapshotFileReport, 'path' | 'format' | 'verdict' | 'term' | 'index' | 'takenAt'>,
+    Pick<RankedMember, 'label' | 'disqualified' | 'reason'> {
+  revision: number | null;
+}
+
 /** The answer to "which disk do we recover from" (`recover pick --json`). */
 export interface PickReport {
   ranking: RankedMember[];
@@ -62,4 +71,6 @@ export interface PickReport {
   nothingToRecover?: NothingToRecover;
   /** Set when two histories were both committed: the operator chooses one. */
   histories?: CommittedHistory[];
+  /** The snapshot files that were named, best first. They are in `ranking` too, and one may be the `source`. */
+  backups?: RankedBackup[];
 }

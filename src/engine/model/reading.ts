@@ -22,6 +22,8 @@ export interface LogEntry {
   extensions?: Uint8Array;
   /** The id of a key that was not given. `data` is then encrypted, and differs between members. */
   lockedBy?: string;
+  /** The id of the client's request, if the store keeps it outside `data`. */
+  requestId?: string;
 }
 
 /** A place in the log that cannot be read. The lost indexes are inferred from the entries around it. */
@@ -91,6 +93,8 @@ export interface StoreReader {
 export interface DecodedEntry {
   /** Operation name: `put`, `delete-range`, `txn`, `KVS set`, `register`, ... */
   op: string;
+  /** A plainer word for `op`, for an operation inside a transaction. */
+  verb?: string;
   /** The key or name that it affects, or null. It is redacted when it is rendered. */
   key: string | null;
   /** The size of the value, or null if there is none. */
@@ -99,6 +103,16 @@ export interface DecodedEntry {
   detail: string;
   /** Nested operations (transactions). */
   nested?: DecodedEntry[];
+  /** The number of nested operations beyond those in `nested`. */
+  omitted?: number;
+  /** In a conditional transaction: whether the operation runs when the comparisons hold, or when they do not. */
+  branch?: 'then' | 'else';
+  /** Set for a nested operation that changes nothing. */
+  isRead?: true;
+  /** The id by which the server matched the entry with the client's request. */
+  requestId?: string;
+  /** Set if no decoder is known for the program that wrote the payload. */
+  isOpaque?: true;
   /** The value itself, for `--redact none`. Secrets are never put here. */
   value?: Uint8Array;
   /** The operation is unknown, or the bytes are broken. */
@@ -107,3 +121,16 @@ export interface DecodedEntry {
 
 /** Decodes a payload for display. Never throws, but sets `undecodable`. */
 export type EntryDecoder = (entry: LogEntry) => DecodedEntry;
+
+/** The operations of a transaction, with those of inner transactions in their place. */
+export function nestedOperations<T extends { nested?: T[]; branch?: 'then' | 'else' }>({
+  nested = [],
+}: {
+  nested?: T[];
+}): T[] {
+  return nested.flatMap((operation) => {
+    if (operation.nested === undefined) return [operation];
+    const inner = nestedOperations(operation);
+    return operation.branch === 'else' ? inner.map((each) => ({ ...each, branch: 'else' as const })) : inner;
+  });
+}

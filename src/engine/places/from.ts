@@ -37,6 +37,8 @@ export interface ServerFacts {
   dataDir: string;
   walDir: string | null;
   name: string | null;
+  /** Set if the settings give the server its id in the cluster. */
+  serverId?: string;
   /** URLs or `host:port`, as they are written in the configuration. */
   clientAddresses: string[];
   peerAddresses: string[];
@@ -102,7 +104,9 @@ export function serverFacts({ settings, locate }: ServerSettings, file: string):
   // A certificate inside a container is not needed to read the data.
   const tryLocate = (named: string | null): string | null =>
     named === null ? null : orElse(() => locate(named), null);
+  const serverId = resolved(findSetting(settings, 'serverId'));
   return {
+    ...(serverId !== null && { serverId }),
     dataDir: locate(dataDir),
     walDir: walDir === null ? null : locate(walDir),
     name: resolved(findSetting(settings, 'name')),

@@ -8,6 +8,7 @@ import type { MemberReading, ReadOptions } from '../model/reading.ts';
 import { isFile, isDirectory, listDirectory } from '../system/file-source.ts';
 import { permissionError, readPermitted } from '../system/permission.ts';
 import { findMember, isArchive, unpackArchive } from './archive.ts';
+import { checkConfiguredId, type ConfiguredId } from './configured-id.ts';
 import { looksLikeEvidence, openEvidence } from './evidence-file.ts';
 import { chooseLabels, localPlace, type Place, parsePlace } from './place.ts';
 import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
@@ -35,6 +36,8 @@ export type OpenedMember = { label: string; path: string } & MemberData;
 export interface OpenOptions extends ReadOptions {
   /** A manifest, unit or server configuration that names one more directory. */
   from?: string;
+  /** The id that the settings of the last place give it, if the caller has read them. */
+  configuredId?: ConfiguredId;
   /** With `report`, a remote host may send evidence instead of its files. The default is `records`. */
   need?: 'report' | 'records';
   /** Puts the separate log of a remote member into its copy, because a plan needs one directory with both. */
@@ -56,9 +59,11 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
     place: preferLocal(parsePlace(word)),
     walDir: options.walDir,
   }));
+  let { configuredId } = options;
   if (options.from !== undefined) {
     const { serverFrom } = await import('./from.ts');
     const server = await serverFrom(options.from);
+    if (server.serverId !== undefined) configuredId = { file: options.from, id: server.serverId };
     wanted.push({
       place: { kind: 'local', label: server.name, path: server.dataDir },
       walDir: options.walDir ?? server.walDir ?? undefined,
@@ -83,7 +88,11 @@ export async function openPlaces(args: readonly string[], options: OpenOptions =
       return { given: place.label, own: content.own ?? (isShared ? null : (names[at] ?? null)), path: place.path };
     }),
   );
-  return opened.map(({ place, content }, at) => toMember(content, labels[at] ?? place.path, place.path));
+  const members = opened.map(({ place, content }, at) => toMember(content, labels[at] ?? place.path, place.path));
+  const last = members.at(-1);
+  if (configuredId !== undefined && last?.kind === 'reading')
+    last.reading.findings.push(...checkConfiguredId(last.reading, configuredId));
+  return members;
 }
 
 /** A name such as `backup-05:51:25` is local if it exists here. `host:/path` always means the host. */

@@ -10,7 +10,10 @@ const SILENCE_MS = 10_000;
 const CHUNK_BYTES = 64 * 1024;
 
 /** The message of this error quotes a byte of the file, so do not show it if the file is a secret. */
-export class NotTextError extends UnreadableError {}
+export class NotTextError extends UnreadableError {
+  /** Whether the file begins like a binary certificate or key. */
+  isDer = false;
+}
 
 /**
  * Reads a text file that a person wrote or saved, such as a configuration, a certificate or a plan. It holds at most
@@ -54,12 +57,18 @@ function notUtf8(bytes: Buffer, shown: string): UnreadableError {
   const at = firstInvalid(bytes);
   const line = bytes.subarray(0, at).filter((byte) => byte === 0x0a).length + 1;
   const byte = bytes[at] ?? 0;
-  const likely = byte >= 0xa0 ? ` (in Windows-1252 it is ${String.fromCharCode(byte)})` : '';
-  return new NotTextError(
+  // Text in another encoding has no zero bytes.
+  const isBinary = bytes.subarray(0, CHUNK_BYTES).includes(0);
+  const likely = !isBinary && byte >= 0xa0 ? ` (in Windows-1252 it is ${String.fromCharCode(byte)})` : '';
+  const error = new NotTextError(
     shown,
     `line ${line}, byte ${at}: 0x${byte.toString(16).padStart(2, '0')} is not UTF-8${likely}`,
-    'Save it as UTF-8; if it was written on Windows: iconv -f WINDOWS-1252 -t UTF-8',
+    isBinary
+      ? 'This is a binary file, and a text file was expected: check that it is the right one'
+      : 'Save it as UTF-8; if it was written on Windows: iconv -f WINDOWS-1252 -t UTF-8',
   );
+  error.isDer = bytes[0] === 0x30;
+  return error;
 }
 
 /** Returns the offset of the first byte that is not part of a UTF-8 character. */

@@ -11,6 +11,8 @@ import type { Verified } from './check-list.ts';
 export interface StoreSnapshots {
   /** The formats that its reader reports, by the name in `snapshot verify --json`. */
   readonly formats: Readonly<Record<string, SnapshotFormat>>;
+  /** Set if `snapshot restore` has to be given the id and the address of the restored server. */
+  readonly restoreNeedsIdentity?: true;
   /** How many snapshots a server keeps, and after how many entries it takes the next one, by default. */
   schedule(software: MemberReport['software']): { readonly kept: number; readonly entries: number };
   /** The time that a server wrote into the name of a snapshot (RFC 3339), or null. */

@@ -44,7 +44,7 @@ function isBolt(source: FileSource): boolean {
 const PEEK_BYTES = 4096;
 /** Bounds what the first bytes of a decompression bomb may expand to. */
 const MAX_PEEKED_BYTES = 16 << 20;
-const RAFT_FILES = new Set(['meta.json', 'state.bin', 'SHA256SUMS', 'SHA256SUMS.sealed']);
+export const RAFT_FILES = new Set(['meta.json', 'state.bin', 'SHA256SUMS', 'SHA256SUMS.sealed']);
 
 /**
  * The packing of a file, and its first unpacked bytes. `raft-archive` is a snapshot as Consul, Nomad and Vault save it.

@@ -11,6 +11,7 @@ export const snapshots: StoreSnapshots = {
     'vault-state': { product: 'vault', isKeptByServer: true },
     'rqlite-snapshot': { product: null, isKeptByServer: true },
   },
+  restoreNeedsIdentity: true,
   schedule: (software) => ({
     // Vault keeps a state file instead of snapshots, and rqlite keeps one full copy and the changes since.
     kept: software?.name === 'vault' || software?.name === 'rqlite' ? 1 : 2,

@@ -108,13 +108,15 @@ function onConflict(state: RaftState, answer: AppendReply, conflict: Conflict, o
   if (peer.state === 'probe' ? peer.probeNumber === 0 || answer.number < peer.probeNumber : sent === undefined)
     return state;
   const prev = sent === undefined ? peer.next - 1 : sent.prev;
+  const { conflictTerm, lastIndex } = conflict;
+  const refusing = withProgress(peer, { rejection: { index: prev, conflictTerm, lastIndex, tick: state.now } });
   if (prev <= peer.match || conflict.lastIndex < peer.match) {
     // The member denies an entry that it acknowledged. Unless this answer is older than that, it has lost data.
     return answer.number > peer.matchNumber
-      ? replicateTo(forgetMemory(state, peer, conflict.lastIndex), peer.id, out)
+      ? replicateTo(forgetMemory(state, refusing, conflict.lastIndex), peer.id, out)
       : state;
   }
-  return replicateTo(withPeer(state, toProbe(peer, meetingPoint(state, prev, conflict))), answer.from, out);
+  return replicateTo(withPeer(state, toProbe(refusing, meetingPoint(state, prev, conflict))), answer.from, out);
 }
 
 function meetingPoint(state: RaftState, prev: LogIndex, conflict: Conflict): LogIndex {

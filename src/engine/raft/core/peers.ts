@@ -24,6 +24,7 @@ export function newProgress(state: RaftState, id: MemberId, next: LogIndex): Pro
     snapshotIndex: 0,
     hasAmnesia: state.amnesiacs.includes(id),
     catchUp: { target: Math.max(1, state.log.last), startedTick: state.now, lastRoundTicks: null },
+    rejection: null,
   };
 }
 

@@ -210,6 +210,17 @@ export interface Progress {
   readonly snapshotIndex: LogIndex;
   readonly hasAmnesia: boolean;
   readonly catchUp: CatchUp;
+  /** The last append that the member refused. It is only reported, and decides nothing. */
+  readonly rejection: Rejection | null;
+}
+
+export interface Rejection {
+  /** The entry that the append should have followed. */
+  readonly index: LogIndex;
+  /** The term of the member's own entry there, or null if its log ends earlier. */
+  readonly conflictTerm: Term | null;
+  readonly lastIndex: LogIndex;
+  readonly tick: number;
 }
 
 // These functions list every field instead of using `{ ...state, change }`, because V8 spreads objects of this size
@@ -280,6 +291,7 @@ export function withProgress(peer: Progress, change: Partial<Progress>): Progres
     snapshotIndex: peer.snapshotIndex,
     hasAmnesia: peer.hasAmnesia,
     catchUp: peer.catchUp,
+    rejection: peer.rejection,
   };
   return Object.assign(copy, change);
 }

@@ -1,4 +1,4 @@
-import { activePlaced, isChangePending, type Progress, type Role, type RaftState } from './state.ts';
+import { activePlaced, isChangePending, type Progress, type Rejection, type Role, type RaftState } from './state.ts';
 import type { Configuration, Member } from './configuration.ts';
 import { firstIndexOf, lastPosition } from './log.ts';
 import { peerOf } from './peers.ts';
@@ -11,6 +11,8 @@ interface PeerStatus extends Member {
   readonly contactAgeTicks: number | null;
   readonly hasAmnesia: boolean;
   readonly state: Progress['state'] | 'self' | 'unknown';
+  /** Absent if the member has refused no append of this leader. */
+  readonly rejection?: Omit<Rejection, 'tick'> & { readonly ageTicks: number };
 }
 
 /** A member's report of its own state. */
@@ -79,5 +81,8 @@ function peerStatus(state: RaftState, member: Member): PeerStatus {
       state: 'unknown',
     };
   const contactAgeTicks = peer.isHeard ? 0 : peer.contactTick === null ? null : state.now - peer.contactTick;
-  return { ...member, matchIndex: peer.match, contactAgeTicks, hasAmnesia: peer.hasAmnesia, state: peer.state };
+  const status = { ...member, matchIndex: peer.match, contactAgeTicks, hasAmnesia: peer.hasAmnesia, state: peer.state };
+  if (peer.rejection === null) return status;
+  const { tick, ...rejection } = peer.rejection;
+  return { ...status, rejection: { ...rejection, ageTicks: state.now - tick } };
 }

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { FAILSAFE_SCHEMA, load } from 'js-yaml';
 import type { z } from 'zod';
 import { PermissionError, UnreadableError } from '../../errors.ts';
+import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { CALM, FAST, type Settings, TICK_MS } from '../core/settings.ts';
 import { ConfigError } from './config-error.ts';
@@ -191,7 +192,9 @@ function readText(file: string): string {
 
 function parseYaml(file: string, text: string): unknown {
   try {
-    return textsAsWritten(load(text, { filename: file }), load(text, { schema: FAILSAFE_SCHEMA }));
+    return parseTypedYaml(text, (each) =>
+      textsAsWritten(load(each, { filename: file }), load(each, { schema: FAILSAFE_SCHEMA })),
+    ).value;
   } catch (error) {
     const mark = (error as { mark?: { line?: number; column?: number } }).mark;
     const place = mark?.line === undefined ? '' : `line ${mark.line + 1}, column ${(mark.column ?? 0) + 1}`;

@@ -44,16 +44,16 @@ import { decodeIdentity, encodeIdentity } from '../native/named-records.ts';
 import { decodeHardState } from '../native/position-records.ts';
 import { planLineage } from '../storage/bootstrap.ts';
 import { putMeta, readMeta } from '../storage/meta.ts';
-import { readTextFile } from '../../system/text-file.ts';
+import { readPem } from '../../system/pem-file.ts';
 import { certificateEndsMs, contextOf, type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 
-const MAX_PEM_BYTES = 1024 * 1024;
 const DAY_MS = 86_400_000;
 const SOON_MS = 30 * DAY_MS;
 const POLL_MS = 1000;
 /** Certificate and key are two files, and rarely change in the same instant. */
 const SETTLE_MS = 500;
-const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const SERVER_AND_CLIENT = [SERVER_AUTH, '1.3.6.1.5.5.7.3.2'];
 
 type PemFiles = NonNullable<NodeConfig['tls']>;
 
@@ -345,13 +345,14 @@ async function openLineage(raft: KvStore, log: Log, fatal: (error: Error) => voi
 class OwnCertificate {
   material: TlsMaterial;
 
-  /** @throws {ConfigError} When a file cannot be read or the certificate names another member. */
+  /** @throws {ConfigError} When a file cannot be read, or the files do not belong to this member and to each other. */
   constructor(
     private readonly config: NodeConfig,
     private readonly files: PemFiles,
     private readonly log: Log,
   ) {
     this.material = readMaterial(config, files);
+    checkAtStart(config.file, this.material);
     this.warnOfEnd();
   }
 
@@ -400,25 +401,44 @@ class OwnCertificate {
   }
 }
 
+/**
+ * Keeps a member from reporting that it is ready when no connection to it can succeed. Dates are not checked, because
+ * the clock may not be set yet, and a renewed certificate is picked up without a restart.
+ * @throws {ConfigError}
+ */
+function checkAtStart(file: string, material: TlsMaterial): void {
+  try {
+    checkUsable(material, [SERVER_AUTH], () => true);
+  } catch (cause) {
+    const hint = 'Name the certificate of this member, its key, and the authority that issued it';
+    throw new ConfigError(file, 'tls', `the certificate cannot be used: ${(cause as Error).message}`, hint, { cause });
+  }
+}
+
 /** A bad renewal would go unnoticed until the next connection, and then cut the member off. @throws {Error} */
-function checkUsable(material: TlsMaterial): void {
+function checkUsable(material: TlsMaterial, needed = SERVER_AND_CLIENT, isValid = isValidNow): void {
   const own = new X509Certificate(material.certificate);
+  if (!material.key.includes('PRIVATE KEY-----')) throw new Error('tls.key holds no private key');
   if (!own.checkPrivateKey(createPrivateKey(material.key))) throw new Error('tls.key does not belong to tls.cert');
   // Typed as key usage, these are the extended ones; a certificate without any may be used for everything.
   const usages = own.keyUsage as readonly string[] | undefined;
-  if (usages !== undefined && !SERVER_AND_CLIENT.every((usage) => usages.includes(usage)))
+  if (usages !== undefined && !needed.every((usage) => usages.includes(usage)))
     throw new Error('it needs the extended key usages serverAuth and clientAuth');
-  checkChain(certificatesIn(material.certificate), certificatesIn(material.ca));
+  checkChain(certificatesIn(material.certificate), certificatesIn(material.ca), isValid);
   contextOf(material);
 }
 
 /** From the first certificate, each is valid now and issued by the next, up to an authority. @throws {Error} */
-function checkChain(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): void {
+function checkChain(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+  isValid: typeof isValidNow,
+): void {
   for (const [at, link] of chain.entries()) {
-    if (!isValidNow(link)) throw new Error(`it is valid from ${link.validFrom} to ${link.validTo}`);
+    if (!isValid(link)) throw new Error(`it is valid from ${link.validFrom} to ${link.validTo}`);
     const hasIssued = (issuer: X509Certificate | undefined): boolean =>
-      issuer !== undefined && isValidNow(issuer) && link.checkIssued(issuer) && link.verify(issuer.publicKey);
-    if (authorities.some(hasIssued)) return;
+      issuer !== undefined && isValid(issuer) && link.checkIssued(issuer) && link.verify(issuer.publicKey);
+    if (authorities.some((authority) => hasIssued(authority) || authority.raw.equals(link.raw))) return;
     if (!hasIssued(chain[at + 1])) break;
   }
   throw new Error('no authority in tls.ca has issued it');
@@ -458,7 +478,7 @@ function readMaterial(config: NodeConfig, tls: PemFiles): TlsMaterial {
 
 function read(file: string, name: 'ca' | 'cert' | 'key', pem: string): string {
   try {
-    return readTextFile(pem, MAX_PEM_BYTES);
+    return readPem(pem);
   } catch (error) {
     if (!(error instanceof UnreadableError)) throw error;
     throw new ConfigError(file, `tls.${name}`, error.message, error.hint, {

@@ -84,11 +84,24 @@ export class CallError extends Error {
   }
 }
 
+/** An append that a member refused because its log did not match the leader's. */
+export interface AppendRejection {
+  /** The entry that the append should have followed. */
+  readonly index: LogIndex;
+  /** The term of the member's own entry there, or null if its log ended earlier. */
+  readonly conflictTerm: Term | null;
+  /** Where the member's log ended. */
+  readonly lastIndex: LogIndex;
+  readonly ageMs: number;
+}
+
 /** One member as the leader sees it; a follower knows only itself. */
 export interface MemberProgress extends Member {
   /** Null where this node does not know: it is not the leader. */
   readonly matchIndex: LogIndex | null;
   readonly lastContactMs: number | null;
+  /** Absent unless this node is the leader, and the member has refused one of its appends. */
+  readonly lastRejection?: AppendRejection;
   /** Whether the member lost entries that it acknowledged. If so, it does not count until replaced under a new id. */
   readonly hasAmnesia: boolean;
   readonly state: 'probe' | 'replicate' | 'snapshot' | 'self' | 'unknown';

@@ -196,8 +196,16 @@ export class RaftNode implements NodeApi {
       stateHash: machine.stateHash(),
       configurationIndex: raft.configurationIndex,
       isChangePending: raft.isChangePending,
-      members: raft.members.map(({ contactAgeTicks, ...member }) => ({
+      members: raft.members.map(({ contactAgeTicks, rejection, ...member }) => ({
         ...member,
+        ...(rejection && {
+          lastRejection: {
+            index: rejection.index,
+            conflictTerm: rejection.conflictTerm,
+            lastIndex: rejection.lastIndex,
+            ageMs: rejection.ageTicks * TICK_MS,
+          },
+        }),
         lastContactMs: contactAgeTicks === null ? null : contactAgeTicks * TICK_MS,
         version: member.state === 'self' ? version : null,
       })),

@@ -3,6 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
+import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
@@ -51,7 +52,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     );
   let value: unknown;
   try {
-    value = withBoundedAliases(load(readTextFile(file, MAX_CONFIG_BYTES)));
+    value = withBoundedAliases(parseTypedYaml(readTextFile(file, MAX_CONFIG_BYTES), load).value);
   } catch (cause) {
     const [reason = ''] = (cause as Error).message.split('\n');
     throw new UsageError(`${file} cannot be read: ${reason}`, 'It is YAML: see docs/stores.md', { cause });

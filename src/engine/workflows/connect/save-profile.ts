@@ -3,6 +3,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { dump, load } from 'js-yaml';
 import { UsageError } from '../../errors.ts';
+import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { makeDirectories, replaceDurably } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
@@ -55,7 +56,7 @@ export function saveProfile(name: string, given: Profile, env: NodeJS.ProcessEnv
 
 /** Null if the text is not a configuration. */
 function readProfiles(text: string): Record<string, unknown> | null {
-  const document = orElse(() => load(text), null);
+  const document = orElse(() => parseTypedYaml(text, load).value, null);
   const profiles = isRecord(document) && 'profiles' in document ? (document['profiles'] ?? {}) : null;
   return isRecord(profiles) ? profiles : null;
 }

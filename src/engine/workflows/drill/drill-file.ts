@@ -1,6 +1,7 @@
 import { load } from 'js-yaml';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
+import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { findLine } from '../../formats/yaml-lines.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import { isRecord } from '../../model/is-record.ts';
@@ -122,7 +123,7 @@ export function parseDrill(
     throw new UsageError(`${name} is larger than ${MAX_DRILL_FILE_BYTES} bytes`, hint);
   let document: unknown;
   try {
-    document = withBoundedAliases(load(source, { filename: name }));
+    document = withBoundedAliases(parseTypedYaml(source, (each) => load(each, { filename: name })).value);
   } catch (cause) {
     const { reason, mark } = cause as { reason?: string; mark?: { line: number } };
     const place = mark === undefined ? name : `${name}, line ${mark.line + 1}`;

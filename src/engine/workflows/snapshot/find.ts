@@ -7,7 +7,13 @@ import {
   type SnapshotReader,
 } from '../../disk/snapshots/reader.ts';
 import { UnreadableError } from '../../errors.ts';
-import { type Packed, detectPacking, detectFormat, type Signature } from '../../formats/archives/signature.ts';
+import {
+  type Packed,
+  detectPacking,
+  detectFormat,
+  RAFT_FILES,
+  type Signature,
+} from '../../formats/archives/signature.ts';
 import type { UnpackDirectory } from '../../formats/archives/unpack.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import { STORES } from '../../products/index.ts';
@@ -86,6 +92,20 @@ export class SnapshotFinder {
     return kept.length > 0 ? kept : this.selectBackups(directory, files, findings);
   }
 
+  /** Whether the name of a file says that it was meant to be a backup. */
+  isNamedAsBackup(name: string): boolean {
+    return /\.(?:snap|db)$/.test(name) || BACKUP_NAME.test(name.replace(PACKED_ENDING, '').replace(PACKED_ENDING, ''));
+  }
+
+  /** Whether an unpacked archive holds a snapshot, or a part of one. */
+  holdsSnapshot({ directory, files }: UnpackDirectory): boolean {
+    if (this.readers.some((reader) => reader.find(directory, []).length > 0)) return true;
+    return files.some(
+      (name) =>
+        RAFT_FILES.has(path.basename(name)) || this.looksLikeSnapshot({ path: path.join(directory, name), name }),
+    );
+  }
+
   private bestMatch(test: (type: SnapshotFileType) => Match): { type: SnapshotFileType; match: Match } | null {
     const matches = this.types.map((type) => ({ type, match: test(type) }));
     return matches.find(({ match }) => match === 'certain') ?? matches.find(({ match }) => match !== null) ?? null;
@@ -124,7 +144,7 @@ export class SnapshotFinder {
   }
 }
 
-function skippedFiles(names: readonly string[]): Finding {
+export function skippedFiles(names: readonly string[]): Finding {
   const shown = names.slice(0, 5).map((name) => JSON.stringify(name.slice(0, 80)));
   const rest = names.length > shown.length ? ` and ${names.length - shown.length} more` : '';
   return finding('snapshot-other-files', 'info', `no snapshots, and passed over: ${shown.join(', ')}${rest}`);

@@ -10,7 +10,7 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../places/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
 import { permissionError, readPermitted } from '../../system/permission.ts';
-import { SnapshotFinder } from './find.ts';
+import { skippedFiles, SnapshotFinder } from './find.ts';
 import { describeUnrecognised } from './stranger.ts';
 
 /** Backups are often compressed twice, by different programs. More layers than this suggest a decompression bomb. */
@@ -27,6 +27,8 @@ type Context = VerifyOptions & {
   readonly finder: SnapshotFinder;
   /** The number of archives around the file. */
   readonly layer: number;
+  /** Set for a file beside others that is not named like a backup. If it is an archive of other things, it is skipped. */
+  readonly mayBeOther?: boolean;
 };
 
 /**
@@ -44,22 +46,30 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
   const locations = isDirectory(target)
     ? readPermitted(() => finder.findInDirectory(target, findings))
     : [{ path: target, name: path.basename(target) }];
-  if (locations.length === 0 && findings.length === 0) {
-    throw new UnknownStoreError(
-      `${target}: holds no snapshot`,
-      'Name a snapshot file, a snapshots directory, or a data directory; etcd takes one with `etcdctl snapshot save`',
-    );
-  }
+  if (locations.length === 0 && findings.length === 0) throw noSnapshot(target);
   const reports: SnapshotFileReport[] = [];
+  const others: string[] = [];
   const origins = new Map<string, SnapshotOrigin>();
   for (const location of locations) {
-    for (const snapshot of await verifyLocation(location, locations.length > 1, { ...options, finder, layer: 0 })) {
+    const mayBeOther = locations.length > 1 && !finder.isNamedAsBackup(path.basename(location.name));
+    const found = await verifyLocation(location, locations.length > 1, { ...options, finder, layer: 0, mayBeOther });
+    if (found.length === 0) others.push(location.name);
+    for (const snapshot of found) {
       reports.push(withFileTime(snapshot.report, location.path));
       origins.set(snapshot.report.path, snapshot.origin ?? {});
       findings.push(...snapshot.findings);
     }
   }
+  if (others.length > 0 && reports.length === 0) throw noSnapshot(target);
+  if (others.length > 0) findings.push(skippedFiles(others));
   return { reports, findings, origins };
+}
+
+function noSnapshot(target: string): UnknownStoreError {
+  return new UnknownStoreError(
+    `${target}: holds no snapshot`,
+    'Name a snapshot file, a snapshots directory, or a data directory; etcd takes one with `etcdctl snapshot save`',
+  );
 }
 
 /** Replaces the path of a temporary copy with the path that the operator gave. */
@@ -110,6 +120,7 @@ async function verifyFile(source: FileSource, file: string, context: Context): P
   if (packed === null) return [await verifyUnrecognised(source, file, signature === 'bolt', context)];
   const { packing } = packed;
   const inside = packing === 'raft-archive' ? [] : await verifyPacked(source, file, packing, context);
+  if (packing !== 'raft-archive' && inside.length === 0) return [];
   // A tar.gz without a snapshot in it may be a snapshot archive that was tampered with. Its checks say what is wrong.
   const isSnapshotItself =
     packing === 'raft-archive' ||
@@ -166,6 +177,7 @@ async function verifyPacked(source: FileSource, file: string, packing: Packing, 
     return conclude(finder.formatByName(source.name.replace(/\.(?:gz|gzip|zip)$/i, '')));
   }
   using unpacked = room;
+  if (context.mayBeOther === true && packing !== 'gzip' && !finder.holdsSnapshot(unpacked)) return [];
   const findings: Finding[] = [];
   const locations = finder.findInArchive(unpacked, findings);
   if (locations.length === 0) {
@@ -179,7 +191,11 @@ async function verifyPacked(source: FileSource, file: string, packing: Packing, 
   for (const location of locations) {
     const name = isOnly ? source.name : `${source.name}/${location.name}`;
     const shown = isOnly ? { path: file, bytes: source.size } : { path: path.join(file, location.name) };
-    for (const verified of await verifyLocation({ ...location, name }, true, { ...context, layer: layer + 1 }))
+    for (const verified of await verifyLocation({ ...location, name }, true, {
+      ...context,
+      layer: layer + 1,
+      mayBeOther: false,
+    }))
       all.push(markAsPacked(verified, shown, detail));
   }
   all[0]?.findings.push(...findings.map((finding) => ({ ...finding, file: source.name })));

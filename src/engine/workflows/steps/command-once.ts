@@ -1,6 +1,8 @@
 import { once as nextEvent } from 'node:events';
 import fs from 'node:fs';
+import { StringDecoder } from 'node:string_decoder';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
+import { orElse } from '../../system/or-else.ts';
 import { startDetached } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 
@@ -27,6 +29,7 @@ export type CommandState =
 
 const TAIL_CHARS = 200;
 const CAUSE_CHARS = 500;
+const CHUNK_BYTES = 65_536;
 
 /**
  * The wrapper first creates the state file with its pid and start time, and appends the exit code at the end. The file
@@ -54,13 +57,7 @@ export async function runOnce(once: OnceCommand): Promise<CommandState> {
   if (state === 'cut-off') forgetCommand(file);
   const hasExited = state === 'running' || state === 'ended' ? (): boolean => false : await start(once);
   const endsAt = performance.now() + timeoutMs;
-  let shown = 0;
-  const show = (): void => {
-    if (once.onOutput === undefined) return;
-    const text = readText(`${file}.log`).subarray(shown);
-    shown += text.length;
-    if (text.length > 0) once.onOutput(text.toString());
-  };
+  const show = once.onOutput === undefined ? (): void => {} : follow(`${file}.log`, once.onOutput);
   const finalState = (): CommandState | null => {
     const isOver = hasExited(); // Checked first, because the wrapper writes the file before it exits.
     const current = readCommandState(file);
@@ -71,6 +68,40 @@ export async function runOnce(once: OnceCommand): Promise<CommandState> {
   };
   // The timeout applies only once the wrapper has recorded its process.
   return (await waitUntil(finalState, { timeoutMs: Infinity, intervalMs: 50 })) as CommandState;
+}
+
+/** Returns a function that passes on what was appended to a file since its last call. */
+function follow(file: string, onText: (text: string) => void): () => void {
+  const decoder = new StringDecoder();
+  const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  let shown = 0;
+  return () => {
+    // It stops at the present end, so that a command that never stops printing still runs into its timeout.
+    for (const end = sizeOf(file); shown < end;) {
+      const bytes = readAt(file, shown, chunk);
+      if (bytes.length === 0) return;
+      shown += bytes.length;
+      onText(decoder.write(bytes));
+    }
+  };
+}
+
+function sizeOf(file: string): number {
+  return orElse(() => fs.statSync(file).size, 0);
+}
+
+/** Returns the part of `chunk` that was filled, which is empty if the file cannot be read. */
+function readAt(file: string, position: number, chunk: Buffer): Buffer {
+  const fd = orElse(() => fs.openSync(file, 'r'), null);
+  if (fd === null) return chunk.subarray(0, 0);
+  try {
+    return chunk.subarray(
+      0,
+      orElse(() => fs.readSync(fd, chunk, 0, chunk.length, position), 0),
+    );
+  } finally {
+    fs.closeSync(fd);
+  }
 }
 
 async function start({ command, env, cwd, file }: OnceCommand): Promise<() => boolean> {
@@ -99,7 +130,8 @@ export function forgetCommand(file: string): void {
 
 /** The end of what a command printed. */
 export function readOutputTail(file: string): string {
-  return outputTail(readText(`${file}.log`).toString());
+  const log = `${file}.log`;
+  return outputTail(readAt(log, Math.max(0, sizeOf(log) - CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)).toString());
 }
 
 /**

@@ -20,7 +20,9 @@ export const decodeNativeEntry: EntryDecoder = ({ kind, data }) => {
 
 /** For unknown state machines: decodes the engine's own entries, and shows only the size of commands. */
 export const decodeOtherEntry: EntryDecoder = (entry) =>
-  entry.kind === 'command' ? { ...plain('command'), valueBytes: entry.bytes } : decodeNativeEntry(entry);
+  entry.kind === 'command'
+    ? { ...plain('command'), valueBytes: entry.bytes, isOpaque: true }
+    : decodeNativeEntry(entry);
 
 /** For state machines with JSON commands: shows the operation and its subject. Payloads appear only in `value`. */
 export const decodeJsonEntry: EntryDecoder = (entry) => {

@@ -129,13 +129,16 @@ function unread(problem: string): ReadWal {
 export function shownEntry({ kind, payload, lockedChain }: StoredEntry): {
   readonly kind: Entry['kind'];
   readonly data: Uint8Array;
+  /** The generation and index of the session, and the number of the call in it. */
+  readonly requestId?: string;
 } {
   if (lockedChain !== undefined) return { kind: 'command', data: payload };
   if (kind !== 'session') return { kind, data: payload };
   try {
     const { call, command } = decodeSessionCall(payload);
     // Index 0 opens a session: there is no command.
-    return call.index === 0 ? { kind, data: payload } : { kind: 'command', data: command };
+    if (call.index === 0) return { kind, data: payload };
+    return { kind: 'command', data: command, requestId: `${call.generation}.${call.index}.${call.sequence}` };
   } catch (error) {
     if (error instanceof RangeError) return { kind, data: payload };
     throw error;

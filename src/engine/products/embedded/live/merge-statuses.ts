@@ -139,6 +139,7 @@ function toLiveMember(member: MemberProgress, known: MemberContext): LiveMember 
     role: member.role,
     isLeader,
     matchIndex,
+    ...(known.hasLeaderStatus && member.lastRejection && { lastRejection: member.lastRejection }),
     lag: matchIndex === null ? null : Math.max(0, known.commitIndex - matchIndex),
     version: known.own?.version ?? member.version,
     healthy: problem === null,

@@ -59,7 +59,7 @@ export function missingParts({ shape, segments, snapPrefix, db }: DataDir): Find
   if (segments.length > 0) return [];
   const fix =
     'If the log is elsewhere, name its directory with --wal-dir. Otherwise take another member ' +
-    'as the source, or rebuild around the db';
+    'as the source, or make a new cluster of the db with snapshot restore';
   return [
     finding('wal-missing', 'error', 'the write-ahead log is missing: what was written after the db is lost here', {
       file: snapPrefix.replace(/snap\/$/, 'wal'),

@@ -37,14 +37,17 @@ function decodeConf(data: Uint8Array): DecodedEntry {
     update: 'update',
   };
   const detail = [change.name ?? '', ...change.peerUrls].filter((part) => part !== '').join(' ');
-  return decoded(ops[change.type], change.id, detail);
+  const entry = decoded(ops[change.type], change.id, detail);
+  for (const reader = new ProtobufReader(data); reader.next();) if (reader.field === 1) withRequestId(entry, reader);
+  return entry;
 }
 
 /** A bare etcdserverpb.Request: member attributes and the cluster version up to 3.5, v2 user keys up to 3.4. */
 function decodeV2(data: Uint8Array): DecodedEntry {
   const entry = decoded('v2 request');
   for (const reader = new ProtobufReader(data); reader.next();) {
-    if (reader.field === 2) entry.op = `v2 ${reader.text}`;
+    if (reader.field === 1) withRequestId(entry, reader);
+    else if (reader.field === 2) entry.op = `v2 ${reader.text}`;
     else if (reader.field === 3) entry.key = reader.text;
     else if (reader.field === 4 && reader.to > reader.from) withValue(entry, reader.bytes);
     else if (reader.field === 5 && reader.boolean) entry.detail = 'directory';
@@ -97,11 +100,17 @@ function decodeV3(data: Uint8Array): DecodedEntry {
   let entry: DecodedEntry | null = null;
   const unknown: string[] = [];
   let user = '';
+  const header: Pick<DecodedEntry, 'requestId'> = {};
   for (const reader = new ProtobufReader(data); reader.next();) {
-    if (reader.field === 1) continue; // request id
+    if (reader.field === 1) {
+      withRequestId(header, reader);
+      continue;
+    }
     if (reader.wire !== WIRE.bytes) throw new ProtobufError(`field ${reader.field} has wire type ${reader.wire}`);
-    if (reader.field === 100) user = textField(reader.message, 2);
-    else if (reader.field === 2) entry ??= decodeV2(reader.bytes);
+    if (reader.field === 100) {
+      user = textField(reader.message, 2);
+      for (const field = reader.message; field.next();) if (field.field === 1) withRequestId(header, field);
+    } else if (reader.field === 2) entry ??= decodeV2(reader.bytes);
     else {
       const decode = OPERATIONS[reader.field];
       if (decode) entry ??= decode(reader.message, 0);
@@ -110,7 +119,11 @@ function decodeV3(data: Uint8Array): DecodedEntry {
   }
   if (!entry) return { ...decoded('unknown', null, unknown.join('; ') || 'no operation'), undecodable: true };
   const detail = [entry.detail, user && `user ${user}`, ...unknown].filter((part) => part !== '').join(', ');
-  return { ...entry, detail };
+  return { ...entry, ...header, detail };
+}
+
+function withRequestId(entry: Pick<DecodedEntry, 'requestId'>, field: ProtobufReader): void {
+  if (field.wire === WIRE.varint && field.bigint !== 0n) entry.requestId = field.hex;
 }
 
 /** Whether an entry that decodes as a `put` attaches its key to a lease. */
@@ -154,26 +167,30 @@ function decodeTxn(message: ProtobufReader, depth: number): DecodedEntry {
   if (depth >= MAX_DEPTH) throw new ProtobufError('transactions are nested too deep');
   let compares = 0;
   const nested: DecodedEntry[] = [];
-  const counts = [0, 0];
+  const counts: [number, number] = [0, 0];
   for (; message.next();) {
     if (message.field === 1) compares++;
     if (message.field !== 2 && message.field !== 3) continue;
-    counts[message.field - 2] = (counts[message.field - 2] ?? 0) + 1;
+    counts[message.field === 2 ? 0 : 1] += 1;
     if (nested.length >= MAX_NESTED) continue;
-    const op = decodeRequestOp(message.message, depth);
-    nested.push(message.field === 3 ? { ...op, detail: `${op.detail === '' ? '' : `${op.detail}, `}else` } : op);
+    nested.push({ ...decodeRequestOp(message.message, depth), branch: message.field === 2 ? 'then' : 'else' });
   }
-  return { ...decoded('txn', null, `${compares} compares, ${counts[0]} + ${counts[1]} ops`), nested };
+  const omitted = counts[0] + counts[1] - nested.length;
+  return {
+    ...decoded('txn', null, `${compares} compares, ${counts[0]} + ${counts[1]} ops`),
+    nested,
+    ...(omitted > 0 && { omitted }),
+  };
 }
 
 function decodeRequestOp(message: ProtobufReader, depth: number): DecodedEntry {
   while (message.next()) {
-    if (message.field === 1) return keyed('range')(message.message, depth);
+    if (message.field === 1) return { ...keyed('range')(message.message, depth), verb: 'get', isRead: true };
     if (message.field === 2) return decodePut(message.message);
-    if (message.field === 3) return keyed('delete-range')(message.message, depth);
+    if (message.field === 3) return { ...keyed('delete-range')(message.message, depth), verb: 'delete' };
     if (message.field === 4) return decodeTxn(message.message, depth + 1);
   }
-  return decoded('empty');
+  return { ...decoded('empty'), isRead: true };
 }
 
 function decodeAlarm(message: ProtobufReader): DecodedEntry {

@@ -30,7 +30,7 @@ function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry
 
 /** For programs whose commands are not known: raft's own entries, and sizes of the rest. */
 export const decodeRaftEntry: EntryDecoder = (entry) =>
-  decodeOwnEntry(entry) ?? { ...plain('command'), valueBytes: entry.bytes };
+  decodeOwnEntry(entry) ?? { ...plain('command'), valueBytes: entry.bytes, isOpaque: true };
 
 type Fields = Record<string, unknown>;
 
@@ -55,7 +55,11 @@ export const decodeConsulEntry: EntryDecoder = (entry) => {
   if (part !== null) return part;
   if (entry.data.length === 0) return undecodable('empty', 'no bytes');
   if (type >= FIRST_ENTERPRISE_TYPE)
-    return { ...plain(`Enterprise(${type})`, 'a command of Consul Enterprise'), valueBytes: entry.bytes - 1 };
+    return {
+      ...plain(`Enterprise(${type})`, 'a command of Consul Enterprise'),
+      valueBytes: entry.bytes - 1,
+      isOpaque: true,
+    };
   if (name === null) return undecodable(`unknown(${type})`, `message type ${type}`);
   const body = unpack(entry.data.subarray(1));
   // Batches and chunk states are not maps.
@@ -114,18 +118,33 @@ function kvs(op: string, dirEnt: unknown): DecodedEntry {
 function transaction(body: Fields): DecodedEntry {
   const ops = Array.isArray(body['Ops']) ? (body['Ops'] as unknown[]) : [];
   const nested = ops.slice(0, MAX_NESTED).map((op) => nestedOperation(fields(op) ?? {}));
-  return { ...plain('Txn', `${ops.length} ops`), nested };
+  return { ...plain('Txn', `${ops.length} ops`), ...nesting(nested, ops.length) };
 }
+
+function nesting(nested: DecodedEntry[], count: number): Pick<DecodedEntry, 'nested' | 'omitted'> {
+  return { nested, ...(count > nested.length && { omitted: count - nested.length }) };
+}
+
+/** The verbs of a transaction that only read or compare begin like this. */
+const READING_VERB = /^(?:get|check-)/;
 
 function nestedOperation(op: Fields): DecodedEntry {
   const kv = fields(op['KV']);
-  if (kv !== null) return kvs(text(kv['Verb']) ?? '', kv['DirEnt']);
+  if (kv !== null) {
+    const verb = text(kv['Verb']) ?? '';
+    return {
+      ...kvs(verb, kv['DirEnt']),
+      ...(verb !== '' && { verb }),
+      ...(READING_VERB.test(verb) && { isRead: true }),
+    };
+  }
   for (const kind of ['Node', 'Service', 'Check', 'Session', 'Intention']) {
     const part = fields(op[kind]);
     if (part !== null)
       return {
         ...plain(`${kind} ${text(part['Verb']) ?? text(part['Op']) ?? ''}`.trim()),
         key: nameIn(part[kind] ?? part),
+        ...(READING_VERB.test(text(part['Verb']) ?? '') && { isRead: true }),
       };
   }
   return plain('unknown');
@@ -213,7 +232,9 @@ export const decodeVaultEntry: EntryDecoder = (entry) => {
       if (reader.field !== 1 || reader.wire !== WIRE.bytes) continue;
       if (count++ < MAX_NESTED) nested.push(vaultOperation(entry.data.subarray(reader.from, reader.to)));
     }
-    return nested.length === 1 ? (nested[0] as DecodedEntry) : { ...plain('batch', `${count} ops`), nested };
+    return nested.length === 1
+      ? (nested[0] as DecodedEntry)
+      : { ...plain('batch', `${count} ops`), ...nesting(nested, count) };
   } catch (error) {
     if (error instanceof ProtobufError) return undecodable('command', error.message);
     throw error;
@@ -228,7 +249,7 @@ function vaultOperation(message: Uint8Array): DecodedEntry {
     if (reader.field === 3) decoded.key = Buffer.from(message.subarray(reader.from, reader.to)).toString('utf8');
     if (reader.field === 4) decoded.valueBytes = reader.to - reader.from;
   }
-  return decoded;
+  return decoded.op === 'put' || decoded.op === 'delete' ? decoded : { ...decoded, isRead: true };
 }
 
 const BY_PROGRAM = {

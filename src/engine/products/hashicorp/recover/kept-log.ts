@@ -81,11 +81,12 @@ export function readKeptPart(reading: MemberReading, wanted: LogIndex): KeptPart
       'Give --in-doubt keep, or another source',
     );
   }
-  if (keepTo === 0)
+  // A server that was recovered before its first write has a snapshot at index 0, which holds its configuration.
+  if (keepTo === 0 && snapshot === null)
     throw new RefusedError(
       'nothing-kept',
       'no entry is known to be committed and there is no snapshot: nothing would be left',
-      'Give --in-doubt keep',
+      report.lastEntry.index > 0 ? 'Give --in-doubt keep' : 'Choose another source: this one holds no entry',
     );
   return walk(reading, keepTo, { term: snapshot?.term ?? 0, index: base });
 }

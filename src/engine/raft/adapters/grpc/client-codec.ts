@@ -31,13 +31,14 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
     leaderSinceMs: leaderSinceMs ?? undefined,
     lastIndex: lastEntry.index,
     lastTerm: lastEntry.term,
-    members: members.map((member) => ({
+    members: members.map(({ lastRejection, ...member }) => ({
       ...member,
       role: MEMBER_ROLES[member.role],
       state: STATES[member.state],
       matchIndex: member.matchIndex ?? undefined,
       lastContactMs: rounded(member.lastContactMs),
       version: member.version ?? undefined,
+      lastRejection: lastRejection && { ...lastRejection, conflictTerm: lastRejection.conflictTerm ?? undefined },
     })),
     removedIds: [...removedIds],
     founders,
@@ -61,13 +62,14 @@ export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Pick<
     leader: leader ?? null,
     leaderSinceMs: leaderSinceMs ?? null,
     lastEntry: { index: lastIndex, term: lastTerm },
-    members: members.map((member) => ({
+    members: members.map(({ lastRejection, ...member }) => ({
       ...member,
       role: decodeEnum(MEMBER_ROLES, member.role, 'role of a member'),
       state: decodeEnum(STATES, member.state, 'state of a member'),
       matchIndex: member.matchIndex ?? null,
       lastContactMs: member.lastContactMs ?? null,
       version: member.version ?? null,
+      ...(lastRejection && { lastRejection: { ...lastRejection, conflictTerm: lastRejection.conflictTerm ?? null } }),
     })),
   };
 }

@@ -29,7 +29,7 @@ const CONFLICT_RULES = new Set([
   'two-leaders-in-term',
   'duplicate-member',
 ]);
-const LOG_INVARIANTS = new Set(['log-matching', 'committed-entries-agree']);
+const LOG_INVARIANTS = new Set(['log-matching', 'committed-entries-agree', 'leader-completeness']);
 
 export function checkAgreement(all: readonly Evidence[], allPairs: readonly PairComparison[]): Agreement {
   const evidences = all.filter(({ report }) => report.health !== 'unreadable');

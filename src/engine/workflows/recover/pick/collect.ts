@@ -13,7 +13,13 @@ import {
   type LogFingerprint,
 } from '../../../model/evidence.ts';
 import { inDoubtAfter, type MemberReport, type TermRun } from '../../../model/member-report.ts';
-import type { EntryDecoder, MemberReading, LogEntry, DecodedEntry } from '../../../model/reading.ts';
+import {
+  type EntryDecoder,
+  type MemberReading,
+  type LogEntry,
+  type DecodedEntry,
+  nestedOperations,
+} from '../../../model/reading.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 export interface CollectOptions {
@@ -65,11 +71,12 @@ function keptInDoubt({ salvage, heldTo, commitFloor, inDoubt }: MemberReport): M
 
 function hideKeys(doubt: DoubtSummary | null, showKey: CollectOptions['showKey']): DoubtSummary | null {
   if (doubt === null || showKey === undefined) return doubt;
-  const { single } = doubt;
+  const { single, writes } = doubt;
   return {
     ...doubt,
     prefixes: doubt.prefixes.map(({ prefix, entries }) => ({ prefix: showKey(prefix), entries })),
     single: single === null ? null : { ...single, key: single.key === null ? null : showKey(single.key), detail: '' },
+    ...(writes && { writes: writes.map((write) => ({ ...write, key: showKey(write.key) })) }),
   };
 }
 
@@ -170,6 +177,9 @@ class FingerprintBuilder {
 /** Limits memory. Further distinct prefixes or operations are counted as "other". */
 const MAX_PREFIXES = 512;
 const SHOWN_PREFIXES = 8;
+const KEPT_WRITES = 16;
+/** A key can be longer than a text in an evidence file may be. */
+const KEY_CHARS = 4096;
 
 /** How an operation changes the revision, in a store that has revisions. */
 function revisionEffect(decoded: DecodedEntry): 'one' | 'maybe' | 'none' {
@@ -193,6 +203,7 @@ class DoubtBuilder {
   private readonly ops = new Map<string, number>();
   private readonly prefixes = new Map<string, number>();
   private single: DoubtSummary['single'] = null;
+  private writes: NonNullable<DoubtSummary['writes']> = [];
   private described = 0;
   private raised = 0;
   private maybe = 0;
@@ -214,7 +225,14 @@ class DoubtBuilder {
     }
     const decoded = this.decode(entry);
     count(this.ops, decoded.op);
-    if (decoded.key !== null) count(this.prefixes, keyPrefix(decoded.key));
+    const writes = nestedOperations(decoded).flatMap(({ op, verb = op, key, branch, isRead }) =>
+      key === null || isRead
+        ? []
+        : { index: entry.index, op: branch === 'else' ? `else ${verb}` : verb, key: key.slice(0, KEY_CHARS) },
+    );
+    if (writes.length > 0) this.writes = [...this.writes, ...writes].slice(-KEPT_WRITES);
+    const keys = decoded.key === null ? writes.map(({ key }) => key) : [decoded.key.slice(0, KEY_CHARS)];
+    for (const prefix of new Set(keys.map(keyPrefix))) count(this.prefixes, prefix);
     const effect = revisionEffect(decoded);
     if (effect === 'one') this.raised += 1;
     else if (effect === 'maybe') this.maybe += 1;
@@ -235,6 +253,7 @@ class DoubtBuilder {
         .slice(0, SHOWN_PREFIXES)
         .map(([prefix, entries]) => ({ prefix, entries })),
       single: this.described === 1 ? this.single : null,
+      ...(this.writes.length > 0 && { writes: this.writes }),
       revisions:
         revisionAtEnd === null || this.decode === null
           ? null
@@ -248,7 +267,7 @@ class DoubtBuilder {
     this.single = {
       index: entry.index,
       op: decoded?.op ?? describeKind(entry),
-      key: decoded?.key ?? null,
+      key: decoded?.key?.slice(0, KEY_CHARS) ?? null,
       valueBytes: decoded?.valueBytes ?? null,
       detail: decoded?.detail ?? '',
     };

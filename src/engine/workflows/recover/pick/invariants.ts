@@ -1,4 +1,4 @@
-import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
 import type { Evidence } from '../../../model/evidence.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PairComparison } from './divergence.ts';
@@ -45,6 +45,7 @@ export function compareMembers(evidences: readonly Evidence[], pairs: readonly P
       commitInLog(evidences),
       oneVotePerTerm(evidences),
       statesEqual(evidences),
+      leaderCompleteness(evidences, pairs),
     ],
   };
 }
@@ -98,6 +99,44 @@ function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComp
     })
     .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
   return verdict('committed-entries-agree', broken, 'no two members know different entries committed');
+}
+
+/**
+ * A committed entry is in the log of every later leader (Raft §5.4.3). A log that holds an entry of some term equals
+ * the log of that term's leader up to there, so it shows what that leader had.
+ */
+function leaderCompleteness(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Invariant {
+  const reports = new Map(evidences.map(({ report }) => [report.label, report]));
+  const broken: string[] = [];
+  let isChecked = false;
+  for (const [a, b] of pairs.flatMap(({ a, b }) => [[a, b] as const, [b, a] as const])) {
+    const [knower, witness] = [reports.get(a), reports.get(b)];
+    const committed = knower && committedEntry(knower);
+    if (knower === undefined || witness === undefined || committed == null) continue;
+    const { index, term } = committed;
+    // An entry may be committed long after its own term (Figure 8), but not after the term that this member is in.
+    const later = witness.log.termRuns.filter((run) => run.term >= knower.hardState.currentTerm);
+    const held = index >= firstOfOwnBranch(witness) ? termAt(witness, index) : undefined;
+    isChecked ||= held !== undefined && later.some((run) => run.last >= index);
+    const lacking = later.find(
+      (run) => (run.term > term && run.first <= index) || (run.last >= index && held !== undefined && held !== term),
+    );
+    if (lacking !== undefined)
+      broken.push(
+        `${b} shows that the leader of term ${lacking.term} lacked entry ${term}/${index}, which ${a} knows committed`,
+      );
+  }
+  const name = 'leader-completeness';
+  if (broken.length > 0 || isChecked) return verdict(name, broken, 'later leaders had the committed entries');
+  return { name, holds: null, where: 'no log shows a later leader at an entry that is known committed' };
+}
+
+/** The last entry that a member knows to be committed. Null if its term, or the member's current term, is unknown. */
+function committedEntry(report: MemberReport): LogPosition | null {
+  const { commitFloor: index, snapshots, hardState, lastEntry } = report;
+  const snapshot = snapshots.find((each) => each.index === index && each.status !== 'bad');
+  const term = snapshot?.term ?? (index >= firstOfOwnBranch(report) ? termAt(report, index) : undefined);
+  return index === 0 || term === undefined || hardState.currentTerm < lastEntry.term ? null : { index, term };
 }
 
 /**

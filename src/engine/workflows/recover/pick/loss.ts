@@ -317,15 +317,20 @@ function narrowSummary(doubt: DoubtSummary, { from, to }: IndexRange): DoubtSumm
     entries: count,
     ops: ops.map(({ op }) => ({ op, entries: count })),
     prefixes: isEach(prefixes) ? prefixes : [],
+    writes: (doubt.writes ?? []).filter(({ index }) => index >= from && index <= to),
   };
 }
 
 const SHOWN_OPERATIONS = 3;
+const SHOWN_WRITES = 5;
 
-/** Describes a single entry in full, and several by their number for each operation and their key prefixes. */
+/** Describes a single entry in full, and several by their number for each operation, their key prefixes and the last writes in transactions. */
 export function describeEntries(doubt: DoubtSummary, showKey: (key: string) => string): string | null {
-  const { single } = doubt;
+  const { single, writes = [] } = doubt;
+  const last = writes.slice(-SHOWN_WRITES);
+  const listed = last.map(({ index, op, key }) => `${single ? '' : `${index} `}${op} ${showKey(key)}`).join(', ');
   if (single) {
+    if (last.length > 0) return `${single.op}${last.length < writes.length ? ' ending with' : ''} ${listed}`;
     const key = single.key === null ? '' : ` ${showKey(single.key)}`;
     return `${single.op}${key}${single.valueBytes === null ? '' : `, ${single.valueBytes} B`}`;
   }
@@ -335,7 +340,7 @@ export function describeEntries(doubt: DoubtSummary, showKey: (key: string) => s
   if (others > 0) ops.push(counted(others, 'other'));
   const shown = doubt.prefixes.slice(0, 2).map(({ prefix }) => showKey(prefix));
   const under = shown.length > 0 ? ` under ${shown.join(', ')}${doubt.prefixes.length > 2 ? ' and others' : ''}` : '';
-  return `${ops.join(', ')}${others > 0 && under !== '' ? ',' : ''}${under}`;
+  return `${ops.join(', ')}${others > 0 && under !== '' ? ',' : ''}${under}${last.length > 0 ? `, including ${listed}` : ''}`;
 }
 
 function plural(op: string, entries: number): string {

@@ -25,7 +25,7 @@ import type { PickOutcome } from './pick-outcome.ts';
 import { chooseLastResort, assessResortLoss, rankResort, describeResort, assessLoss } from './loss.ts';
 import { factFindings } from './check-facts.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
-import { rankMembers, type Ranking, type SeenPosition } from './rank.ts';
+import { rankMembers, type Ranking, revisionsDiffer, type SeenPosition } from './rank.ts';
 import { compareStates, type StateComparison } from './states.ts';
 import { quorumOf, comparePositions } from '../../../raft/core/types.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
@@ -301,8 +301,12 @@ function memberFindings(inCluster: readonly Survey[], pairs: readonly PairCompar
     const copies = inCluster.filter(({ member }) => member.serverId === id);
     if (id === null || copies.length < 2) continue;
     const message = `${labels(copies).join(' and ')} are both disks of member ${id}`;
-    const fix = 'Leave the older copy out';
-    note('duplicate-member', 'warn', `${message}: one is an old copy, so none of them counts for the proof`, { fix });
+    // An id that the store itself records cannot be overridden.
+    const canBeCloned = copies.every(({ evidence }) => evidence.report.clusterId === null);
+    const ids = labels(copies).map((label) => `--id ${label}=<server id>`);
+    const cause = canBeCloned ? 'one is an old copy, or a machine was cloned with its id' : 'one is an old copy';
+    const fix = `Leave the older copy out${canBeCloned ? `. If each ran as a server of its own, say which: ${ids.join(' ')}` : ''}`;
+    note('duplicate-member', 'warn', `${message}: ${cause}, so none of them counts for the proof`, { fix });
   }
   for (const { member } of inCluster.filter(isStateUnread)) {
     const message = `only the log of ${member.label} was read, not its state, so damage to the state would go unnoticed`;
@@ -393,12 +397,15 @@ function tieBreak(source: Survey, inCluster: readonly Survey[], equal: readonly 
   if (rival.member.findings !== source.member.findings) return 'fewer findings';
   if ((rival.member.appliedIndex ?? 0) !== (source.member.appliedIndex ?? 0))
     return 'its state machine has applied more';
+  if (revisionsDiffer(rival.member, source.member)) return `the highest revision, ${source.member.revision}`;
   if (rival.member.role !== source.member.role) return 'a voter';
   return 'equally good';
 }
 
 function reasonToLose(survey: Survey, source: Survey, pairs: readonly PairComparison[]): string {
   const order = comparePositions(survey.member.last, source.member.last);
+  if (order === 0 && revisionsDiffer(survey.member, source.member))
+    return `same last entry as ${source.member.label}, but other data: revision ${survey.member.revision}, not ${source.member.revision}`;
   if (order === 0) return `same last entry as ${source.member.label}: equally good`;
   const longer = survey.member.last.index > source.member.last.index;
   const terms = survey.evidence.report.hardState.currentTerm;

@@ -145,7 +145,7 @@ function gateReason(member: SurveyedMember, floor: Floor, isApplied: boolean): s
 
 /**
  * Negative if `a` is the better source. If the last entries are equal, it prefers the member that still has its state,
- * then fewer findings, a higher applied index, a voter, and finally the first label.
+ * then fewer findings, a higher applied index, a higher revision, a voter, and finally the first label.
  */
 export function comparePreference(a: SurveyedMember, b: SurveyedMember): number {
   return (
@@ -153,9 +153,15 @@ export function comparePreference(a: SurveyedMember, b: SurveyedMember): number 
     Number(a.isStateLost === true) - Number(b.isStateLost === true) ||
     a.findings - b.findings ||
     (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0) ||
+    (revisionsDiffer(a, b) ? (b.revision ?? 0) - (a.revision ?? 0) : 0) ||
     Number(b.role === 'voter') - Number(a.role === 'voter') ||
     (a.label < b.label ? -1 : a.label > b.label ? 1 : 0)
   );
+}
+
+/** Whether two members applied the same entries to different data, as after restores from different snapshots. */
+export function revisionsDiffer(a: SurveyedMember, b: SurveyedMember): boolean {
+  return a.appliedIndex === b.appliedIndex && a.revision != null && b.revision != null && a.revision !== b.revision;
 }
 
 function decidedBy(order: readonly Candidate[]): DecidedBy {

@@ -3,7 +3,7 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { hasCorruptAlarm, labels, type Survey } from './survey.ts';
 import { storeNamed } from '../../../products/index.ts';
-import { counted } from '../../../model/measure-words.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
 
 /** The result of comparing the members' state machines. */
 export interface StateComparison {
@@ -35,7 +35,7 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
       'the alarm CORRUPT is raised: one member holds different data, and the members that were read do not show which';
     return { findings: [], unclear: isAlarmed && !hasWitness ? unclear : null, outvoted: null };
   }
-  const fix = `Read the third disk too, or compare keys that you know: ${commandText('recover compare')} shows their revisions`;
+  const fix = `Read the other disks too, if there are any, or compare keys that you know: ${commandText('recover compare')} shows their revisions`;
   const findings = differences.map(({ a, b, how }) =>
     finding('states-differ', 'error', `${a.member.label} and ${b.member.label} ${how}`, { fix }),
   );
@@ -48,7 +48,7 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   const most = Math.max(...involved.map(countAgreeing));
   const right = involved.filter((survey) => countAgreeing(survey) === most);
   const isClear = most > 0 && right.every((a) => right.every((b) => !differs(a, b)));
-  const names = (surveys: readonly Survey[]): string => labels(surveys).join(' and ');
+  const names = (surveys: readonly Survey[]): string => showList(labels(surveys));
   if (!isClear) {
     const unclear = `${names(involved)} hold data that cannot come from the same entries: one is corrupt or from another history`;
     return { findings, unclear, outvoted: null };

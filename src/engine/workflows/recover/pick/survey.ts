@@ -71,6 +71,7 @@ export function surveyMember(
     appliedIndex: assessment.isStateLost ? null : report.appliedIndex,
     ...(report.heldTo && { heldTo: report.heldTo }),
     isStateLost: assessment.isStateLost,
+    revision: report.state?.revision ?? null,
     runs: report.log.termRuns,
     snapshot: snapshot && { term: snapshot.term, index: snapshot.index },
     // A real snapshot covers only committed entries. One of a single voter above the floor was made by a recovery.
@@ -352,6 +353,8 @@ export interface SurveyedMember {
   floor: LogIndex;
   /** Null if it has no readable state machine. */
   appliedIndex: LogIndex | null;
+  /** The revision of its state machine, if that has one. */
+  revision?: number | null;
   /** The last entry that the state machine and the log hold between them; set only if the log is damaged before it. */
   heldTo?: LogPosition;
   /** Set if its state has to be rebuilt from the log. Such a member loses a tie to one that still has its state. */

@@ -216,7 +216,20 @@ export interface MemberStatus {
   lastContactMs?: number | undefined;
   hasAmnesia: boolean;
   state: ProgressState;
-  version?: string | undefined;
+  version?:
+    | string
+    | undefined;
+  /** Set by a leader, if the member has refused one of its appends. */
+  lastRejection: AppendRejection | undefined;
+}
+
+export interface AppendRejection {
+  /** The entry that the append should have followed. */
+  index: number;
+  /** The term of the member's own entry there. Absent if its log ended earlier. */
+  conflictTerm?: number | undefined;
+  lastIndex: number;
+  ageMs: number;
 }
 
 export interface GetStatusResponse {
@@ -1891,6 +1904,7 @@ function createBaseMemberStatus(): MemberStatus {
     hasAmnesia: false,
     state: 0,
     version: undefined,
+    lastRejection: undefined,
   };
 }
 
@@ -1922,6 +1936,9 @@ export const MemberStatus: MessageFns<MemberStatus> = {
     }
     if (message.version !== undefined) {
       writer.uint32(74).string(message.version);
+    }
+    if (message.lastRejection !== undefined) {
+      AppendRejection.encode(message.lastRejection, writer.uint32(130).fork()).join();
     }
     return writer;
   },
@@ -2009,6 +2026,93 @@ export const MemberStatus: MessageFns<MemberStatus> = {
             }
 
             message.version = reader.string();
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.lastRejection = AppendRejection.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAppendRejection(): AppendRejection {
+  return { index: 0, conflictTerm: undefined, lastIndex: 0, ageMs: 0 };
+}
+
+export const AppendRejection: MessageFns<AppendRejection> = {
+  encode(message: AppendRejection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.conflictTerm !== undefined) {
+      writer.uint32(16).uint64(message.conflictTerm);
+    }
+    if (message.lastIndex !== 0) {
+      writer.uint32(24).uint64(message.lastIndex);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(32).uint64(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AppendRejection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAppendRejection();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.conflictTerm = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lastIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
             continue;
           }
         }
