@@ -32,7 +32,9 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
   const [newest] = usable;
   const areMixed = servers.length === 0 && usable.some((other) => newest && areStrangers(newest.report, other.report));
   // If members could be the source and contradict each other, the operator has to settle that first.
-  const isUndecided = member === undefined && (outcome.isMixed || outcome.ranking.order.some(isCandidate));
+  const isUndecided =
+    member === undefined &&
+    ((outcome.clusters.length > 1 && outcome.isMixed) || outcome.ranking.order.some(isCandidate));
   const chosen = areMixed || isUndecided || (member && newest && !isNewer(newest.report, member)) ? undefined : newest;
 
   const reasonFor = (backup: Backup): string => {
@@ -52,7 +54,11 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
     .sort((a, b) => Number(a.disqualified !== null) - Number(b.disqualified !== null))
     .map((row, at) => ({ ...row, rank: at + 1 }));
   if (chosen === undefined) {
-    const advice = areMixed ? ['These backups are of different clusters: name only those of one'] : report.advice;
+    const advice = areMixed
+      ? ['These backups are of different clusters: name only those of one']
+      : outcome.surveys.length > 0
+        ? report.advice
+        : [];
     return { ...report, ranking, backups: listed, advice };
   }
   const { nothingToRecover: _, ...rest } = report;
@@ -111,7 +117,9 @@ function isNewer(backup: SnapshotFileReport, survey: Survey): boolean {
     if (state.revision !== revisionAtEnd) return state.revision > revisionAtEnd;
   }
   const { last, floor } = survey.member;
-  return (index ?? 0) > Math.max(highestHeldIndex(survey), last.index) || ((term ?? 0) > last.term && (index ?? 0) > floor);
+  return (
+    (index ?? 0) > Math.max(highestHeldIndex(survey), last.index) || ((term ?? 0) > last.term && (index ?? 0) > floor)
+  );
 }
 
 function hasRevisions({ format }: SnapshotFileReport): boolean {
@@ -145,7 +153,9 @@ function lossOf({ label, report }: Backup, known: number, { seenRevision = 0 }: 
     return { ...base, verdict: 'unknown', proof: 'best-effort', statement, why, missing: null };
   }
   const why =
-    known > index ? `entry ${known} is known to be committed` : `revision ${seenRevision} was seen, and it ends at ${revision}`;
+    known > index
+      ? `entry ${known} is known to be committed`
+      : `revision ${seenRevision} was seen, and it ends at ${revision}`;
   const missing = { from: index + 1, to: known > index ? known : null };
   return { ...base, verdict: 'certain', proof: 'certain-loss', statement: `${holds}, but ${why}.`, why, missing };
 }
