@@ -35,16 +35,16 @@ export function writeEtcdMember(
 }
 
 /**
- * A snapshot file of `keys` keys with values of 32 bytes, as `etcdctl snapshot save` writes it.
+ * A snapshot file of `keys` keys, as `etcdctl snapshot save` writes it.
  * Every fourth key was written again after the compaction at half of the revisions, so that HashKV has rows to
  * leave out.
  */
-export function writeEtcdSnapshot(file: string, keys: number): { bytes: number; revision: number } {
+export function writeEtcdSnapshot(file: string, keys: number, valueBytes = 32): { bytes: number; revision: number } {
   const compacted = Math.floor(keys / 2);
   const revision = keys + Math.floor(keys / 4) + 1;
   writeBolt(file, [
     { name: 'cluster', items: [[Buffer.from('clusterVersion'), Buffer.from('3.5.0')]] },
-    { name: 'key', items: keyRows(keys, revision) },
+    { name: 'key', items: keyRows(keys, revision, Buffer.alloc(valueBytes, 'v')) },
     {
       name: 'meta',
       items: [
@@ -66,11 +66,11 @@ export function writeEtcdSnapshot(file: string, keys: number): { bytes: number; 
   return { bytes: bytes + 32, revision };
 }
 
-function* keyRows(keys: number, revision: number): Generator<[Uint8Array, Uint8Array]> {
+function* keyRows(keys: number, revision: number, value: Buffer): Generator<[Uint8Array, Uint8Array]> {
   for (let main = 2; main <= revision; main++) {
     const number = main - 2 < keys ? main - 2 : (main - 2 - keys) * 4;
     const isAgain = main - 2 >= keys;
-    yield [revisionKey(main), keyValue(`/bench/key-${String(number).padStart(10, '0')}`, main, isAgain ? 2 : 1)];
+    yield [revisionKey(main), keyValue(`/bench/key-${String(number).padStart(10, '0')}`, main, isAgain ? 2 : 1, value)];
   }
 }
 
@@ -82,11 +82,9 @@ function revisionKey(main: number): Buffer {
   return key;
 }
 
-const VALUE = Buffer.alloc(32, 'v');
-
 /** mvccpb.KeyValue: key, create and modification revision, version, value. */
-function keyValue(key: string, main: number, version: number): Buffer {
-  const bytes = Buffer.alloc(96);
+function keyValue(key: string, main: number, version: number, content: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(64 + content.length);
   let at = 0;
   const varint = (tag: number, value: number): void => {
     bytes[at++] = tag;
@@ -98,8 +96,8 @@ function keyValue(key: string, main: number, version: number): Buffer {
   varint(0x10, main);
   varint(0x18, main);
   varint(0x20, version);
-  varint(0x2a, VALUE.length);
-  at += VALUE.copy(bytes, at);
+  varint(0x2a, content.length);
+  at += content.copy(bytes, at);
   return bytes.subarray(0, at);
 }
 
