@@ -85,16 +85,18 @@ console.log(
   `${os.cpus().length} x ${os.cpus()[0]?.model}, Node ${process.version}, load ${os.loadavg()[0]?.toFixed(1)}`,
 );
 console.log('| restore | file | time | ratio | CPU time | ratio | peak memory |\n|---|---:|---:|---:|---:|---:|---:|');
-const reference = restoreEtcd(inputs.VALUE_BYTES, 1710);
 const identity = ['--id', crypto.randomUUID(), '--address', '127.0.0.1:8300'];
 const others = {
-  Consul: inputs.writeConsulSnapshot,
-  Nomad: inputs.writeNomadSnapshot,
   Vault: inputs.writeVaultSnapshot,
+  Nomad: inputs.writeNomadSnapshot,
+  Consul: inputs.writeConsulSnapshot,
   embedded: inputs.writeNativeSnapshot,
 };
 const isWanted = (name: string): boolean => new RegExp(values.only, 'i').test(name);
-for (const [name, write] of Object.entries(others))
-  if (isWanted(name)) restore(name, await write(path.join(place, name), bytes), identity, reference);
+const wanted = Object.entries(others).filter(([name]) => isWanted(name));
+if (isWanted('etcd') || wanted.length > 0) {
+  const reference = restoreEtcd(inputs.VALUE_BYTES, 1710);
+  for (const [name, write] of wanted) restore(name, await write(path.join(place, name), bytes), identity, reference);
+}
 // The most keys that fit into such a file, which is the worst case for memory.
 if (isWanted('small')) restoreEtcd(32, 129);

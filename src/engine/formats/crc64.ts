@@ -41,28 +41,21 @@ export class Crc64 {
 
   update(data: Uint8Array): this {
     const { low: tl, high: th } = (tables ??= buildTables());
-    let [l, h] = [this.low, this.high];
+    const words = new DataView(data.buffer, data.byteOffset, data.length);
+    let l = this.low | 0;
+    let h = this.high | 0;
     let i = 0;
     for (const n = data.length - 7; i < n; i += 8) {
-      const a =
-        l ^
-        ((data[i] as number) |
-          ((data[i + 1] as number) << 8) |
-          ((data[i + 2] as number) << 16) |
-          ((data[i + 3] as number) << 24));
-      const b =
-        h ^
-        ((data[i + 4] as number) |
-          ((data[i + 5] as number) << 8) |
-          ((data[i + 6] as number) << 16) |
-          ((data[i + 7] as number) << 24));
-      const [s7, s6, s5, s4] = [
-        1792 + (a & 0xff),
-        1536 + ((a >>> 8) & 0xff),
-        1280 + ((a >>> 16) & 0xff),
-        1024 + (a >>> 24),
-      ];
-      const [s3, s2, s1, s0] = [768 + (b & 0xff), 512 + ((b >>> 8) & 0xff), 256 + ((b >>> 16) & 0xff), b >>> 24];
+      const a = l ^ words.getInt32(i, true);
+      const b = h ^ words.getInt32(i + 4, true);
+      const s7 = 1792 + (a & 0xff);
+      const s6 = 1536 + ((a >>> 8) & 0xff);
+      const s5 = 1280 + ((a >>> 16) & 0xff);
+      const s4 = 1024 + (a >>> 24);
+      const s3 = 768 + (b & 0xff);
+      const s2 = 512 + ((b >>> 8) & 0xff);
+      const s1 = 256 + ((b >>> 16) & 0xff);
+      const s0 = b >>> 24;
       l =
         (tl[s7] as number) ^
         (tl[s6] as number) ^

@@ -6,6 +6,9 @@ import type { FileSource } from '../../system/file-source.ts';
 import { TruncatedArchiveError } from './entry.ts';
 
 const CHUNK_BYTES = 64 * 1024;
+/** Each chunk is a trip to the thread pool, so a large file takes larger ones. Errors are then located less exactly. */
+const LARGE_CHUNK_BYTES = 1 << 20;
+const LARGE_FILE_BYTES = 16 << 20;
 /** Up to this size, a high ratio only means that the state is repetitive. No larger snapshot shrinks 200 to 1. */
 const BOMB_FREE_BYTES = 256 << 20;
 const BOMB_RATIO = 200;
@@ -25,7 +28,7 @@ export interface PlainStream {
  * follows the stream. A data directory has large files of zeros, and some versions of tar pad their output.
  */
 export function readGzip(source: FileSource, checkSize?: (plainBytes: number) => void): PlainStream {
-  const gunzip = zlib.createGunzip({ chunkSize: CHUNK_BYTES });
+  const gunzip = zlib.createGunzip({ chunkSize: chunkBytes(source) });
   return { chunks: decompress(source, gunzip, 0, source.size, checkSize), position: () => gunzip.bytesWritten };
 }
 
@@ -36,7 +39,7 @@ export function readDeflated(
   to: number,
   checkSize?: (plainBytes: number) => void,
 ): AsyncGenerator<Buffer> {
-  return decompress(source, zlib.createInflateRaw({ chunkSize: CHUNK_BYTES }), from, to, checkSize);
+  return decompress(source, zlib.createInflateRaw({ chunkSize: chunkBytes(source) }), from, to, checkSize);
 }
 
 /** Reads bytes that are not compressed through the same interface. */
@@ -61,7 +64,7 @@ async function* decompress(
 ): AsyncGenerator<Buffer> {
   let plainBytes = 0;
   try {
-    pipeline(Readable.from(copiedChunks(source, from, to)), stream, () => {});
+    pipeline(Readable.from(ownChunks(source, from, to), { highWaterMark: 2 }), stream, () => {});
     for await (const chunk of stream as AsyncIterable<Buffer>) {
       plainBytes += chunk.length;
       if (checkSize === undefined) refuseBomb(source, plainBytes, stream.bytesWritten);
@@ -77,9 +80,18 @@ async function* decompress(
     throw new CorruptDataError(source.name, end, `${to - end} bytes follow the end of the gzip stream`);
 }
 
-/** `FileSource` reuses its buffer, but a stream keeps the chunks that it is given. */
-function* copiedChunks(source: FileSource, from: number, to: number): Generator<Buffer> {
-  for (const chunk of source.chunks(from, to, CHUNK_BYTES)) yield Buffer.from(chunk);
+function chunkBytes({ size }: FileSource): number {
+  return size < LARGE_FILE_BYTES ? CHUNK_BYTES : LARGE_CHUNK_BYTES;
+}
+
+/** `FileSource.chunks` reuses its buffer, but a stream keeps the chunks that it is given. */
+function* ownChunks(source: FileSource, from: number, to: number): Generator<Buffer> {
+  for (let at = from; at < to;) {
+    const chunk = source.read(at, Math.min(chunkBytes(source), to - at));
+    if (chunk.length === 0) return;
+    at += chunk.length;
+    yield chunk;
+  }
 }
 
 /** @throws {CorruptDataError} If the compression ratio is higher than that of any real snapshot. */

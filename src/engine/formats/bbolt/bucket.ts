@@ -45,6 +45,12 @@ export class BoltBucket {
     private readonly root: TreeRoot,
   ) {}
 
+  /** Whether both trees begin at the same page id, or are the same inline page. */
+  hasSameRoot({ root }: BoltBucket): boolean {
+    const own = this.root;
+    return typeof own === 'number' || typeof root === 'number' ? own === root : own.bytes.equals(root.bytes);
+  }
+
   /**
    * Yields the items in key order, without sub-buckets.
    * @throws {CorruptDataError} At the first damaged page or element, unless `walk.onDamage` is set.

@@ -60,7 +60,7 @@ export function writeFreshBolt(
 
 /**
  * Like `writeFreshBolt` without a freelist, with one further bucket whose items arrive asynchronously.
- * @param streamed `fill` calls `put` in the order of the keys, and may reuse the bytes afterwards.
+ * @param streamed `fill` calls `put` in the order of the keys, and must not change the bytes afterwards.
  * @throws {RangeError} Like `writeFreshBolt`.
  */
 export async function streamFreshBolt(
@@ -74,9 +74,8 @@ export async function streamFreshBolt(
     const tree = new TreeWriter(writer);
     let before: Uint8Array | null = null;
     await streamed.fill((key, value) => {
-      const row = copyRow(toRow(key, value, before));
-      tree.add(0, row);
-      before = row.key;
+      tree.add(0, toRow(key, value, before));
+      before = key;
     });
     const header = Buffer.alloc(BUCKET_HEADER_BYTES);
     header.writeBigUInt64LE(BigInt(tree.finish()), 0);

@@ -6,6 +6,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 /** bbolt stores a bucket inline while it fits in a quarter of a page (bbolt 1.4.3 bucket.go `inlineable`). */
 export const INLINE_SHARE = 4;
 const NO_FREELIST = 2n ** 64n - 1n;
+const NO_VALUE = new Uint8Array(0);
 const WRITE_BYTES = 1 << 20;
 
 /**
@@ -29,19 +30,29 @@ export function rowBytes({ key, value }: PageRow): number {
  * values in the order of the elements. The result is not padded.
  */
 export function pageImage(id: number, flags: number, rows: readonly PageRow[]): Buffer {
-  const dataStart = PAGE_HEADER_BYTES + rows.length * ELEMENT_BYTES;
-  const image = Buffer.alloc(rows.reduce((sum, { key, value }) => sum + key.length + value.length, dataStart));
-  image.writeBigUInt64LE(BigInt(id), 0);
-  image.writeUInt16LE(flags, 8);
-  image.writeUInt16LE(rows.length, 10);
-  let at = dataStart;
-  for (const [i, row] of rows.entries()) {
-    writeElement(image, PAGE_HEADER_BYTES + i * ELEMENT_BYTES, at, row, flags);
+  const image = Buffer.alloc(imageBytes(rows));
+  layOutPage(image, 0, id, flags, rows);
+  return image;
+}
+
+function imageBytes(rows: readonly PageRow[]): number {
+  return rows.reduce((sum, row) => sum + rowBytes(row), PAGE_HEADER_BYTES);
+}
+
+/** Writes a page into zeroed bytes of `image` that begin at `start`. */
+function layOutPage(image: Buffer, start: number, id: number, flags: number, rows: readonly PageRow[]): void {
+  image.writeUIntLE(id, start, 6);
+  image.writeUInt16LE(flags, start + 8);
+  image.writeUInt16LE(rows.length, start + 10);
+  let element = start + PAGE_HEADER_BYTES;
+  let at = element + rows.length * ELEMENT_BYTES;
+  for (const row of rows) {
+    writeElement(image, element, at, row, flags);
+    element += ELEMENT_BYTES;
     image.set(row.key, at);
     image.set(row.value, at + row.key.length);
     at += row.key.length + row.value.length;
   }
-  return image;
 }
 
 /** Writes one element at `at`, for a key that is stored at `keyAt`. Positions are relative to the element. */
@@ -68,7 +79,8 @@ function writeElement(
 export class PageWriter {
   /** The id of the next page, which at the end is the high-water mark. */
   nextPage = 2;
-  private readonly pending: Buffer[] = [];
+  /** Holds the pages that are not written yet, and zeros after them. */
+  private pending = Buffer.alloc(0);
   private written: number;
 
   constructor(
@@ -81,10 +93,14 @@ export class PageWriter {
   /** Appends a page with the overflow it needs; returns its id. */
   write(flags: number, rows: readonly PageRow[]): number {
     const id = this.nextPage;
-    const bytes = padToPages(pageImage(id, flags, rows), this.pageSize);
-    this.pending.push(bytes);
-    this.nextPage += bytes.length / this.pageSize;
-    if (this.nextPage * this.pageSize - this.written >= WRITE_BYTES) this.flush();
+    const pages = Math.ceil(imageBytes(rows) / this.pageSize);
+    const bytes = pages * this.pageSize;
+    if (id * this.pageSize - this.written + bytes > this.pending.length) this.flush();
+    if (bytes > this.pending.length) this.pending = Buffer.alloc(Math.max(bytes, WRITE_BYTES));
+    const start = id * this.pageSize - this.written;
+    layOutPage(this.pending, start, id, flags, rows);
+    this.pending.writeUInt32LE(pages - 1, start + 12);
+    this.nextPage += pages;
     return id;
   }
 
@@ -103,9 +119,10 @@ export class PageWriter {
   }
 
   private flush(): void {
-    const bytes = Buffer.concat(this.pending.splice(0));
+    const bytes = this.pending.subarray(0, this.nextPage * this.pageSize - this.written);
     REAL_FILES.write(this.fd, bytes, this.written);
     this.written += bytes.length;
+    bytes.fill(0);
   }
 }
 
@@ -178,8 +195,7 @@ export class TreeWriter {
     level.rows = [];
     level.bytes = PAGE_HEADER_BYTES;
     level.pages += 1;
-    if (first)
-      this.add(depth + 1, { key: Buffer.from(first.key), value: Buffer.alloc(0), child: page, isBucket: false });
+    if (first) this.add(depth + 1, { key: Buffer.from(first.key), value: NO_VALUE, child: page, isBucket: false });
     return page;
   }
 }

@@ -5,6 +5,7 @@ import path from 'node:path';
 import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { varintField } from '../../../formats/protobuf-writer.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -92,7 +93,7 @@ export function etcdRecipe(
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
     },
     build: (directory) => buildEtcd(from, snapshot, identity, directory),
-    check: (directory, restored) => checkRestored(directory, snapshot, restored, revision),
+    check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
 }
 
@@ -208,14 +209,15 @@ async function buildEtcd(
   return { member, clusterId, position };
 }
 
-/** Reads the directory back as etcd would. @throws {CheckFailedError} If it differs from what was intended. */
+/** Reads the directory back. The keys were verified in the image, so here their pages are only compared with it. */
 function checkRestored(
   directory: string,
+  image: string,
   report: SnapshotFileReport,
   restored: RestoredEtcd,
   bumpedTo: number | null,
 ): CheckLine[] {
-  const { report: member, findings } = etcdReader.read(directory, { depth: 'full' });
+  const { report: member, findings } = etcdReader.read(directory, { depth: 'log' });
   // An alarm is part of the state, and stays raised until it is disarmed.
   const alarm = findings.find(({ rule }) => rule === 'alarm-corrupt');
   const wrong = findings.filter((finding) => finding.severity === 'error' && finding.rule !== alarm?.rule);
@@ -225,7 +227,8 @@ function checkRestored(
   const hasNewIds = memberId === restored.member.id && clusterId === restored.clusterId;
   const isAlone = voters?.length === 1 && voters[0] === restored.member.id;
   const isAtSnapshot = lastEntry.index === restored.position.index && lastEntry.term === restored.position.term;
-  const hasSameState = state?.hash === report.state?.hash && state?.revision === report.state?.revision;
+  const hasSameKeys = holdsKeysOf(image, path.join(directory, 'member', 'snap', 'db'), bumpedTo !== null);
+  const hasSameState = hasSameKeys && state?.revision === report.state?.revision;
   const revision = `revision ${state?.revision ?? 'unknown'}`;
   const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
   return [
@@ -234,9 +237,36 @@ function checkRestored(
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
     checkLine('position', isAtSnapshot, `at entry ${lastEntry.term}/${lastEntry.index}`),
     bumpedTo === null
-      ? checkLine('state', hasSameState, `state hash ${state?.hash ?? 'unknown'} at ${revision}, as in the snapshot`)
-      : checkLine('revision', state?.revision === bumpedTo, `${revision}, raised from ${report.state?.revision}`),
+      ? checkLine(
+          'state',
+          hasSameState,
+          `state hash ${report.state?.hash ?? 'unknown'} at ${revision}, as in the snapshot`,
+        )
+      : checkLine(
+          'revision',
+          hasSameKeys && state?.revision === bumpedTo,
+          `${revision}, raised from ${report.state?.revision}`,
+        ),
   ];
+}
+
+/**
+ * Whether the copy has every page of the image, and the same tree of keys. Edits only add pages, but a raised revision
+ * adds a row to that tree, whose structure is then checked instead.
+ */
+function holdsKeysOf(image: string, copy: string, isBumped: boolean): boolean {
+  using original = FileSource.open(image);
+  using copied = FileSource.open(copy);
+  const [before, after] = [BoltFile.open(original), BoltFile.open(copied)];
+  const [from, to] = [2 * before.pageSize, before.highWater * before.pageSize];
+  const others = copied.chunks(from, to);
+  for (const chunk of original.chunks(from, to)) {
+    const other = others.next();
+    if (other.done === true || !chunk.equals(other.value)) return false;
+  }
+  if (isBumped) return after.checkPages().length === 0;
+  const [keys, copiedKeys] = [before.bucket('key'), after.bucket('key')];
+  return keys !== null && copiedKeys !== null && keys.hasSameRoot(copiedKeys);
 }
 
 const ALARM_TYPES: Readonly<Record<string, number>> = { NONE: 0, NOSPACE: 1, CORRUPT: 2 };

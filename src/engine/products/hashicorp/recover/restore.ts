@@ -42,7 +42,7 @@ interface Job {
   readonly now: Date;
   /** The directory for the server's files, relative to the restored one. */
   readonly below: string;
-  /** Passes the content of the snapshot's state.bin to `write`. */
+  /** Passes the content of the snapshot's state.bin to `write`, in chunks that are not reused. */
   readonly readState: (write: (chunk: Buffer) => void) => Promise<void>;
 }
 
@@ -116,7 +116,8 @@ function restoredServer(product: HashicorpKind, { id, addresses, server }: Resto
   if (product !== 'vault' && !isUuid(id)) throw new UsageError(`${refusal}: it is not a UUID`, hint);
   if (!/^[\x21-\x7e]{1,256}$/.test(id))
     throw new UsageError(`the id ${JSON.stringify(id)} must be 1 to 256 printable characters without spaces`, hint);
-  const problem = addressProblem(address);
+  const isWildcard = /^(?:0\.0\.0\.0|\[::\]):/.test(address);
+  const problem = addressProblem(address) ?? (isWildcard ? 'other servers cannot reach a wildcard address' : null);
   if (problem !== null) throw new UsageError(`the address ${JSON.stringify(address)} cannot be used: ${problem}`, hint);
   return { suffrage: 0, id: product === 'vault' ? id : id.toLowerCase(), address };
 }
@@ -137,10 +138,11 @@ function soleAddress(product: HashicorpKind, server: TargetServer | undefined): 
 async function readState(from: string, write: (chunk: Buffer) => void, progress: Progress | undefined): Promise<void> {
   const isArchive = !isDirectory(from);
   using source = FileSource.open(isArchive ? from : path.join(from, 'state.bin'), path.basename(from));
-  const { chunks, position } = isArchive && source.read(0, 1)[0] === 0x1f ? readGzip(source) : readUncompressed(source);
+  const isPacked = isArchive && source.read(0, 1)[0] === 0x1f;
+  const { chunks, position } = isPacked ? readGzip(source) : readUncompressed(source);
   const state = {
     write(chunk: Buffer): void {
-      write(chunk);
+      write(isPacked ? chunk : Buffer.from(chunk));
       progress?.(position(), source.size, source.name);
     },
     end(): void {},

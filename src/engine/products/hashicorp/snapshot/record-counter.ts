@@ -37,7 +37,9 @@ export class RecordCounter implements PartCounter {
     this.skipper.begin();
   }
 
-  write(chunk: Uint8Array): void {
+  write(bytes: Uint8Array): void {
+    // A part of a plain array is made several times faster than a part of a Buffer.
+    const chunk = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     let at = 0;
     while (at < chunk.length && this.problem === null) {
       if (this.phase === 'type') {
@@ -95,13 +97,14 @@ export class RecordCounter implements PartCounter {
   private keepBody(bytes: Uint8Array): void {
     const total = this.offset - this.recordStart;
     if (total > MAX_TRIAL_BYTES) this.body = [];
-    else this.body.push(Uint8Array.from(bytes));
+    // The last piece is used before the chunk can change.
+    else this.body.push(this.skipper.done ? bytes : bytes.slice());
   }
 
   private tryRecord(trial: RecordTrial, bytes: number): void {
     const name = recordTypeName(this.product, this.type);
     if (bytes > MAX_TRIAL_BYTES) trial.tooLarge(name, bytes);
-    else trial.record(name, Buffer.concat(this.body));
+    else trial.record(name, this.body.length === 1 ? (this.body[0] as Uint8Array) : Buffer.concat(this.body));
   }
 
   private keepHeader(bytes: Uint8Array): void {
@@ -220,7 +223,9 @@ class MsgpackSkipper {
   }
 
   private expect(measures: MsgpackSkipper['measures'], lengthBytes: number): void {
-    [this.measures, this.lengthBytes, this.length] = [measures, lengthBytes, 0];
+    this.measures = measures;
+    this.lengthBytes = lengthBytes;
+    this.length = 0;
   }
 
   private applyLength(): void {

@@ -1,4 +1,4 @@
-import { decode } from '@msgpack/msgpack';
+import { Decoder } from '@msgpack/msgpack';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
 import type { RecordSink } from '../../../disk/snapshots/reader.ts';
 import { type TrialResult, type StateContent, countRecords } from './part-counter.ts';
@@ -13,19 +13,26 @@ export class RecordTrial {
   private highest = 0n;
   private problem: string | null = null;
 
-  constructor(private readonly records?: RecordSink) {}
+  private readonly decoder: Decoder;
 
+  constructor(private readonly records?: RecordSink) {
+    // These servers store binary values as strings. Only the name of a record needs any of them as text.
+    this.decoder = new Decoder({
+      useBigInt64: true,
+      maxStrLength: MAX_TRIAL_BYTES,
+      maxBinLength: MAX_TRIAL_BYTES,
+      keyDecoder: anyKey,
+      rawStrings: records === undefined,
+    });
+  }
+
+  /** `body` is valid only during the call. */
   record(name: string, body: Uint8Array): void {
     if (this.problem !== null) return;
     try {
-      const value = decode(body, {
-        useBigInt64: true,
-        maxStrLength: body.length,
-        maxBinLength: body.length,
-        keyDecoder: anyKey,
-      });
+      const value = this.decoder.decode(body);
       this.count++;
-      this.records?.put(name, recordName(name, value), body);
+      this.records?.put(name, recordName(name, value), Buffer.from(body));
       const index = (value as { ModifyIndex?: unknown } | null)?.ModifyIndex;
       const isIndex = typeof index === 'bigint' || (typeof index === 'number' && Number.isSafeInteger(index));
       if (isIndex && index > this.highest) this.highest = BigInt(index);
@@ -61,7 +68,7 @@ export class JsonTrial {
   write(chunk: Uint8Array): void {
     this.bytes += chunk.length;
     if (this.bytes > MAX_TRIAL_BYTES) this.held = [];
-    else this.held.push(Uint8Array.from(chunk));
+    else this.held.push(Buffer.from(chunk));
   }
 
   end(content: StateContent): TrialResult {

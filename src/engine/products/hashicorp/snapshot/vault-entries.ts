@@ -8,8 +8,8 @@ import { SealSettings } from './vault-seal.ts';
 const KEY_TAG = 0x0a;
 const EMPTY = Buffer.alloc(0);
 
-/** Receives an entry. The bytes are valid only during the call. */
-export type EntryListener = (key: Buffer, value: Buffer, whole: Buffer) => void;
+/** Receives an entry. Its bytes are a part of the chunk, unless it spans several. */
+export type EntryListener = (key: Uint8Array, value: Uint8Array, whole: Uint8Array) => void;
 
 /**
  * Splits Vault's state.bin into its entries (vault physical/raft/snapshot.go, types.proto): a uvarint length and a
@@ -28,7 +28,8 @@ export class StorageEntryReader {
   constructor(private readonly listener: EntryListener) {}
 
   write(bytes: Uint8Array): void {
-    const chunk = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    // A part of a plain array is made several times faster than a part of a Buffer.
+    const chunk = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     let at = 0;
     while (at < chunk.length && this.problem === null) {
       if (this.remaining === 0) {
@@ -50,13 +51,13 @@ export class StorageEntryReader {
     if (this.problem === null && (this.remaining > 0 || this.lengthBytes > 0)) this.refuse('ends inside an entry');
   }
 
-  private takeEntry(entry: Buffer): void {
-    let key: Buffer = EMPTY;
-    let value: Buffer = EMPTY;
+  private takeEntry(entry: Uint8Array): void {
+    let key: Uint8Array = EMPTY;
+    let value: Uint8Array = EMPTY;
     try {
       for (const reader = new ProtobufReader(entry); reader.next();) {
-        if (reader.field === 1) key = reader.bytes as Buffer;
-        if (reader.field === 2) value = reader.bytes as Buffer;
+        if (reader.field === 1) key = reader.bytes;
+        if (reader.field === 2) value = reader.bytes;
       }
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
@@ -67,11 +68,13 @@ export class StorageEntryReader {
   }
 
   private takeLength(byte: number): void {
-    this.length += (byte & 0x7f) * 2 ** (7 * this.lengthBytes++);
-    if (!(this.length <= MAX_TRIAL_BYTES)) return this.refuse(`names an entry of more than ${MAX_TRIAL_BYTES} bytes`);
+    this.length += (byte & 0x7f) << (7 * this.lengthBytes++);
+    if (this.lengthBytes > 4 || this.length > MAX_TRIAL_BYTES)
+      return this.refuse(`names an entry of more than ${MAX_TRIAL_BYTES} bytes`);
     if (byte >= 0x80) return;
     if (this.length === 0) return this.refuse('holds an empty entry');
-    [this.remaining, this.length, this.lengthBytes] = [this.length, 0, 0];
+    this.remaining = this.length;
+    this.length = this.lengthBytes = 0;
   }
 
   private refuse(message: string): void {
@@ -87,7 +90,7 @@ export class StorageEntryCounter implements PartCounter {
   constructor(records?: RecordSink) {
     this.reader = new StorageEntryReader((key, value, whole) => {
       this.seal.read(key, value);
-      records?.put('StorageEntry', key.toString('utf8'), Buffer.from(whole));
+      records?.put('StorageEntry', Buffer.from(key).toString('utf8'), Buffer.from(whole));
     });
   }
 

@@ -16,9 +16,9 @@ export class SealSettings {
   private seal: Settings | null = null;
   private recovery: Settings | null = null;
 
-  read(key: Buffer, value: Buffer): void {
-    if (key.length === SEAL.length && key.equals(SEAL)) this.seal = parseSettings(value);
-    if (key.length === RECOVERY.length && key.equals(RECOVERY)) this.recovery = parseSettings(value);
+  read(key: Uint8Array, value: Uint8Array): void {
+    if (key.length === SEAL.length && SEAL.equals(key)) this.seal = parseSettings(value);
+    if (key.length === RECOVERY.length && RECOVERY.equals(key)) this.recovery = parseSettings(value);
   }
 
   needs(): SnapshotNeed[] {
@@ -38,8 +38,8 @@ export class SealSettings {
   }
 }
 
-function parseSettings(value: Buffer): Settings | null {
-  const stored = value.length > MAX_SETTINGS_BYTES ? null : tryParseJson(value.toString('utf8'));
+function parseSettings(value: Uint8Array): Settings | null {
+  const stored = value.length > MAX_SETTINGS_BYTES ? null : tryParseJson(Buffer.from(value).toString('utf8'));
   if (!isRecord(stored)) return null;
   const { type, secret_shares: shares, secret_threshold: threshold } = stored;
   if (typeof shares !== 'number' || typeof threshold !== 'number') return null;

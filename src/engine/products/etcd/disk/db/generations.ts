@@ -17,7 +17,7 @@ const AFTER_OR_AT = 2;
 
 /**
  * Follows every user key through etcd's generations (mvcc/key_index.go) to find the live keys, and the old revisions
- * that a compaction at `at` would keep. It needs at most 46 bytes per distinct key and one bit per compacted revision.
+ * that a compaction at `at` would keep. It needs at most 28 bytes per distinct key and one bit per compacted revision.
  */
 export class Generations {
   private readonly index = new KeyIndex((before, note, ordinal) => this.next(before, note, ordinal));
@@ -98,12 +98,15 @@ function isLive(state: number): boolean {
 const LANES = 4; // three hash words and the state
 const PARTS = 256;
 const PART_BITS = 8;
+/** The number of values that the first hash word can have within one part. */
+const PART_HASHES = 1 << (32 - PART_BITS);
 /** The number of look-ups that are collected for one part before they are made. */
 const HELD = 1024;
-const FIRST_BITS = 6;
-const MAX_FILL = 0.7;
-/** 2^19 slots in each of 256 parts: some 94 million distinct keys, in 2 GiB. */
-const MAX_BITS = 19;
+const FIRST_SLOTS = 64;
+const MAX_FILL = 0.8;
+const GROWTH = 1.4;
+/** In each of 256 parts: some 100 million distinct keys, in 2 GiB. */
+const MAX_SLOTS = 2 ** 19;
 /** The lowest bits of the third hash word hold the note. */
 const NOTE_MASK = 3;
 
@@ -116,16 +119,16 @@ export type NextState = (before: number, note: number, word: number) => number;
 /**
  * Keeps one u32 of state for each distinct user key, without keeping the keys. They are hashed to 94 bits with a random
  * seed, so a collision among 50 million keys has a chance below 10^-12 and cannot be prepared. A slot has 16 bytes and
- * the table is 35 to 70 % full, which makes 23 to 46 bytes per key. The index is split into parts that fit a
+ * the table is 57 to 80 % full, which makes 20 to 28 bytes per key. The index is split into parts that fit a
  * processor's cache, and look-ups are batched per part, because a look-up in a huge table costs more than all other
  * work on a key. The updates of each key stay in order.
  */
 export class KeyIndex {
   isFull = false;
   private readonly parts = Array.from({ length: PARTS }, () => ({
-    bits: FIRST_BITS,
+    slots: FIRST_SLOTS,
     size: 0,
-    table: new Uint32Array(LANES << FIRST_BITS),
+    table: new Uint32Array(LANES * FIRST_SLOTS),
   }));
   private readonly held = new Uint32Array(PARTS * HELD * LANES);
   private readonly counts = new Uint32Array(PARTS);
@@ -183,16 +186,16 @@ export class KeyIndex {
     const part = this.parts[number];
     const count = this.counts[number] as number;
     if (part === undefined || this.isFull) return;
-    while (part.size + count > 2 ** part.bits * MAX_FILL) {
-      if (part.bits === MAX_BITS) {
+    while (part.size + count > part.slots * MAX_FILL) {
+      if (part.slots === MAX_SLOTS) {
         this.isFull = true;
         return;
       }
-      part.bits += 1;
-      part.table = grown(part.table, part.bits);
+      part.slots = Math.min(MAX_SLOTS, Math.ceil(part.slots * GROWTH));
+      part.table = grown(part.table, part.slots);
     }
     const { held, next } = this;
-    const { table, bits } = part;
+    const { table, slots } = part;
     const from = number * HELD * LANES;
     let size = part.size;
     for (let record = from; record < from + count * LANES; record += LANES) {
@@ -200,7 +203,7 @@ export class KeyIndex {
       const b = held[record + 1] as number;
       const noted = held[record + 2] as number;
       const c = (noted & ~NOTE_MASK) >>> 0;
-      let at = slotIndex(a, bits) * LANES;
+      let at = slotIndex(a, slots) * LANES;
       while (table[at] !== 0 && (table[at] !== a || table[at + 1] !== b || table[at + 2] !== c))
         at = at + LANES === table.length ? 0 : at + LANES;
       if (table[at] === 0) {
@@ -216,17 +219,17 @@ export class KeyIndex {
   }
 }
 
-/** Uses the bits after those that chose the part, so a table of twice the size keeps its keys in the same order. */
-function slotIndex(a: number, bits: number): number {
-  return (a << PART_BITS) >>> (32 - bits);
+/** Uses the bits after those that chose the part, so a larger table keeps its keys in the same order. */
+function slotIndex(a: number, slots: number): number {
+  return (((a & (PART_HASHES - 1)) * slots) / PART_HASHES) | 0;
 }
 
-function grown(old: Uint32Array, bits: number): Uint32Array<ArrayBuffer> {
-  const table = new Uint32Array(LANES * 2 ** bits);
+function grown(old: Uint32Array, slots: number): Uint32Array<ArrayBuffer> {
+  const table = new Uint32Array(LANES * slots);
   for (let from = 0; from < old.length; from += LANES) {
     const a = old[from] as number;
     if (a === 0) continue;
-    let at = slotIndex(a, bits) * LANES;
+    let at = slotIndex(a, slots) * LANES;
     while (table[at] !== 0) at = at + LANES === table.length ? 0 : at + LANES;
     for (let lane = 0; lane < LANES; lane++) table[at + lane] = old[from + lane] as number;
   }
