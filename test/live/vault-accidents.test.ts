@@ -183,7 +183,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     assert.equal(await servesEverySecret(recover(directory, '--override', 'certain-loss')), true);
   });
 
-  it('advises a restore when the log is incomplete; the restore works, and its result is sound', async () => {
+  it('finds the result of a restore by Vault itself sound, and advises a backup if it loses vault.db', async () => {
     const own = [token, unsealKey] as const;
     fs.mkdirSync(at('restored'));
     await withServer(at('restored'), async () => {
@@ -200,6 +200,6 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     fs.rmSync(path.join(directory, 'vault.db'));
     const { source, advice } = pickOf(directory);
     assert.equal(source, null);
-    assert.match(advice.join('\n'), /vault operator raft snapshot restore -force/);
+    assert.match(advice.join('\n'), /raft-inspector snapshot restore .* --into /);
   });
 });

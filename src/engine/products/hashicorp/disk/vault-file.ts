@@ -1,6 +1,7 @@
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { InspectorError, UnreadableError } from '../../../errors.ts';
+import { commandText } from '../../../model/command.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { StateReport } from '../../../model/member-report.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
@@ -20,8 +21,8 @@ import { decodeVaultState } from './vault-state.ts';
 
 const LISTED_PROBLEMS = 5;
 const FROM_ELSEWHERE =
-  'Recover from another member. If there is none, restore a backup: keep this directory, initialize a new Vault in an ' +
-  'empty one, and run vault operator raft snapshot restore -force <file>';
+  'Recover from another member. If there is none, restore a backup: keep this directory, and run ' +
+  commandText('snapshot restore', ['<file>'], { into: '<new directory>', id: '<node_id>', address: '<host:8201>' });
 const FROM_THE_LOG =
   'Do not start Vault on it. If the other members are intact, replace this one; otherwise recover plan rebuilds ' +
   'vault.db from the log';

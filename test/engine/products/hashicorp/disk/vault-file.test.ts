@@ -90,7 +90,7 @@ describe('vault.db is checked (made disks)', () => {
       const { code, envelope } = runJson(['recover', 'plan', directory], { cwd: root });
       assert.equal(code, 9);
       assert.match(envelope.error?.message ?? '', /vault\.db .* no longer holds entries 1\.\.89/);
-      assert.match(envelope.error?.hint ?? '', /vault operator raft snapshot restore/);
+      assert.match(envelope.error?.hint ?? '', /raft-inspector snapshot restore .* --into /);
     });
   }
 
