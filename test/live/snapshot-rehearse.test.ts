@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
@@ -14,7 +14,7 @@ import { etcdctl, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
 import { hashicorpBinary, type HashicorpProduct } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
-import { skipWithout } from '../helpers/skip-without.ts';
+import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 
@@ -24,8 +24,13 @@ const results = (checks: readonly CheckLine[]) => Object.fromEntries(checks.map(
 const detailOf = (checks: readonly CheckLine[], name: string): string =>
   checks.find((check) => check.name === name)?.detail ?? '';
 
-function json<T>(words: readonly string[], env: Record<string, string> = {}) {
-  const { envelope } = runJson<T>(words, { cwd: root, env: { HOME: root, VAULT_TOKEN: '', ...env }, members: 'own' });
+function json<T>(words: readonly string[], env: Record<string, string> = {}, user: { uid?: number } = {}) {
+  const { envelope } = runJson<T>(words, {
+    cwd: root,
+    env: { HOME: root, VAULT_TOKEN: '', ...env },
+    members: 'own',
+    ...user,
+  });
   return { ...envelope, code: envelope.exit.code, shown: JSON.stringify(envelope, null, 1) };
 }
 
@@ -87,6 +92,9 @@ describe('live: snapshot rehearse of etcd', function () {
     assert.match(fs.readFileSync(inRoot('report.html'), 'utf8'), /3 keys, as in the snapshot/);
     const [again = ''] = due('--max-age', '1ms').next;
     assert.equal(json(again.split(' ').slice(1), { ETCDCTL_USER: 'root:swordfish' }).code, 0);
+
+    fs.writeFileSync(inRoot('empty.db'), '');
+    assert.deepEqual([rehearse(['empty.db']).code, due().code], [3, 10], 'a backup that fails is due at once');
   });
 
   it('does not pass when a login, the program or the checksum is missing, and fails a damaged file', () => {
@@ -290,6 +298,24 @@ describe('live: rehearsals of Vault', function () {
     // This process was blocked while the command ran, so a connection would be accepted only now.
     await new Promise((resolve) => setTimeout(resolve, 100));
     assert.deepEqual([fs.readFileSync(inRoot('logs/audit.log')), connections], [audited, before]);
+  });
+
+  it('needs no privileges, and proves only the keys without a token', function () {
+    const uid = 65_534;
+    if (process.getuid?.() !== 0) return skipSaying(this, 'only root can run the tool as another user');
+    if (
+      spawnSync('unshare', ['--user', '--map-root-user', '--net', 'test', '-r', BIN], { uid, gid: uid, cwd: '/' })
+        .status !== 0
+    )
+      return skipSaying(this, 'other users cannot make a namespace here, or cannot read the tool');
+    fs.chmodSync(root, 0o755);
+    fs.mkdirSync(inRoot('other'));
+    fs.chownSync(inRoot('other'), uid, uid);
+    const words = ['snapshot', 'rehearse', 'night.snap', '--scratch', 'other', '--history', 'other/history'];
+    const { code, data, shown } = json<SnapshotRehearseData>([...words, ...binary, ...unseal(key)], {}, { uid });
+    assert.equal(code, 11, shown);
+    assert.deepEqual(results(data.checks), { state: true, seal: true, read: null, write: null });
+    assert.deepEqual([data.isolation?.kind, fs.readdirSync(inRoot('other'))], ['namespace', ['history']]);
   });
 
   it('fails with the keys of another Vault', () => {

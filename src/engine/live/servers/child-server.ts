@@ -201,7 +201,7 @@ export async function withScratch<T>(
     const problem = `cannot create a directory in ${parent} (${(cause as NodeJS.ErrnoException).code})`;
     throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
   }
-  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  const remove = (): void => removeScratch(directory);
   const onExit = (): void => {
     // A server that still ran would create its files again.
     killRunning();
@@ -218,6 +218,23 @@ export async function withScratch<T>(
   } finally {
     process.off('exit', onExit);
     for (const signal of ENDING_SIGNALS) process.off(signal, onSignal);
+    remove();
+  }
+}
+
+/** Vault creates the directory of an audit log with the mode of the file, and its owner may then not enter it. */
+function removeScratch(directory: string): void {
+  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  const open = (below: string): void => {
+    fs.chmodSync(below, 0o700);
+    for (const entry of fs.readdirSync(below, { withFileTypes: true }))
+      if (entry.isDirectory()) open(path.join(below, entry.name));
+  };
+  try {
+    remove();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error;
+    open(directory);
     remove();
   }
 }

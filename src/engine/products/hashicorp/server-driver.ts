@@ -18,6 +18,7 @@ const nomadServer: ServerDriver = {
 
 const vaultServer: ServerDriver = {
   binaryVariable: 'VAULT_BINARY',
+  startsSealed: true,
   prepareRehearsal: async (copy) => (await import('./rehearsal/vault.ts')).prepareRehearsal(copy),
   loadBackupRules: async () => (await import('./rehearsal/vault.ts')).backupRules,
   openDrill: async () => (await import('./vault-drill.ts')).openDrill(),

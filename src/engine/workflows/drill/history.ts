@@ -252,7 +252,7 @@ export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 
   readonly lastVerdict: DrillRecord['verdict'];
   /** RFC 3339 in UTC, or null if it has never passed. */
   readonly lastGoodAt: string | null;
-  /** An RFC 3339 date, or null if it has never passed. */
+  /** An RFC 3339 date, or null if it has never passed or its latest backup has failed. */
   readonly dueOn: string | null;
   readonly isDue: boolean;
   readonly lastRtoMs: number | null;
@@ -276,7 +276,9 @@ export function summarizeHistory(
     if (last === undefined) return [];
     // A run that a wrong clock dated in the future would postpone the next one by as much.
     const good = runs.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
-    const dueAt = good === undefined ? null : Date.parse(good.startedAt) + maxAgeMs;
+    // An earlier backup that passed is no comfort when the latest one is no good.
+    const isBadBackup = last.backup !== undefined && last.verdict === 'fail';
+    const dueAt = good === undefined || isBadBackup ? null : Date.parse(good.startedAt) + maxAgeMs;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
     return {
       scenario: last.scenario,

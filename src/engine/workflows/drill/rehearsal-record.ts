@@ -114,7 +114,10 @@ function writeStatement({ verdict, detail, snapshot, checks, limits, isolation, 
       `the snapshot ${snapshot.path} (${showSize(snapshot.bytes)}${taken}) was tried in scratch space`,
       ...(isolation === null ? [] : [isolation.detail]),
     ]),
-    sentences([detail, ...(verdict === 'fail' || passed.length === 0 ? [] : [`checked: ${passed.join('; ')}`])]),
+    sentences([
+      verdict === 'pass' ? detail : `the backup is not proven: ${detail}`,
+      ...(verdict === 'fail' || passed.length === 0 ? [] : [`checked: ${passed.join('; ')}`]),
+    ]),
     sentences([...skipped, ...limits, 'your own hosts, configuration, certificates and clients were not tested']),
     verdict === 'pass' && restoreMs !== null
       ? `On this machine, one server served ${showDuration(restoreMs)} after the restore began. No objective was set.`

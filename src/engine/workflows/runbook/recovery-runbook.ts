@@ -286,16 +286,16 @@ function rehearse(plan: RecoveryPlan, words: RunbookWords): RunbookStep {
     isResumable: true,
     expect: 'PASSED, exit 0',
     otherwise:
-      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with, or ' +
-      'that it stayed sealed: decide whether that is enough',
+      'read which phase failed. Unverifiable (exit 11) means that no server was there to start the copy with: ' +
+      'decide whether that is enough',
   };
   const why = whyRehearsedOffline(plan);
-  if (why === null) return step;
+  if (why === null && findProduct(plan)?.server?.startsSealed !== true) return step;
   const offline: RunbookStep = {
     ...step,
-    expect: `UNVERIFIABLE, exit 11, because ${mdText(why)}`,
+    expect: `UNVERIFIABLE, exit 11, because ${mdText(why ?? 'the copy stays sealed unless you add --unseal-command')}`,
     otherwise: 'read which phase failed',
-    gate: 'No server was started on the copy. Is the offline check enough? Who decides?',
+    gate: `${why === null ? 'The copy was not unsealed' : 'No server was started on the copy'}. Is the offline check enough? Who decides?`,
   };
   return { ...offline, pieces: [{ ...offline, commands: [`${line} || test $? -eq 11`] }] };
 }

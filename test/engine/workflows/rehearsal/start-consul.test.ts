@@ -28,7 +28,7 @@ http.createServer((request, response) => {
   if (url.pathname === '/v1/operator/raft/configuration')
     return json({ Servers: (process.env.STAND_IN_SERVERS ?? 'id-1').split(',').map((ID, at) => ({ ID, Address: 'host' + at + '.invalid:8300', Leader: false, Voter: at === 0 })) });
   const key = decodeURIComponent(url.pathname.slice('/v1/kv/'.length));
-  if (keys.has(key)) return json([{ Key: key, Value: keys.get(key), ModifyIndex: 121 }]);
+  if (keys.has(key)) return json([{ Key: key, Value: keys.get(key), CreateIndex: 121, ModifyIndex: 121 }]);
   if (url.pathname !== '/v1/txn') { response.statusCode = 404; return response.end('no'); }
   let body = '';
   request.on('data', (piece) => (body += piece)).on('end', () => {
@@ -36,7 +36,7 @@ http.createServer((request, response) => {
     if (!Key.startsWith('raft-inspector/verify/')) response.statusCode = 500;
     if (Verb === 'set') keys.set(Key, Value);
     else keys.delete(Key);
-    json({ Results: [{ KV: { CreateIndex: 121, ModifyIndex: 121 } }] });
+    json({ Results: [{ KV: { Key, CreateIndex: 121, ModifyIndex: 121 } }] });
   });
 }).listen(Number(flag('-http-port')), flag('-client'));
 `;
@@ -126,6 +126,17 @@ describe('a stand-in for Consul on the result of a plan', function () {
       ['-bind', '-client', '-serf-wan-port', '-grpc-tls-port'].map((text) => words[words.indexOf(text) + 1]),
       ['127.0.0.1', '127.0.0.1', '-1', '-1'],
     );
+  });
+
+  it("is told to open raft-wal only for such a log, and loses the agent's own checks", async () => {
+    const isToldWal = (): boolean => fs.readFileSync(path.join(root, 'seen.json'), 'utf8').includes('raft_logstore');
+    fs.mkdirSync(path.join(data, 'checks'));
+    await verify(plan());
+    assert.deepEqual([isToldWal(), fs.existsSync(path.join(data, 'checks'))], [false, false]);
+    fs.mkdirSync(path.join(data, 'raft/wal'));
+    fs.writeFileSync(path.join(data, 'raft/wal/wal-meta.db'), '');
+    await verify(plan());
+    assert.equal(isToldWal(), true);
   });
 
   it('fails the checks that do not hold, and writes nothing to a cluster that is not the planned one', async () => {

@@ -8,7 +8,7 @@ import type { RestoredCopy } from '../../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { counted } from '../../../model/measure-words.ts';
-import { HttpClient, NoAnswerError, readAnswer } from '../../../system/http.ts';
+import { HttpClient, readAnswer } from '../../../system/http.ts';
 import { retry } from '../../../system/wait.ts';
 import { decodeMsgpack } from '../disk/commands.ts';
 import { CallFailedError } from './lone-server.ts';
@@ -84,8 +84,9 @@ async function download(url: string, file: string, timeoutMs: number): Promise<v
       throw new CallFailedError('snapshot', response.statusCode ?? 0, (await readAnswer(response)).body);
     await pipeline(response, fs.createWriteStream(file, { mode: 0o600 }));
   } catch (cause) {
-    const isLost = cause instanceof NoAnswerError || (cause instanceof Error && /abort/i.test(cause.message));
-    throw isLost ? new UnreachableError(`the server sent no snapshot: ${cause.message}`, '', { cause }) : cause;
+    // A failure to write the file is not the server's.
+    if (cause instanceof CallFailedError || (cause as NodeJS.ErrnoException).syscall !== undefined) throw cause;
+    throw new UnreachableError(`the server sent no snapshot: ${(cause as Error).message}`, '', { cause });
   }
 }
 
