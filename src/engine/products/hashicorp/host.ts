@@ -83,25 +83,30 @@ const nomad: ServerProfile = {
 const vault: ServerProfile = {
   ...other,
   kind: 'vault',
-  programs: [
-    serverProgram('vault', {
+  // OpenBao's program is bao, and its images and units are called openbao.
+  programs: ['vault', 'bao', 'openbao'].map((program) =>
+    serverProgram(program, {
       subcommand: 'server',
       grammar: 'hcl',
       addImpliedSettings(settings, { environment }) {
         const overriding = { 'data-dir': 'RAFT_PATH', name: 'RAFT_NODE_ID', 'cluster-addr': 'CLUSTER_ADDR' };
         for (const [name, variable] of Object.entries(overriding)) {
-          const value = firstSetting(environment, `VAULT_${variable}`);
+          const value = firstSetting(
+            environment,
+            ...(program === 'vault' ? [] : [`BAO_${variable}`]),
+            `VAULT_${variable}`,
+          );
           if (value !== null) settings.set(name, value);
         }
       },
     }),
-  ],
+  ),
   account: 'vault',
-  usualDataDirs: ['/opt/vault/data'],
+  usualDataDirs: ['/opt/vault/data', '/opt/openbao/data'],
   usualPorts: [8200, 8201],
   installation: {
     manifests: [],
-    usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config'],
+    usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config', '/etc/openbao'],
     recognises: (settings) => settings.get('storage') === 'raft',
     isMember: (settings) => settings.get('storage') === 'raft',
     memberFiles: () => ['vault.db', 'raft', 'node-id'],

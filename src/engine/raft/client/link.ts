@@ -117,7 +117,14 @@ export class Link {
   /** The one call that needs no lineage. Calls made at the same time share one request. */
   status(timeoutMs: number): Promise<NodeStatus & Lineage> {
     this.checking ??= this.unary(METHODS.getStatus, (header) => ({ header }), timeoutMs, 'none', 'any')
-      .then(decodeStatus)
+      .then((answer) => {
+        try {
+          return decodeStatus(answer);
+        } catch (error) {
+          const reason = error instanceof Error ? error.message : String(error);
+          throw new CallError('failed', 'unreachable', `${this.address} does not answer like a member: ${reason}`);
+        }
+      })
       .then((answer) => {
         if (this.channel !== null) this.channel.lineageId = reportedLineageId(answer);
         return answer;

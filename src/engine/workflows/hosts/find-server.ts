@@ -27,7 +27,7 @@ import {
   usesFile,
 } from './find/candidates.ts';
 import { takeInventory } from './find/inventory.ts';
-import { SERVER_KINDS } from './find/kinds.ts';
+import { programNames, SERVER_KINDS } from './find/kinds.ts';
 import { ownProcesses } from './find/own-processes.ts';
 import { type SettingsSource, writeNote } from './find/source.ts';
 
@@ -140,10 +140,7 @@ async function surveyHost(host: Host, { kind, from }: ServerHints): Promise<Surv
   ]);
   const [inventory, processes] = await Promise.all([
     takeInventory(host),
-    listProcesses(
-      host,
-      kinds.map(({ program }) => program.name),
-    ),
+    listProcesses(host, kinds.flatMap(programNames)),
     files.fetch(from?.startsWith('/') === true ? [from, ...usual] : usual),
   ]);
   const named =

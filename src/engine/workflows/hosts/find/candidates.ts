@@ -7,7 +7,7 @@ import type { HostFiles } from '../../../places/from/host-files.ts';
 import { commandProgram, startsServer } from '../../../places/from/launch.ts';
 import { expandSpecifiers } from '../../../places/from/systemd.ts';
 import type { Inventory, UnitEntry } from './inventory.ts';
-import { SERVER_KINDS, type ServerKind } from './kinds.ts';
+import { isProgramOf, programNames, SERVER_KINDS, type ServerKind } from './kinds.ts';
 import { currentPlace, parseNote, readSource, type SettingsSource, startedCommand } from './source.ts';
 
 /** How sure it is that a candidate is the server that the host runs. The surest one is taken. */
@@ -63,7 +63,7 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
       const kind =
         lead.kinds.length === 1
           ? lead.kinds[0]
-          : lead.kinds.find(({ program }) => lead.unit === `${program.name}.service`);
+          : lead.kinds.find((each) => programNames(each).some((name) => lead.unit === `${name}.service`));
       if (kind !== undefined && !(error instanceof NoRaftStorageError)) broken.push({ kind, rank: lead.rank, error });
     }
   }
@@ -139,7 +139,7 @@ function serviceLeads({ inventory, processes, kinds, files }: Survey): Lead[] {
 function processLeads({ inventory, processes, kinds, files, from }: Survey): Lead[] {
   const running = kinds.flatMap((kind) =>
     processes
-      .filter(({ words, isContained }) => !isContained && commandProgram(words) === kind.program)
+      .filter(({ words, isContained }) => !isContained && isProgramOf(kind, commandProgram(words)))
       .map((process): Lead => {
         const environmentFiles = [...(from === null ? [] : [from]), ...kind.installation.usualSettings];
         const command = startedCommand(process, kind, environmentFiles, files);
@@ -210,7 +210,7 @@ export function identify(
   { program, settings, origin }: TracedSettings,
   assumed: ServerKind | undefined,
 ): ServerKind | null {
-  if (program !== undefined) return SERVER_KINDS.find((kind) => kind.program.name === program) ?? null;
+  if (program !== undefined) return SERVER_KINDS.find((kind) => programNames(kind).includes(program)) ?? null;
   const variables = [...(origin.launch?.environment.keys() ?? [])];
   return (
     SERVER_KINDS.find(({ installation }) => installation.recognises(settings)) ??
@@ -226,10 +226,11 @@ export function identify(
 /** Tells a server's unit from one that only mentions it, such as that of a backup with the same environment file. */
 function runsServer(
   { origin: { unit, launch }, settings }: TracedSettings,
-  { program, installation }: ServerKind,
+  { program, programs, installation }: ServerKind,
 ): boolean {
   if (unit === null || launch === null) return false;
   if (unit.values('Type').at(-1) === 'oneshot' && unit.values('RemainAfterExit').length === 0) return false;
-  if (launch.program === null) return unit.name.replace(/(?:-server|-member)?(?:@.*)?\.service$/, '') === program.name;
+  if (launch.program === null)
+    return programNames({ programs }).includes(unit.name.replace(/(?:-server|-member)?(?:@.*)?\.service$/, ''));
   return launch.start.length === 1 || program.subcommand !== null || installation.recognises(settings);
 }

@@ -3,7 +3,7 @@ import type { Host } from '../../../hosts/host.ts';
 import { runTask, splitRecords } from '../../../hosts/task.ts';
 import { STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { LOAD_PATH } from '../../../places/from/systemd.ts';
-import { SERVER_KINDS } from './kinds.ts';
+import { programNames, SERVER_KINDS } from './kinds.ts';
 
 // A unit is of interest if its name or its command names a program. Only the units that an administrator wrote, and
 // those with Raft in their name, are read for this. An instance of a template has no file, so it is known from its
@@ -52,10 +52,7 @@ export interface Inventory {
 }
 
 export async function takeInventory(host: Host): Promise<Inventory> {
-  const args = [
-    LOAD_PATH.map((directory) => `/${directory}`).join(' '),
-    ...SERVER_KINDS.map(({ program }) => program.name),
-  ];
+  const args = [LOAD_PATH.map((directory) => `/${directory}`).join(' '), ...SERVER_KINDS.flatMap(programNames)];
   const records = splitRecords(
     await runTask(host, 'look for servers', INVENTORY, args, { maxBytes: 8 * 1024 ** 2 }),
     2,

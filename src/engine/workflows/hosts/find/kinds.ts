@@ -6,6 +6,8 @@ import { SERVER_PROFILES } from '../../../places/from/launch.ts';
 export interface ServerKind {
   readonly profile: ServerProfile;
   readonly program: ServerProgram;
+  /** `program` and its forks, which are started by the same subcommand. */
+  readonly programs: readonly ServerProgram[];
   readonly installation: Installation;
 }
 
@@ -14,8 +16,18 @@ export const SERVER_KINDS: readonly ServerKind[] = SERVER_PROFILES.flatMap((prof
     installation,
     programs: [program],
   } = profile;
-  return installation === null || program === undefined ? [] : [{ profile, program, installation }];
+  if (installation === null || program === undefined) return [];
+  const programs = profile.programs.filter(({ subcommand }) => subcommand === program.subcommand);
+  return [{ profile, program, programs, installation }];
 });
+
+export function programNames({ programs }: Pick<ServerKind, 'programs'>): string[] {
+  return programs.map(({ name }) => name);
+}
+
+export function isProgramOf({ programs }: ServerKind, program: ServerProgram | null): boolean {
+  return program !== null && programs.includes(program);
+}
 
 /** @throws {UsageError} If the servers of this product cannot be managed on hosts. */
 export function kindNamed(product: string): ServerKind {

@@ -6,7 +6,7 @@ import { runTask } from '../../../hosts/task.ts';
 import { fromLaunch, serverFacts } from '../../../places/from.ts';
 import { HostFiles } from '../../../places/from/host-files.ts';
 import { commandProgram, processLaunch } from '../../../places/from/launch.ts';
-import type { ServerKind } from './kinds.ts';
+import { isProgramOf, programNames, type ServerKind } from './kinds.ts';
 
 // A directory that does not exist yet is compared by the nearest parent that does.
 const IS_SAME = `
@@ -35,12 +35,12 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
   const verdicts = new Map<string, boolean>();
   return async () => {
     const own: HostProcess[] = [];
-    const all = await listProcesses(host, [kind.program.name]);
+    const all = await listProcesses(host, programNames(kind));
     for (const process of all) {
       // A process that is ending loses its command line before it closes its files.
       const isOwn =
         verdicts.get(process.identity) ??
-        (commandProgram(process.words) === kind.program ? await hasData(host, process, dataDir) : null);
+        (isProgramOf(kind, commandProgram(process.words)) ? await hasData(host, process, dataDir) : null);
       if (isOwn !== null) verdicts.set(process.identity, isOwn);
       if (isOwn === true) own.push(process);
     }

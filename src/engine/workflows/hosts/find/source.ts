@@ -64,7 +64,7 @@ export function currentPlace(file: string, files: ServerFiles): string {
  */
 export function startedCommand(
   { words, environment, workingDirectory, executable }: HostProcess,
-  { program }: ServerKind,
+  { program, programs }: ServerKind,
   environmentFiles: readonly string[],
   files: ServerFiles,
 ): StartedCommand {
@@ -88,7 +88,8 @@ export function startedCommand(
   // The note is stored on a disk, so it leaves out the secrets that only the process has.
   const isKept = (name: string): boolean =>
     isSetting(name) ||
-    (name.startsWith(`${program.name.toUpperCase()}_`) && !/TOKEN|SECRET|PASSWORD|LICENSE|PIN|KEY$/.test(name));
+    (programs.some((each) => name.startsWith(`${each.name.toUpperCase()}_`)) &&
+      !/TOKEN|SECRET|PASSWORD|LICENSE|PIN|KEY$/.test(name));
   const variables = Object.fromEntries([...environment].filter(([name]) => isKept(name) && !written.has(name)));
   return { words, variables, environmentFile, workingDirectory, executable };
 }
