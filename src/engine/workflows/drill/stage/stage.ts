@@ -304,8 +304,9 @@ export abstract class ClusterStage {
 
   /** Records the status of the members at intervals, for as long as the cluster is up. */
   private async sample(): Promise<void> {
-    for (; this.isUp; await sleep(this.sampleMs)) {
-      const askedMs = this.nowMs();
+    // On the operator's cluster, a slow round is followed by a pause as long, so that watching does not slow a recovery.
+    for (let askedMs = 0; this.isUp; await sleep(Math.max(this.sampleMs, this.isShared ? this.nowMs() - askedMs : 0))) {
+      askedMs = this.nowMs();
       // A busy cluster is asked again in the next round.
       const statuses = await unlessFailed(this.statuses());
       if (statuses === null || !this.isUp) continue;
