@@ -34,6 +34,8 @@ export interface HttpRequest {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly body?: string;
   readonly timeoutMs: number;
+  /** For a request that is made many times a second. It shares a connection with others of its kind. */
+  readonly isFrequent?: boolean;
 }
 
 /** A request that is ended by a signal instead of a timeout. */
@@ -74,6 +76,9 @@ export class NoAnswerError extends Error {
 /** A list of servers takes a few hundred bytes per server, and a value at most 512 KiB before base64 encoding. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
 
+/** A shared connection is closed after this long without a request, before a server or a firewall would drop it. */
+const IDLE_MS = 2000;
+
 /** Reads the body of a response to its end. @throws {NoAnswerError} */
 export async function readAnswer(response: http.IncomingMessage, maxBytes = MAX_ANSWER_BYTES): Promise<HttpAnswer> {
   const pieces: Buffer[] = [];
@@ -95,11 +100,12 @@ export async function readAnswer(response: http.IncomingMessage, maxBytes = MAX_
 }
 
 /**
- * The tool's only HTTP client. It does not follow redirects. Every request opens its own connection, because requests
- * are few and members come and go.
+ * The tool's only HTTP client. It does not follow redirects. A request opens its own connection unless it is
+ * frequent, because requests are few and members come and go.
  */
 export class HttpClient {
   private readonly isTlsAt = new Map<string, boolean>();
+  private readonly pools: { http?: http.Agent; https?: https.Agent } = {};
 
   constructor(private readonly options: HttpClientOptions = {}) {}
 
@@ -151,9 +157,15 @@ export class HttpClient {
     return this.isTlsAt.get(base) === true ? url.replace('http:', 'https:') : url;
   }
 
+  /** An idle connection does not keep the process alive. */
+  private pool(isSecure: boolean): http.Agent {
+    const options = { keepAlive: true, timeout: IDLE_MS };
+    return isSecure ? (this.pools.https ??= new https.Agent(options)) : (this.pools.http ??= new http.Agent(options));
+  }
+
   private send(
     url: string,
-    { method = 'GET', body, signal }: AbortableRequest,
+    { method = 'GET', body, signal, isFrequent = false }: AbortableRequest,
     routed: https.RequestOptions,
   ): Promise<http.IncomingMessage> {
     const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup } = this.options;
@@ -163,7 +175,8 @@ export class HttpClient {
       let wasSent = false;
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
-      const options = { method, headers, agent: false as const, signal, lookup, ...routed };
+      const agent = isFrequent && this.pool(isSecure);
+      const options = { method, headers, agent, signal, lookup, ...routed };
       try {
         const request = isSecure
           ? https.request(url, {
@@ -176,6 +189,7 @@ export class HttpClient {
             })
           : http.request(url, options);
         request.once('socket', (socket) => {
+          if (request.reusedSocket) return void (wasConnected = wasSent = true);
           socket.once('connect', () => (wasConnected = true));
           socket.once(isSecure ? 'secureConnect' : 'connect', () => (wasSent = true));
         });

@@ -59,7 +59,7 @@ class Calls {
   private async ask(what: string, endpoint: string, path: string, request: HttpRequest): Promise<HttpAnswer | null> {
     const effect = request.method === undefined ? 'none' : 'possible';
     const answer = await this.client
-      .open(`${endpoint}${path}`, request)
+      .open(`${endpoint}${path}`, { ...request, isFrequent: true })
       .then((response) => readAnswer(response, MAX_ANSWER_BYTES))
       .catch((error: unknown) => {
         throw toNoAnswerFailure(error, what, endpoint, effect);

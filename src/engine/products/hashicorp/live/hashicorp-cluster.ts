@@ -220,7 +220,7 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async probe(options: CallOptions): Promise<void> {
-    this.read(PROBED, await this.askAny('probe', this.product.probe, options, 'none'));
+    this.read(PROBED, await this.askAny('probe', this.product.probe, { ...options, isFrequent: true }, 'none'));
   }
 
   async checkMayOperate(options: CallOptions): Promise<void> {
@@ -285,7 +285,10 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   drillKeyStore(): DrillKeyStore {
-    if (this.kind === 'consul') return this.kv();
+    if (this.kind === 'consul')
+      return new ConsulKv((what, path, request, effect, also) =>
+        this.askAny(what, path, { ...request, isFrequent: true }, effect, also),
+      );
     return openDrillKeyStore(this.kind, this.client, this.endpoints, this.named.scope);
   }
 
