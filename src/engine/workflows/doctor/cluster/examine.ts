@@ -122,7 +122,9 @@ async function takeSecondSample(
       ? others.map((endpoint) => ({ endpoint, list: first }))
       : askEachEndpoint(others, access.only, probeMs);
   };
-  const peerUrls = first.members.flatMap(({ addresses, hasStarted }) => (hasStarted === false ? [] : addresses));
+  // A host that is off the network is not waited for again. A member that was cut off by its certificate may be mute.
+  const isAnyMute = rows.some(({ isMute }) => isMute === true);
+  const peerUrls = first.members.flatMap(({ addresses, version }) => (version !== null || isAnyMute ? addresses : []));
   const startedAt = nowMs();
   const [hashes, sizes, alarms, answered, majorityAnswers, vitals, certificates, peerCertificates] = await Promise.all([
     first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
