@@ -32,6 +32,8 @@ const store: Store = {
       'wal-end-missing': { whyNotCounted: 'its newest log segment is full, and the next one is missing' },
       'db-page-bad': { isStateLost: true },
       'db-unreadable': { isStateLost: true },
+      'db-truncated': { isStateLost: true },
+      'db-check': { isStateLost: true },
       'wal-repaired': { whyNotCounted: 'etcd cut intact entries off its log' },
     },
     loadReader: async () => (await import('./disk/reader.ts')).etcdReader,

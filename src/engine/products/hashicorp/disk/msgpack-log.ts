@@ -1,7 +1,8 @@
-import type { RaftLog } from './raft-log.ts';
+import { LOG_TYPE, type RaftLog } from './raft-log.ts';
 
 const EMPTY = new Uint8Array(0);
 const MAX_DEPTH = 32;
+const TOO_DEEP = 'it nests too deep';
 
 // In the order in which the encoder writes them.
 const FIELDS = (['AppendedAt', 'Data', 'Extensions', 'Index', 'Term', 'Type'] as const).map((name) => ({
@@ -28,6 +29,18 @@ export function decodeMsgpackLog(value: Uint8Array, from = 0, to = value.length)
   return new Cursor(value, from, to).log();
 }
 
+/**
+ * What is wrong with a command of Consul or Nomad, which is a type byte and a Go struct as a msgpack map. Their servers
+ * panic over one that does not decode. Null also for a command in another encoding.
+ */
+export function findCommandFault({ type, data, extensions }: RaftLog): string | null {
+  const [, map = 0, key = 0, letter = 0] = data.subarray(0, 4);
+  const isStruct = (map & 0xf0) === 0x80 && (key & 0xe0) === 0xa0 && letter >= 0x41 && letter <= 0x5a;
+  // An extension marks a part of a larger command.
+  if (type !== LOG_TYPE.command || !isStruct || (extensions?.length ?? 0) > 0) return null;
+  return new Cursor(data, 1, data.length).structFault();
+}
+
 class Cursor {
   private nextField = 0;
   private problem = '';
@@ -47,6 +60,15 @@ class Cursor {
     if (this.problem !== '') return this.problem;
     if (log.type > 255) return `its log type is ${log.type}, which no byte holds`;
     return log.index === 0 ? 'it has no index' : log;
+  }
+
+  structFault(): string | null {
+    const keys = this.mapHeader();
+    for (let n = 0; n < keys && this.problem === ''; n++) {
+      this.rawHeader();
+      this.skip(0);
+    }
+    return this.problem === '' || this.problem === TOO_DEEP ? null : this.problem;
   }
 
   private field(log: RaftLog): void {
@@ -156,7 +178,8 @@ class Cursor {
   }
 
   private skip(depth: number): void {
-    if (this.at >= this.end || depth > MAX_DEPTH) return void this.fail('it ends early or nests too deep');
+    if (this.at >= this.end) return void this.fail('it ends early');
+    if (depth > MAX_DEPTH) return void this.fail(TOO_DEEP);
     const tag = this.bytes[this.at] as number;
     const isMap = (tag & 0xf0) === 0x80 || tag === 0xde || tag === 0xdf;
     const isArray = (tag & 0xf0) === 0x90 || tag === 0xdc || tag === 0xdd;

@@ -52,7 +52,15 @@ describe('losses in raft.db that leave its structure intact', () => {
     assert.deepEqual(judged(), [['log-damage'], false]);
   });
 
-  it('a large value of zeros is not', () => {
+  it('a command that does not decode is damage', () => {
+    const command = (length: string): Buffer => Buffer.from(`\x02\x82\xa5Token${length}\xa2Op\xa3set`, 'latin1');
+    endLogWith(SNAPSHOT_INDEX + 5, command('\xa0'));
+    assert.deepEqual(judged(), [[], true]);
+    endLogWith(SNAPSHOT_INDEX + 5, command('\xa1'));
+    assert.deepEqual(judged(), [['log-damage'], false]);
+  });
+
+  it('a large value of zeros is intact', () => {
     endLogWith(SNAPSHOT_INDEX + 5, Buffer.alloc(20_000));
     assert.deepEqual(judged(), [[], true]);
   });

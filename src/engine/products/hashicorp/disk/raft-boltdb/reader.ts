@@ -12,7 +12,7 @@ import { BadMetasError } from '../../../../formats/bbolt/meta.ts';
 import { storeReader } from '../member-report.ts';
 import type { EntryRange, LogRecord, LogDamage } from '../../../../model/reading.ts';
 import type { CellVisit } from '../../../../formats/bbolt/walk.ts';
-import { decodeMsgpackLog } from '../msgpack-log.ts';
+import { decodeMsgpackLog, findCommandFault } from '../msgpack-log.ts';
 import { toLogEntry, toLogDamage } from '../raft-log.ts';
 import { ELEMENT_BYTES, LEAF_FLAG, type Page, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
 import type { LogPosition } from '../../../../raft/core/types.ts';
@@ -24,6 +24,7 @@ class BoltLog implements LogStore {
   constructor(
     private readonly root: string,
     readonly newestFile: string,
+    private readonly hasStructs: boolean,
   ) {}
 
   *records(range: EntryRange, times: boolean): IterableIterator<LogRecord> {
@@ -64,6 +65,9 @@ class BoltLog implements LogStore {
       return this.damage(index, page.byteOffset, `the entry under key ${index} says index ${log.index}`);
     const zeroed = page.overflow > 1 ? findZeroedPage(page, cell.valueStart, cell.end) : null;
     if (zeroed !== null) return this.damage(index, zeroed, `a page inside entry ${index} is overwritten with zeros`);
+    const fault = this.hasStructs ? findCommandFault(log) : null;
+    if (fault !== null)
+      return this.damage(index, page.byteOffset, `the command in entry ${index} does not decode: ${fault}`);
     return toLogEntry(log, this.newestFile, page.byteOffset, times);
   }
 
@@ -208,7 +212,7 @@ function readFile(file: string, read: StoreRead): void {
   const lost = lostCommit(source, bolt);
   findings.push(...lost);
   parts.damaged ||= lost.length > 0;
-  parts.log = new BoltLog(layout.root, file);
+  parts.log = new BoltLog(layout.root, file, layout.program === 'consul' || layout.program === 'nomad');
   parts.logFile = { name: file, size: source.size, freeBytes };
   noteSecondHalf(bolt, layout, findings);
 }
