@@ -19,7 +19,7 @@ import { toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../l
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { connectBy } from './ask-endpoint.ts';
+import { connectBy, isOwnCertificateOver, OWN_CERTIFICATE_OVER } from './ask-endpoint.ts';
 import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
 import { waitUntil } from '../../../system/wait.ts';
@@ -185,6 +185,8 @@ class NativeCluster implements LiveCluster {
       isGiven && error !== null ? [unreadEndpoint(address, error)] : [],
     );
     if (statuses.length > 0) return { statuses, unread };
+    if (isOwnCertificateOver(this.connection.tls))
+      throw new UnreachableError(`no member answered: ${OWN_CERTIFICATE_OVER}`, 'Use a new one: --cert and --key');
     const informative = answered.find(
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
     );
