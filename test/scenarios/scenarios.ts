@@ -264,8 +264,9 @@ async function removed(stage: Scene): Promise<void> {
   const [name = '', others] = [cluster.names[gone], cluster.names.toSpliced(gone, 1)];
   const { rejoins } = cluster;
   if (rejoins) {
-    const { clusterId } = (await operator.look<MemberList>('member list')).data;
-    refuses(await operator.run('member', 'remove', name, '--execute', '--confirm', clusterId), 'still-running');
+    const { clusterId } = (await operator.expect('member list', healthy(stage))).data as MemberList;
+    const remove = () => operator.run('member', 'remove', name, '--execute', '--confirm', clusterId);
+    await judged(remove, (answer) => refuses(answer, 'still-running'));
   }
   await cluster.kill(gone);
   await operator.settle(oneDown(stage, gone));
