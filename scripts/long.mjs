@@ -108,6 +108,11 @@ const runs = [
     files: ['test/accidents/accidents.test.ts'],
     env: { RAFT_INSPECTOR_LONG: '1' },
   },
+  {
+    title: 'drills: the recoveries on every product, and a sealed Vault node',
+    files: ['test/live/server-drills.test.ts', 'test/live/vault-staging-drill.test.ts'],
+    env: { RAFT_INSPECTOR_LONG: '1' },
+  },
   { title: 'alerts: each fired by its fault', files: ['test/live/alerts.test.ts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'hosts: the tests on the bed, with their campaigns', files: ['--hosts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'live, 60 rounds', files: ['test/live/etcd.test.ts'], env: { RAFT_INSPECTOR_LIVE_ROUNDS: '60' } },
