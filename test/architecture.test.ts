@@ -156,6 +156,7 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/products/etcd/live/membership.ts': 1,
   'engine/products/hashicorp/live/consul-kv.ts': 2, // Consul
   'engine/products/hashicorp/rehearsal/nomad.ts': 1, // Nomad's log
+  'engine/system/typed-yaml.ts': 2, // js-yaml
   'engine/workflows/recover/plan/plan-file.ts': 1, // JSON.parse
   'engine/products/etcd/server.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,

@@ -89,7 +89,12 @@ const vault: ServerProfile = {
       subcommand: 'server',
       grammar: 'hcl',
       addImpliedSettings(settings, { environment }) {
-        const overriding = { 'data-dir': 'RAFT_PATH', name: 'RAFT_NODE_ID', 'cluster-addr': 'CLUSTER_ADDR' };
+        const overriding = {
+          'data-dir': 'RAFT_PATH',
+          name: 'RAFT_NODE_ID',
+          'node-id': 'RAFT_NODE_ID',
+          'cluster-addr': 'CLUSTER_ADDR',
+        };
         for (const [name, variable] of Object.entries(overriding)) {
           const value = firstSetting(
             environment,
@@ -151,7 +156,9 @@ function completeSettings(settings: Settings, place: string): void {
     );
   // Nomad's server block has its own data_dir if the server's data is not below the agent's.
   const sources =
-    raft === undefined ? { 'data-dir': 'server.data-dir' } : { 'data-dir': `${raft}.path`, name: `${raft}.node_id` };
+    raft === undefined
+      ? { 'data-dir': 'server.data-dir' }
+      : { 'data-dir': `${raft}.path`, name: `${raft}.node_id`, 'node-id': `${raft}.node_id` };
   for (const [name, source] of Object.entries(sources)) {
     const value = firstSetting(settings, source);
     if (value !== null) settings.set(name, value);
@@ -177,6 +184,7 @@ export const host: HostRules = {
   servers: [consul, nomad, vault, other],
   settingNames: {
     name: ['node-name', 'node', 'node-id'],
+    serverId: ['node-id'],
     peerAddresses: ['cluster-addr'],
     ca: ['ca-file'],
     cert: ['cert-file'],
