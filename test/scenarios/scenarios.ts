@@ -305,7 +305,8 @@ async function removed(stage: Scene): Promise<void> {
 
   // Its service manager starts it again, on the data that still calls it a member.
   if (!rejoins) await cluster.startRemoved(gone);
-  await operator.examine(twoLeft(11), { ill: gone });
+  // If it stays up and says which cluster it is of, its endpoint has been read.
+  await operator.examine(cluster.isRunning(gone) ? twoLeft(0, 11) : twoLeft(11), { ill: gone });
   // The advice is to leave its endpoint out.
   operator.endpoints = cluster.endpoints.toSpliced(gone, 1);
   for (const look of ['member list', 'doctor'] as const) await operator.expect(look, twoLeft(0));
