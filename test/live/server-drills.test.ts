@@ -10,8 +10,8 @@ import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 const ENGINES = ['etcd', 'consul', 'nomad', 'vault'] as const;
 /** The long run has every combination. */
 const IN_SHORT_RUN = ['quorum-loss-3 consul', 'quorum-loss-3 nomad', 'backup-only vault'];
-/** A Vault token, or an unseal key in base64. */
-const VAULT_SECRET = /\bhvs\.|[\w+/]{43}=/;
+/** A Vault token, or an unseal key in base64. A report also holds the hash of its own style. */
+const VAULT_SECRET = /\bhvs\.|(?<!sha256-)[\w+/]{43}=/;
 
 describe('live: practice drills on real servers', function () {
   this.timeout(300_000);
