@@ -147,8 +147,11 @@ describe('live: the advice of doctor works on etcd', function () {
     const [replace = ''] = join().envelope.next;
     assert.equal(replace, `raft-inspector member replace n3 n3 ${url} ${two.join(' ')}`);
     assert.match(settings(current).fix ?? '', new RegExp(`member replace n3 n3 ${url} --endpoint`));
-    await follow(replace, '--execute', '--no-wait', '--confirm', clusterId);
-    assert.equal(settings(current).ok, true);
+    // The command ends with its timeout while it waits for the new server, which may then join.
+    await until('the replacement', () => {
+      run(...splitWords(replace).slice(1), '--execute', '--timeout', '4s', '--confirm', clusterId);
+      return settings(current).ok === true;
+    });
   });
 
   it('sees the peer certificate behind a port that wants one, and says when --cacert is the wrong file', async () => {
