@@ -8,17 +8,10 @@ export type SettingRole =
   | 'walDir'
   | 'clientAddresses'
   | 'peerAddresses'
-  | 'clientListeners'
-  | 'peerListeners'
-  | 'advertisedClientUrls'
-  | 'advertisedPeerUrls'
   | 'ca'
   | 'clientCa'
   | 'cert'
   | 'key'
-  | 'peerCa'
-  | 'peerCert'
-  | 'peerKey'
   | 'quotaBytes'
   | 'heartbeatMs'
   | 'electionMs';
@@ -63,8 +56,6 @@ export interface ServerProfile {
   readonly logDirectory: string | null;
   /** What happens if the mode of the data directory is not 0700; null if the server does not check it. */
   readonly wrongModeEffect: string | null;
-  /** Whether the configured CA must have issued the server's own certificate. */
-  readonly caIssuesServerCertificate: boolean;
   readonly timing: RaftTiming;
   /** Null if `--host` cannot manage this server. Otherwise `kind` is the name of its product. */
   readonly installation: Installation | null;

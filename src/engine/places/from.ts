@@ -22,7 +22,6 @@ import {
   NAME_IT,
   parseCommand,
   PROGRAMS,
-  readProcessLaunch,
   refuseUnresolved,
   resolved,
   splitWords,
@@ -79,12 +78,6 @@ export interface SettingsOrigin {
   readonly configurations: readonly string[];
   /** Whether the server ignores its flags and variables, because it has a configuration file. */
   readonly isFileOnly: boolean;
-}
-
-/** Reads the settings of a running server, or returns null if this user may not see them. @throws {UsageError} */
-export async function readProcessSettings(pid: number, proc?: string): Promise<ServerSettings | null> {
-  const launch = readProcessLaunch(pid, proc);
-  return launch === null ? null : fromLaunch(launch, 'process', LOCAL_FILES);
 }
 
 /**

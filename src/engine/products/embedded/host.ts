@@ -15,7 +15,6 @@ const server: ServerProfile = {
   usualPorts: [],
   logDirectory: null,
   wrongModeEffect: null,
-  caIssuesServerCertificate: true,
   timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
   installation: {
     manifests: [],
@@ -38,7 +37,6 @@ export const host: HostRules = {
   settingNames: {
     name: ['id'],
     clientAddresses: ['advertise', 'listen'],
-    clientListeners: ['listen'],
     ca: ['ca'],
     cert: ['cert'],
     key: ['key'],

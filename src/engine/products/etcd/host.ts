@@ -52,8 +52,6 @@ const server: ServerProfile = {
   logDirectory: 'member/wal',
   // CHANGELOG-3.4.md: 3.4.10 exits on any other mode, and 3.4.13 and newer only log a warning.
   wrongModeEffect: 'etcd 3.4.10 to 3.4.12 does not start on it',
-  // The CA of the client port verifies clients. The server's certificate may come from another one.
-  caIssuesServerCertificate: false,
   // etcd's defaults, and the sync time that its tuning guide and FAQ ask for.
   timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
   installation: {
@@ -110,17 +108,10 @@ export const host: HostRules = {
     walDir: ['wal-dir'],
     clientAddresses: ['advertise-client-urls', 'listen-client-urls'],
     peerAddresses: ['initial-advertise-peer-urls', 'listen-peer-urls'],
-    clientListeners: ['listen-client-urls', 'advertise-client-urls'],
-    peerListeners: ['listen-peer-urls', 'initial-advertise-peer-urls'],
-    advertisedClientUrls: ['advertise-client-urls'],
-    advertisedPeerUrls: ['initial-advertise-peer-urls'],
     clientCa: ['trusted-ca-file'],
     ca: ['ca-file'],
     cert: ['cert-file'],
     key: ['key-file'],
-    peerCa: ['peer-trusted-ca-file'],
-    peerCert: ['peer-cert-file'],
-    peerKey: ['peer-key-file'],
     quotaBytes: [QUOTA],
     heartbeatMs: ['heartbeat-interval'],
     electionMs: ['election-timeout'],

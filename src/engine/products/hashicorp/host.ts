@@ -27,7 +27,6 @@ const other: ServerProfile = {
   usualPorts: [],
   logDirectory: null,
   wrongModeEffect: null,
-  caIssuesServerCertificate: true,
   // hashicorp/raft sends heartbeats independently of writes, so a slow disk only makes writes slow.
   timing: { wantedSyncMs: 50, worstSyncMs: 500, heartbeatMs: null, electionMs: null },
   installation: null,
