@@ -76,8 +76,8 @@ export function isTurnedBack(base: string, damage: readonly Damage[]): boolean {
   const kindOf = (file: string): string => damage.find((each) => each.file === file)?.kind ?? '';
   const showsLater = (file: string): boolean => {
     const [bytes, before] = [fs.readFileSync(path.join(now, file)), path.join(early, file)];
-    if (!holdsData(bytes) || ['earlier copy', 'deleted', 'emptied'].includes(kindOf(file))) return false;
-    return !fs.existsSync(before) || !fs.readFileSync(before).equals(bytes);
+    if (['earlier copy', 'deleted', 'emptied'].includes(kindOf(file))) return false;
+    return !fs.existsSync(before) || (holdsData(bytes) && !fs.readFileSync(before).equals(bytes));
   };
   return damage.some(({ kind }) => kind === 'earlier copy') && !filesIn(now).some(showsLater);
 }

@@ -40,7 +40,11 @@ async function readEach(
 ): Promise<Map<string, string>> {
   const values = new Map<string, string>();
   for (const key of keys) {
-    const { status, text } = await get(key);
+    const { status, text } = await get(key).catch((error: NodeJS.ErrnoException) => {
+      // A handler that panics closes the connection.
+      if (error.code !== 'ECONNRESET') throw error;
+      return { status: 500, text: '' };
+    });
     if (status !== 404) values.set(key, status === 200 ? valueIn(text) : `error ${status}`);
   }
   return values;

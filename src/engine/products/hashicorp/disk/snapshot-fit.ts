@@ -40,7 +40,7 @@ export function fitTogether(
     history: configurationHistory(scan, snapshots),
     isBornAlone,
     spare: spareSnapshots(program, snapshots, scan),
-    findings: [...contradictionFindings(contradicted, usable, log), ...olderLogFindings(program, scan, usable, log)],
+    findings: [...contradictionFindings(contradicted, usable, log), ...olderLogFindings(program, scan, snapshots, log)],
   };
 }
 
@@ -119,16 +119,17 @@ function contradictionFindings(
 function olderLogFindings(
   program: Program,
   { last, damagedPlaces }: ScannedLog,
-  usable: FileSnapshot | undefined,
+  snapshots: readonly FileSnapshot[],
   file: string,
 ): Finding[] {
-  if (program === 'vault' || usable?.servers?.length !== 1) return [];
-  if (last === null || last.index >= usable.index || damagedPlaces > 0) return [];
+  // A snapshot whose state is damaged still shows how far the server had come.
+  const newest = snapshots.find(({ servers }) => servers !== null);
+  if (program === 'vault' || newest?.servers?.length !== 1) return [];
+  if (last === null || last.index >= newest.index || damagedPlaces > 0) return [];
   const message =
-    `the log ends at ${last.index}, before the snapshot that this server took at ${usable.index}: it is an older ` +
+    `the log ends at ${last.index}, before the snapshot that this server took at ${newest.index}: it is an older ` +
     'copy, and what was written after the snapshot is not in it';
-  const fix =
-    'Look for the newer log before you start the server. Without it, recover plan continues from the snapshot';
+  const fix = 'Look for the newer log before you start the server. Without it, recover plan keeps what is left';
   return [finding('log-older-than-snapshot', 'warn', message, { file, fix })];
 }
 

@@ -43,6 +43,9 @@ describe('losses in raft.db that leave its structure intact', () => {
   it("a log that ends before the only server's own snapshot is an older copy", () => {
     endLogWith(SNAPSHOT_INDEX - 3, Buffer.from('x'));
     assert.deepEqual(judged(), [['log-older-than-snapshot'], false]);
+    const [snapshot] = raftBoltdbReader.read(directory, {}).report.snapshots;
+    fs.rmSync(path.join(directory, snapshot?.file ?? '', 'state.bin'));
+    assert.ok(judged()[0].includes('log-older-than-snapshot'), 'also if the state of the snapshot is lost');
   });
 
   it('a page of zeros inside a large entry is damage', () => {
