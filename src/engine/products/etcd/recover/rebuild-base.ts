@@ -38,7 +38,10 @@ export function dbFault(source: SourceDirectory, parts: MemberParts, use: 'kept'
   // A db with a wrong value is still the best there is, unless the log can replace it.
   const differs = reading.findings.find(({ rule }) => rule === 'db-differs-from-log');
   if (differs !== undefined && whyIncomplete(source, parts) === null) return differs.message;
-  return foreign?.message ?? findPageDamage(dataDir, backend.name, use);
+  // The check of the pages does not look into the rows.
+  const row = reading.findings.find(({ rule }) => rule === 'db-page-bad');
+  const inRow = row === undefined ? null : `its db is damaged (${row.message})`;
+  return foreign?.message ?? findPageDamage(dataDir, backend.name, use) ?? inRow;
 }
 
 /** Checks only the pages of a db below the data directory. */
