@@ -1,5 +1,5 @@
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { ChangeCommand, changeFlags, consentTo } from '../../cli/frame/change-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag } from '../../cli/flags/common.ts';
 import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
@@ -73,10 +73,11 @@ not be read.`;
         return { ...found, checks };
       };
       const found = await look();
-      const again = command('doctor', [], { ...connection, execute: true });
       const { clusterId } = found.list;
+      const severe = whySevere(found.cures);
+      const again = command('doctor', [], { ...connection, ...executeFlags(clusterId, severe !== null) });
       const preview = (style: Style): Lines => doctorLines(buildReport(cluster.kind, found, false), style);
-      const request = { ...flags, clusterId, isLab, severe: null, preview };
+      const request = { ...flags, clusterId, isLab, severe, preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
         return buildAnswer(
           buildReport(cluster.kind, found, false),
@@ -93,6 +94,12 @@ not be read.`;
     };
     return withCluster(flags, work, { looks: flags.execute !== true, showsHosts: true });
   }
+}
+
+/** A scheduled `--execute --yes` must not discard the history of a cluster that still accepts writes. */
+function whySevere(cures: Examination['cures']): string | null {
+  const kinds = new Set(cures.map(({ kind }) => kind));
+  return kinds.has('compact') && !kinds.has('end-alarm') ? 'the history of keys is discarded' : null;
 }
 
 function nextCommands(
