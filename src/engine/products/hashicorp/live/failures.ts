@@ -37,6 +37,9 @@ export function toHttpFailure(
   if (isLeaderless(answer)) return unreachable('the cluster has no leader', SEE_WHO_IS_UP);
   if (status === 401 || status === 403 || (status === 400 && /missing client token/.test(said)))
     return toDenial(what, said, product, call);
+  // A Vault standby that cannot pass a request on redirects it to the node that was active last.
+  if (status === 307 && answer.headers.location?.endsWith(call.path) === true)
+    return unreachable('it is a standby, and has no leader that it can reach', SEE_WHO_IS_UP);
   if (status >= 300 && status < 400)
     return unreachable(
       `it redirects to ${String(answer.headers.location ?? 'another address').slice(0, SHOWN_CHARACTERS)} (HTTP ${status})`,

@@ -3,7 +3,7 @@ import { type InspectorError, RefusedError, UnreachableError } from '../../../er
 import { type HttpClient, readAnswer } from '../../../system/http.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import { type HashicorpApi, parseAnswer } from './api.ts';
-import { toForeignAnswer, toHttpFailure, toNoAnswerFailure } from './failures.ts';
+import { mostUsefulFailure, toForeignAnswer, toHttpFailure, toNoAnswerFailure } from './failures.ts';
 
 const DOWNLOAD = 'download a snapshot';
 /**
@@ -55,7 +55,7 @@ async function findDownload(servers: SnapshotServers, endsAt: number): Promise<D
         redirects.push(answer);
       } catch (error) {
         if (!(error instanceof UnreachableError)) throw error;
-        failure = error;
+        failure = mostUsefulFailure(failure === undefined ? [error] : [failure, error]);
         if (!hasTime()) break;
       }
     }
