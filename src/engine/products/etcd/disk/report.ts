@@ -42,6 +42,13 @@ export function provenCommitIndex({ backend, usable, log }: Pick<MemberParts, 'b
   return Math.max(log.survey.provenCommit, backend.db?.consistentIndex ?? 0, usable[0]?.position.index ?? 0);
 }
 
+/** The only member takes its snapshots itself, so one shows how far it came even if its log no longer names it. */
+function ownSnapshotIndex({ snaps, log: { survey } }: MemberParts): LogIndex {
+  const isOwn = ({ problem, confState }: SnapFile): boolean =>
+    problem === null && confState?.voters.length === 1 && confState.voters[0] === survey.memberId;
+  return snaps.find(isOwn)?.position.index ?? 0;
+}
+
 /** Builds the report from the parts, with findings for parts that do not fit each other. */
 export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const { directory, backend, snaps, usable, log } = parts;
@@ -55,7 +62,8 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const foreign = foreignParts(parts, membership, { isRestored: restored, isComplete });
   // A db from another cluster or history says nothing about this log.
   const [own, across] = foreign.db === null ? [backend.db, parts.across] : [null, null];
-  const commitFloor = provenCommitIndex({ ...parts, backend: { ...backend, db: own } });
+  const proven = provenCommitIndex({ ...parts, backend: { ...backend, db: own } });
+  const commitFloor = Math.max(proven, ownSnapshotIndex(parts));
   const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
   // If the snapshots agree with a log that has every entry, only the db is foreign, and it can be rebuilt.
   const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);

@@ -34,7 +34,8 @@ export function serverStart(report: Known, parts: MemberParts): ServerStart {
     () => joinRefusal(parts, minor),
     () => removalRefusal(report, parts, minor),
   ];
-  let starts: boolean | null = minor > NEWEST_MINOR ? null : true;
+  // A log that has lost its first records does not say whose it is.
+  let starts: boolean | null = minor > NEWEST_MINOR || report.memberId === null ? null : true;
   for (const judge of judgements) {
     const judged = judge();
     if (judged !== null && typeof judged === 'object') return { starts: false, refusal: judged };
