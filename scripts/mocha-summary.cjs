@@ -18,6 +18,10 @@ class Summary extends reporters.Spec {
     });
     // A hook that fails ends its suite without a test.
     runner.on('fail', (failed) => (of(failed).failed += failed.type === 'hook' ? 1 : 0));
+    // Mocha lists the reasons at the end, which may be half an hour away.
+    runner.on('fail', (failed, error) =>
+      console.log(`FAILED in ${failed.file}: ${String(error?.stack).slice(0, 2000)}`),
+    );
     runner.once('end', () => {
       const target = process.env.RAFT_INSPECTOR_TEST_TOTALS;
       if (target) fs.writeFileSync(target, JSON.stringify(files));
