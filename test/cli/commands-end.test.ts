@@ -94,7 +94,7 @@ describe('every command ends', () => {
       ['upgrade status big.yaml', /aliases expand/],
       ['inspect member --from big.yaml', /aliases expand/],
       ['member list --profile any', /aliases expand/],
-      ['inspect member --from open.hcl', /names no data directory/],
+      ['inspect member --from open.hcl', /line 1: this quote is not closed/],
     ] as const) {
       const ran = runCli(line.split(' '), { cwd: root, env: { XDG_CONFIG_HOME: root } });
       assert.equal(ran.code, 2, line);

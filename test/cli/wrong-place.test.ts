@@ -49,12 +49,14 @@ describe('a place next to the right one', function () {
     );
   });
 
-  it('a snapshot file: leads to snapshot inspect', async () => {
+  it('a snapshot file: leads to snapshot restore', async () => {
     const directory = temporaryDirectory('raft-inspector-place-');
     const file = path.join(directory, 'backup.snap');
     fs.copyFileSync(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), file);
     const { answer } = await answerOf(RecoverPick, [file]);
-    assert.deepEqual(answer?.next?.map(formatCommand), [`raft-inspector snapshot inspect ${file}`]);
+    assert.deepEqual(answer?.next?.map(formatCommand), [
+      `raft-inspector snapshot restore ${file} --into restored --id <server id> --address <host:port>`,
+    ]);
     fs.rmSync(directory, { recursive: true });
   });
 

@@ -88,7 +88,7 @@ describe('lab: members that must not start', function () {
       {
         from: 'key: ../tls/n2.key',
         to: 'key: ../tls/n1.key',
-        message: /tls: the certificate or its key cannot be used/,
+        message: /tls: the certificate cannot be used: tls.key does not belong to tls.cert/,
       },
       {
         from: 'key: ../tls/n2.key',

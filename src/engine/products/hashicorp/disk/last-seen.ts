@@ -31,6 +31,6 @@ export function lastSeenFindings({ root, program }: RaftLayout): Finding[] {
   const days = seconds === undefined ? 0 : Math.floor((Date.now() / 1000 - seconds) / 86_400);
   if (days < DEFAULT_LIMIT_DAYS) return [];
   const message = `the server last ran ${days} days ago, and Consul refuses to start after server_rejoin_age_max (by default 7 days)`;
-  const fix = `Do not wipe the data, as Consul suggests. Move ${LAST_SEEN_FILE} out of the directory; a recovery plan does that too`;
+  const fix = `Keep the data, whatever Consul suggests. Move ${LAST_SEEN_FILE} out of the directory; a recovery plan does that too`;
   return [finding('offline-too-long', 'warn', message, { file: LAST_SEEN_FILE, fix })];
 }

@@ -137,6 +137,6 @@ describe('native snapshot files', () => {
       bytes: 2,
       data: Uint8Array.of(1, 2),
     };
-    assert.deepEqual(decode(entry), { op: 'command', key: null, valueBytes: 2, detail: '' });
+    assert.deepEqual(decode(entry), { op: 'command', key: null, valueBytes: 2, detail: '', isOpaque: true });
   });
 });

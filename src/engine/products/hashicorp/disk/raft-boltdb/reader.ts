@@ -13,6 +13,7 @@ import { storeReader } from '../member-report.ts';
 import type { EntryRange, LogRecord, LogDamage } from '../../../../model/reading.ts';
 import type { CellVisit } from '../../../../formats/bbolt/walk.ts';
 import { decodeMsgpackLog, findCommandFault } from '../msgpack-log.ts';
+import type { Program } from '../program.ts';
 import { toLogEntry, toLogDamage } from '../raft-log.ts';
 import { ELEMENT_BYTES, LEAF_FLAG, type Page, PAGE_HEADER_BYTES } from '../../../../formats/bbolt/page.ts';
 import type { LogPosition } from '../../../../raft/core/types.ts';
@@ -24,7 +25,7 @@ class BoltLog implements LogStore {
   constructor(
     private readonly root: string,
     readonly newestFile: string,
-    private readonly hasStructs: boolean,
+    private readonly program: Program,
   ) {}
 
   *records(range: EntryRange, times: boolean): IterableIterator<LogRecord> {
@@ -63,9 +64,11 @@ class BoltLog implements LogStore {
       return this.damage(index, page.byteOffset, `the entry under key ${index} does not decode: ${log}`);
     if (log.index !== index)
       return this.damage(index, page.byteOffset, `the entry under key ${index} says index ${log.index}`);
-    const zeroed = page.overflow > 1 ? findZeroedPage(page, cell.valueStart, cell.end) : null;
+    // Vault's values are checked together with its state, which shows whether the entry is still needed.
+    const zeroed =
+      page.overflow > 1 && this.program !== 'vault' ? findZeroedPage(page, cell.valueStart, cell.end) : null;
     if (zeroed !== null) return this.damage(index, zeroed, `a page inside entry ${index} is overwritten with zeros`);
-    const fault = this.hasStructs ? findCommandFault(log) : null;
+    const fault = this.program === 'consul' || this.program === 'nomad' ? findCommandFault(log) : null;
     if (fault !== null)
       return this.damage(index, page.byteOffset, `the command in entry ${index} does not decode: ${fault}`);
     return toLogEntry(log, this.newestFile, page.byteOffset, times);
@@ -212,7 +215,7 @@ function readFile(file: string, read: StoreRead): void {
   const lost = lostCommit(source, bolt);
   findings.push(...lost);
   parts.damaged ||= lost.length > 0;
-  parts.log = new BoltLog(layout.root, file, layout.program === 'consul' || layout.program === 'nomad');
+  parts.log = new BoltLog(layout.root, file, layout.program);
   parts.logFile = { name: file, size: source.size, freeBytes };
   noteSecondHalf(bolt, layout, findings);
 }
