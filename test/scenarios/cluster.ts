@@ -13,6 +13,8 @@ export interface ScenarioCluster {
   readonly names: readonly string[];
   /** The version of the current build. */
   readonly version: string;
+  /** The server program of the current build. Null if the tool is the server. */
+  readonly program: string | null;
   /** The variable from which the product's own client takes a token or password. */
   readonly variable: string;
   /** Whether the servers list their members only for a valid token. */

@@ -47,6 +47,7 @@ export class Operator {
   planFlags: readonly string[] = [];
   private readonly tool = new Tool(this.home);
   private files = 0;
+  private hasRehearsed = false;
 
   constructor(
     private readonly cluster: ScenarioCluster,
@@ -71,7 +72,11 @@ export class Operator {
   /** Runs exactly these words. `secret` replaces the token or password for the task. */
   async type<T = never>(words: readonly string[], secret?: string | null): Promise<Answer<T>> {
     const given = secret === undefined ? this.cluster.secret(taskOf(commandOf(words).id)) : secret;
-    const ran = await this.tool.run([...words, '--json'], given === null ? {} : { [this.cluster.variable]: given });
+    const { program, variable } = this.cluster;
+    const ran = await this.tool.run([...words, '--json'], {
+      ...(given !== null && { [variable]: given }),
+      ...(program !== null && { [`${this.kind.toUpperCase()}_BINARY`]: program }),
+    });
     assert.ok(ran.stdout.startsWith('{'), `${words.join(' ')} gave no JSON: ${ran.stdout}${ran.stderr}`);
     const answer = { ...(JSON.parse(ran.stdout) as Envelope<T>), words };
     if (SHOWS_COMMANDS) console.error(`$ ${words.join(' ')}\n${JSON.stringify(JSON.parse(ran.stdout))}`);
@@ -128,6 +133,7 @@ export class Operator {
       const source = `"${line}", advised by ${answer.command}`;
       assert.doesNotMatch(line, /<[a-z: ]+>/i, `${source}, leaves a value open`);
       const [program, ...words] = shellWords(line.replace(/^sudo /, ''));
+      if (program === 'open' && fs.existsSync(this.file(words[0] ?? ''))) continue;
       assert.equal(program, 'raft-inspector', `${source}, is not a command of the tool`);
       if (words.includes('--execute') && following.executes !== true) continue;
       const next = await this.followOne(words, source, truth, following);
@@ -146,6 +152,17 @@ export class Operator {
       const { exit, error } = await this.type([...words, this.cluster.directory(ill), '--no-write']);
       assert.ok(error === undefined, `${source}, ended with ${exit.code}: ${error?.message}`);
       return null;
+    }
+    if (id === 'snapshot rehearse') {
+      // It does not depend on the state of the cluster, so once is enough.
+      if (this.hasRehearsed) return null;
+      this.hasRehearsed = true;
+      // Without its keys, Vault starts and stays sealed.
+      const code = this.cluster.seal === null ? 0 : 11;
+      return judged(
+        () => this.type(words, null),
+        ({ exit, data }: Answer<{ server: string | null }>) => assert.ok(exit.code === code && data.server, source),
+      );
     }
     // Without an endpoint, the command would ask whatever listens on the usual ports of this machine.
     assert.ok(!needsEndpoint || words.includes('--endpoint'), `${source}, does not name the cluster`);

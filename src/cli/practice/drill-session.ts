@@ -184,7 +184,7 @@ export class DrillSession {
       .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
     const openReport =
       flags.output === undefined
-        ? command('drill report', [recordFile], { o: 'report.html' })
+        ? command('drill report', [recordFile], { o: `report-${record.drillId}.html` })
         : shellCommand('open', path.join(flags.output, 'report.html'));
     return {
       data: record,

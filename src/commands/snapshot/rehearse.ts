@@ -101,7 +101,7 @@ because the server program is not installed or Vault stayed sealed.`;
       next:
         recordFile === null
           ? [command('snapshot verify', [args.snapshot])]
-          : [command('drill report', [recordFile], { ...kept, o: 'report.html' })],
+          : [command('drill report', [recordFile], { ...kept, o: `report-${record?.drillId}.html` })],
       screen: (style) => [...snapshotRehearsalLines(report, recordFile, style), ...findingLines(warnings, style)],
     };
   }

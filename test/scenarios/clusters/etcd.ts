@@ -61,6 +61,7 @@ export const etcd: ClusterMaker = {
       endpoints,
       names,
       version: (await findEtcd(path.join(etcdBinaries(MINORS.current), 'etcd')))?.version ?? '',
+      program: path.join(etcdBinaries(MINORS.current), 'etcd'),
       variable: 'ETCDCTL_USER',
       guardsMemberList: false,
       strangerRule: 'mixed-clusters',

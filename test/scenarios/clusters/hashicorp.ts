@@ -109,6 +109,7 @@ export function hashicorp(product: HashicorpProduct): ClusterMaker {
         endpoints: servers.endpoints,
         names: ['s1', 's2', 's3'].map((name) => (product === 'nomad' ? `${name}.global` : name)),
         version: /v(\d+\.\d+\.\d+)/.exec(execFileSync(current, ['version'], { encoding: 'utf8' }))?.[1] ?? '',
+        program: current,
         variable,
         guardsMemberList: true,
         strangerRule: 'mixed-clusters',

@@ -47,6 +47,7 @@ export const native: ClusterMaker = {
       endpoints,
       names,
       version: runJson<{ build: string }>(['version']).envelope.data.build,
+      program: null,
       variable: 'RAFT_INSPECTOR_TOKEN',
       guardsMemberList: false,
       strangerRule: 'wrong-lineage',

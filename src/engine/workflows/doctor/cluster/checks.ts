@@ -149,6 +149,20 @@ function agreementCheck({ first, last, replies }: ClusterFacts): DoctorCheck[] {
     return [{ name, ok: null, detail: `the leadership moved from ${called(first.leader)} to ${called(last.leader)}` }];
   const apart = answered.filter(({ list }) => list.leader !== last.leader);
   if (apart.length === 0) return [good(name, `${answered.length} endpoints see the same leader`)];
+  // A member that was down during its removal has not learned of it, and gets no answer from the others.
+  const isFormer = ({ endpoint, list }: (typeof apart)[number]): boolean =>
+    list.members.some(
+      ({ id, addresses, clientUrls = [] }) =>
+        [...addresses, ...clientUrls].includes(endpoint) && !last.members.some((member) => member.id === id),
+    );
+  if (apart.every(isFormer))
+    return [
+      warning(
+        name,
+        `the server at ${showList(apart.map(({ endpoint }) => endpoint))} is no longer a member`,
+        'Stop it, set its data aside, and leave its endpoint out',
+      ),
+    ];
   const shown = apart.map(({ endpoint, list }) => `${endpoint} sees ${called(list.leader)}, term ${list.term}`);
   const detail = `${shown.join('; ')}; the others see ${called(last.leader)}, term ${last.term}`;
   return [wrong(name, detail, 'It is cut off from the others: check the network between their peer addresses')];
