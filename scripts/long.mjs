@@ -91,6 +91,7 @@ const runs = [
     title: 'live: upgrades and runbooks of every kind, killed in every step',
     files: [
       'test/live/etcd-upgrade.test.ts',
+      'test/live/rolling-restart.test.ts',
       'test/live/runbooks.test.ts',
       'test/live/runbooks-etcd.test.ts',
       'test/live/runbooks-consul.test.ts',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { useBed } from './bed/bed.ts';
 import { Incident } from './interruptions.ts';
+import { itWhenLong } from '../helpers/it-when-long.ts';
 
 // A sample of campaigns/interruptions.test.ts.
 describe('recover run on etcd, interrupted', function () {
@@ -17,7 +18,7 @@ describe('recover run on etcd, interrupted', function () {
     await incident.finish();
   });
 
-  it('is undone after a kill, even if the undo is killed too', async () => {
+  itWhenLong('is undone after a kill, even if the undo is killed too', async () => {
     await theBed().reset();
     const incident = await Incident.begin(theBed(), 'recover');
     const point = { moment: 'during', step: 'join', number: 6 } as const;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { itWhenLong } from '../helpers/it-when-long.ts';
 import { type ProductName, useBed, waitFor } from './bed/bed.ts';
 import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 import { recover, run } from './recover-product.ts';
@@ -32,12 +33,16 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
       await assertSurvivesRestart(bed().members);
     });
 
-    it('replaces a member whose disk is lost, while the others serve', async () => {
-      await bed().wipe(3);
-      await write('fourth', 1);
-      await recover(bed(), 'replace');
-      await assertSurvivesRestart([3]);
-    });
+    // Nomad takes a minute to notice a lost server.
+    (product === 'nomad' ? itWhenLong : it)(
+      'replaces a member whose disk is lost, while the others serve',
+      async () => {
+        await bed().wipe(3);
+        await write('fourth', 1);
+        await recover(bed(), 'replace');
+        await assertSurvivesRestart([3]);
+      },
+    );
 
     if (product === 'consul' || product === 'nomad')
       it('without hosts, member add prints a command that joins another datacenter or region', async () => {

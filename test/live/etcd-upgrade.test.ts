@@ -112,7 +112,7 @@ describe('live: a rolling upgrade of etcd', function () {
     await writer.end();
   });
 
-  it('with certificates, half-way the old version comes back under load', async () => {
+  itWhenLong('with certificates, half-way the old version comes back under load', async () => {
     await start('secured');
     const [file, expired] = ['ca.crt', 'expired'].map((name) => path.join(trio.root, name)) as [string, string];
     const stale = ['--cacert', file, '--cert', `${expired}.crt`, '--key', `${expired}.key`];

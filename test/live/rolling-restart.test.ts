@@ -11,6 +11,7 @@ import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { itWhenLong } from '../helpers/it-when-long.ts';
 
 describe('live: a rolling restart', function () {
   this.timeout(240_000);
@@ -36,7 +37,7 @@ describe('live: a rolling restart', function () {
     assert.ok(data.members.every(({ gapMs }) => gapMs !== null));
   }
 
-  it('of the embedded engine, by the commands of its practice cluster', async () => {
+  itWhenLong('of the embedded engine, by the commands of its practice cluster', async () => {
     const lab = ['--lab', 'lab'];
     assert.equal((await run(['lab', 'up', '--dir', 'lab'])).exit.code, 0);
     try {
@@ -81,7 +82,7 @@ describe('live: a rolling restart', function () {
     }
   });
 
-  it('of Consul, with access control on, and of a server that had left', async function () {
+  itWhenLong('of Consul, with access control on, and of a server that had left', async function () {
     const found = hashicorpBinary('consul');
     if ('missing' in found) return skipSaying(this, found.missing);
     const token = crypto.randomUUID();

@@ -77,7 +77,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     await assertVoters(cluster, 's1', 's2', 's3');
   });
 
-  it('the replacement of a server that lost its disk', async () => {
+  itWhenLong('the replacement of a server that lost its disk', async () => {
     const trio = (servers = await HashicorpServers.start('consul', binary));
     const cluster = ['--endpoint', trio.endpoints.join(','), '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);

@@ -31,7 +31,7 @@ describe('live: runbooks of the embedded engine, killed in every step and resume
     assert.match(JSON.stringify(await tool('kv', 'get', 'kept', '--lab', 'lab')), /yes/);
   }
 
-  it('a recovery, from the last survivor back to three members', async () => {
+  itWhenLong('a recovery, from the last survivor back to three members', async () => {
     await tool('lab', 'kill', 'n1', 'n2', 'n3');
     await tool('recover', 'plan', 'lab/n1');
     await tool('runbook', 'render', '-o', 'recovery.yaml');

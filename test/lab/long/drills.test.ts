@@ -8,7 +8,7 @@ import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 /** How often each loss of a majority is drilled; the long script says 20. */
 const RUNS = Number(process.env['RAFT_INSPECTOR_DRILLS'] ?? 1);
 /** The others, one after the other, or `all` that need no list of faults; without a word a few stand for them. */
-const ASKED = process.env['RAFT_INSPECTOR_DRILL_SCENARIOS'] ?? 'leader-kill-inflight,backup-only';
+const ASKED = process.env['RAFT_INSPECTOR_DRILL_SCENARIOS'] ?? 'backup-only';
 const OTHERS =
   ASKED === 'all'
     ? catalogue()
