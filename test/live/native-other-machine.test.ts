@@ -38,7 +38,11 @@ describe('live: a member with another state machine', function () {
     assert.deepEqual([odd?.status().leader, odd?.status().lastEntry.index], [null, 1]);
 
     const words = await members.words(configs);
-    const { code, envelope } = await cli<MemberList>('member', 'list', ...words, '--json');
+    // The members run in this process, and hold an election whenever a busy machine stalls it.
+    const { code, envelope } = await until('a list with a leader', async () => {
+      const listed = await cli<MemberList>('member', 'list', ...words, '--json');
+      return listed.envelope.data.leader !== null && listed;
+    });
     assert.deepEqual([code, envelope.data.machine, envelope.data.members[0]?.otherMachine], [3, 'config', 'kv']);
     const said = Object.fromEntries(envelope.findings.map(({ rule, message }) => [rule, message]));
     assert.equal(said['other-machine'], 'it runs the state machine kv, and the cluster runs config');
