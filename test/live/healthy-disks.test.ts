@@ -170,9 +170,9 @@ describe('live: the disks of a healthy cluster, young and after a rolling restar
       withEmbedded(machine, async (trio, client) => {
         await change(client, machine, 'older', 'create');
         await change(client, machine, 'newest', 'create');
-        const follower = await until('a follower that has every entry', async () => {
+        const follower = await until('all members to have every entry', async () => {
           const { members } = (await cli<MemberList>('member', 'list', ...trio.words, '--json')).envelope.data;
-          return members.find(({ isLeader, lag }) => !isLeader && lag === 0)?.id;
+          return members.every(({ lag }) => lag === 0) && members.find(({ isLeader }) => !isLeader)?.id;
         });
         await trio.server(follower)?.stop();
         await change(client, machine, 'newest', 'remove');
