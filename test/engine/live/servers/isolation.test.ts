@@ -69,7 +69,8 @@ describe('the isolation of a rehearsed server', function () {
   it('turns other users away', async function () {
     if (process.getuid?.() !== 0) return skipSaying(this, 'only root can connect as another user');
     await startStandIn();
-    const client = `fetch('http://127.0.0.1:${port}').then(() => process.exit(0), () => process.exit(7))`;
+    // fetch may never settle if the connection is closed at once.
+    const client = `http.get('http://127.0.0.1:${port}', () => process.exit(5)).on('error', () => process.exit(7))`;
     const other = spawn(process.execPath, ['-e', client], { uid: NOBODY, gid: NOBODY, cwd: '/', env: {} });
     assert.deepEqual(await once(other, 'exit'), [7, null]);
   });
