@@ -179,7 +179,10 @@ export class HashicorpCluster implements LiveCluster {
     )
       throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
-    await this.change(what, path, { ...call, ...left() });
+    await this.change(what, path, { ...call, ...left() }).catch((error: unknown) => {
+      // Autopilot removes dead servers too, and may have been faster.
+      if (!(error instanceof RefusedError) || error.rule !== 'unknown-member') throw error;
+    });
     return done;
   }
 
