@@ -220,9 +220,8 @@ function clusterExits(list: List): ExitCode[] {
 async function nextAfter(list: List, kind: ClusterKind, naming: Naming): Promise<Command[]> {
   const { connection } = naming;
   if (list.leader === null) {
-    const addresses = list.members.flatMap((member) => member.addresses.slice(0, 1));
     const isAnyDown = list.members.some(({ healthy }) => !healthy);
-    const recover = isAnyDown ? (await loadNextSteps()).recoverCommand(addresses, naming) : [];
+    const recover = isAnyDown ? (await loadNextSteps()).recoverMembers(list, naming) : [];
     return [...recover, command('doctor', [], connection)];
   }
   if (productNamed(kind).membership.joinsByItself) return [];

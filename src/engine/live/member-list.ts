@@ -22,6 +22,8 @@ export interface LiveMember {
   readonly healthy: boolean;
   /** Set if there is no leader and nothing shows whether it runs. It then does not count as healthy. */
   readonly isUnknown?: true;
+  /** Set if there is no leader, and it announces an address that the configuration does not list. */
+  readonly movedTo?: string;
   /** The time since the leader last heard from it. It is 0 for the leader itself, and null if unknown. */
   readonly lastContactMs: number | null;
   /** Why it is not healthy, or null if it is. */

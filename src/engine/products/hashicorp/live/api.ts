@@ -5,6 +5,7 @@ import { type HttpRequest, HttpClient } from '../../../system/http.ts';
 import type { Scope, Connection } from '../../../live/connection.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { DETECT_MS } from '../../../live/client-conventions.ts';
+import { joinAddress } from '../../../system/route.ts';
 
 export type HashicorpKind = 'consul' | 'nomad' | 'vault';
 
@@ -274,15 +275,32 @@ export const MIGRATES = z
 /** The answer to `probe`. */
 export const PROBED = z.union([z.array(z.object({})), CONFIGURATION]);
 
-const gossip = z.array(
-  z.object({ status: z.union([z.string(), z.number()]), tags: z.object({ id: z.string().optional() }) }),
-);
+/** An agent as gossip describes it. Only a server has a `port`, which is that of Raft. */
+const AGENT = z.object({
+  addr: z.string().optional(),
+  tags: z.object({
+    id: z.string().optional(),
+    rpcaddr: z.string().optional(),
+    port: z.coerce.number().optional().catch(undefined),
+  }),
+});
 
-/** The ids of the agents that have failed or left. Nomad names their status, and Consul numbers it. */
-export const FAILED_SERVERS = z
-  .union([gossip, z.object({ members: gossip }).transform(({ members }) => members)])
-  .transform((agents) =>
-    agents.flatMap(({ status, tags }) => (status === 'alive' || status === 1 ? [] : (tags.id ?? []))),
+export function raftAddressOf({ addr, tags }: z.output<typeof AGENT>): string | null {
+  const host = tags.rpcaddr ?? addr;
+  return host === undefined || tags.port === undefined ? null : joinAddress(host, tags.port);
+}
+
+const agents = z.array(AGENT.extend({ status: z.union([z.string(), z.number()]) }));
+
+/** The agents that gossip knows. Nomad names their status, and Consul numbers it. */
+export const GOSSIP = z
+  .union([agents, z.object({ members: agents }).transform(({ members }) => members)])
+  .transform((all) =>
+    all.map((agent) => ({
+      id: agent.tags.id,
+      isAlive: agent.status === 'alive' || agent.status === 1,
+      address: raftAddressOf(agent),
+    })),
   );
 
 const UNITS_MS: Readonly<Record<string, number>> = {

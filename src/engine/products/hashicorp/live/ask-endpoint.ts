@@ -3,8 +3,7 @@ import type { Connection } from '../../../live/connection.ts';
 import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import { joinAddress } from '../../../system/route.ts';
-import { APIS, CONFIGURATION, type HashicorpKind, openApi, parseAnswer } from './api.ts';
+import { APIS, CONFIGURATION, type HashicorpKind, openApi, parseAnswer, raftAddressOf } from './api.ts';
 import { isLeaderless } from './failures.ts';
 
 /** Returns null if no answer came. */
@@ -66,9 +65,9 @@ async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<vo
   const raft = self?.stats.raft;
   if (self !== null && raft !== undefined) {
     const { name = null, tags } = self.member;
-    const host = tags.rpcaddr ?? self.member.addr;
+    const peerAddress = raftAddressOf(self.member);
     learn({
-      ...(host !== undefined && tags.port !== undefined && { peerAddress: joinAddress(host, tags.port) }),
+      ...(peerAddress !== null && { peerAddress }),
       memberId: tags.id ?? null,
       name,
       clusterId: tags.region ?? tags.dc ?? null,

@@ -42,7 +42,7 @@ import {
   openApi,
   parseAnswer,
   CONFIGURATION,
-  FAILED_SERVERS,
+  GOSSIP,
   type HashicorpKind,
   HEALTH,
   type HashicorpApi,
@@ -101,10 +101,10 @@ export class HashicorpCluster implements LiveCluster {
     const left = startTimeout(options.timeoutMs);
     const { servers, index, unread } = await this.configuration(options);
     const leader = servers?.find((server) => server.leader)?.id ?? null;
-    const [healths, clusterId, failed] = await Promise.all([
+    const [healths, clusterId, agents] = await Promise.all([
       leader === null ? new Map<string, ServerHealth>() : this.healths(left()),
       this.clusterId(left()),
-      leader === null && this.kind !== 'vault' ? this.failedServers(left()) : ([] as string[]),
+      leader === null && this.kind !== 'vault' ? this.gossip(left()) : [],
     ]);
     const last = leader === null ? undefined : healths.get(leader);
     const members = (servers ?? []).map((server): LiveMember => {
@@ -112,6 +112,9 @@ export class HashicorpCluster implements LiveCluster {
       const silentMs = health === undefined ? null : this.contacts.silentMs(health);
       const matchIndex = health?.lastIndex ?? null;
       const lag = last?.lastIndex == null || matchIndex === null ? null : Math.max(0, last.lastIndex - matchIndex);
+      const own = agents.filter(({ id }) => id === server.id);
+      const alive = own.find(({ isAlive }) => isAlive);
+      const hasFailed = own.length > 0 && alive === undefined;
       return {
         id: server.id,
         name: server.name,
@@ -123,8 +126,9 @@ export class HashicorpCluster implements LiveCluster {
         version: health?.version ?? null,
         healthy: health?.healthy === true && silentMs === null,
         lastContactMs: silentMs ?? health?.lastContactMs ?? null,
-        problem: failed.includes(server.id) ? SILENT_SERVER : describeProblem(health, lag, leader !== null, silentMs),
-        ...(leader === null && !failed.includes(server.id) && { isUnknown: true }),
+        problem: hasFailed ? SILENT_SERVER : describeProblem(health, lag, leader !== null, silentMs),
+        ...(leader === null && !hasFailed && { isUnknown: true }),
+        ...(alive?.address != null && alive.address !== server.address && { movedTo: alive.address }),
       };
     });
     const { quorum, failuresTolerated } = toleranceOf(members);
@@ -364,11 +368,11 @@ export class HashicorpCluster implements LiveCluster {
     return agreed ?? (stale as PromiseFulfilledResult<HttpAnswer>).value;
   }
 
-  /** The ids of the servers that gossip has given up on. It needs no leader, but lags behind by up to a minute. */
-  private async failedServers({ timeoutMs }: CallOptions): Promise<string[]> {
+  /** What gossip says about the agents. It needs no leader, but lags behind by up to a minute. */
+  private async gossip({ timeoutMs }: CallOptions): Promise<z.output<typeof GOSSIP>> {
     const limit = { timeoutMs: this.patience.limit(timeoutMs) };
     const answer = await this.askAny('gossip', '/v1/agent/members', limit, 'none').catch(() => null);
-    return FAILED_SERVERS.safeParse(parseAnswer(answer?.body ?? '')).data ?? [];
+    return GOSSIP.safeParse(parseAnswer(answer?.body ?? '')).data ?? [];
   }
 
   private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {

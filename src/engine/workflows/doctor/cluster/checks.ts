@@ -13,7 +13,7 @@ import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { parseHost, isLoopback } from './host-commands.ts';
 import { oddMember } from './maintenance.ts';
-import { IF_LOST, ifMoved, movedAdvice } from './outage.ts';
+import { hasMovedMajority, IF_LOST, ifMoved, movedAdvice } from './outage.ts';
 import { type RoundTrip, roundTripCheck } from './round-trip.ts';
 import type { EndpointRow } from './survey.ts';
 import type { Product } from '../../../products/product.ts';
@@ -76,7 +76,7 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
 export function leaderlessChecks(facts: ClusterFacts): DoctorCheck[] {
   const majority = majorityCheck(facts);
-  return [majority, termCheck(facts, majority.ok)];
+  return [majority, termCheck(facts, hasMovedMajority(facts.last) ? null : majority.ok)];
 }
 
 function majorityCheck({ last }: ClusterFacts): DoctorCheck {
@@ -87,6 +87,7 @@ function majorityCheck({ last }: ClusterFacts): DoctorCheck {
   const silent = last.members.filter((member) => isVoter(member) && !member.healthy);
   const detail = `${up.length} of ${voters} voters ${up.length === 1 ? 'answers' : 'answer'}, ${quorum} are needed`;
   if (up.length >= quorum) return good(name, detail);
+  if (hasMovedMajority(last)) return good(name, 'a majority of the voters is running, but not at the listed addresses');
   const unknown = silent.filter(({ isUnknown }) => isUnknown === true);
   if (up.length + unknown.length < quorum) return wrong(name, detail, majorityAdvice(last, silent));
   const names = showList(unknown.map(({ id }) => nameOf(last, id)).toSorted());
@@ -323,7 +324,7 @@ function learnerCheck({ last, product }: ClusterFacts): DoctorCheck[] {
 /** Servers that have moved still call each other at the addresses in their configuration. */
 function movedCheck({ last, rows, product }: ClusterFacts): DoctorCheck | null {
   const now = last.members.map((member) => {
-    const present = rows.find(({ memberId }) => memberId === member.id)?.peerAddress;
+    const present = rows.find(({ memberId }) => memberId === member.id)?.peerAddress ?? member.movedTo;
     return { ...member, present, hasMoved: present !== undefined && !member.addresses.includes(present) };
   });
   const moved = now.filter(({ hasMoved }) => hasMoved);

@@ -6,7 +6,7 @@ import { waitingLearners } from './checks.ts';
 import { nextName } from '../join/examine-join.ts';
 import { hostCommands, isLoopback, parseHost } from './host-commands.ts';
 import { command, type Command, type ConnectionFlags } from '../../../model/command.ts';
-import { isOutage } from './outage.ts';
+import { hasMovedMajority, isOutage } from './outage.ts';
 import type { EndpointRow } from './survey.ts';
 
 const GUESSED = '# on its host; the name, the paths and the client port are guesses';
@@ -23,9 +23,10 @@ export interface Naming {
  * preview of `recover run`, which needs nothing from a lost host. If all are up without a leader, their hosts are examined.
  */
 export function nextOnHosts(list: MemberList, kind: ClusterKind, naming: Naming): Command[] {
+  // The check of the addresses gives the command, which has to wait until all servers are stopped.
+  if (hasMovedMajority(list)) return [];
   const ill = list.members.filter(({ healthy }) => !healthy);
   const [fresh, before] = [ill.filter(isFresh), ill.filter((member) => !isFresh(member))];
-  const addresses = (members: readonly LiveMember[]): string[] => members.flatMap((each) => each.addresses.slice(0, 1));
   if (ill.length === 0) {
     if (list.leader !== null) {
       const [learner] = waitingLearners(list, productNamed(kind));
@@ -33,21 +34,31 @@ export function nextOnHosts(list: MemberList, kind: ClusterKind, naming: Naming)
     }
     const { host, from, profile, 'cluster-kind': named } = naming.connection;
     const onAll = command('doctor host', [], { host, from, profile, 'cluster-kind': named });
-    return naming.hasHosts ? [onAll] : hostCommands(addresses(list.members));
+    return naming.hasHosts ? [onAll] : hostCommands(presentAddresses(list.members));
   }
-  const recover = recoverCommand(addresses(list.members), naming);
+  const recover = recoverMembers(list, naming);
   if (naming.hasHosts) return recover;
   return [
     ...startCommands(fresh, list, kind),
-    ...(before.length > 0 && recover.length > 0 ? recover : hostCommands(addresses(before))),
+    ...(before.length > 0 && recover.length > 0 ? recover : hostCommands(presentAddresses(before))),
   ];
+}
+
+/** The old address of a member that has moved may belong to another machine by now. */
+function presentAddresses(members: readonly LiveMember[]): string[] {
+  return members.flatMap(({ movedTo, addresses }) => movedTo ?? addresses.slice(0, 1));
+}
+
+/** Returns `recover run` for the hosts of these members, unless they have only moved. */
+export function recoverMembers(list: MemberList, naming: Naming): Command[] {
+  return hasMovedMajority(list) ? [] : recoverCommand(presentAddresses(list.members), naming);
 }
 
 /**
  * Returns `recover run` for the hosts that were named, or else for those in these addresses. It returns nothing for a
  * cluster on one machine.
  */
-export function recoverCommand(addresses: readonly string[], { connection, hasHosts }: Naming): Command[] {
+function recoverCommand(addresses: readonly string[], { connection, hasHosts }: Naming): Command[] {
   const { lab, endpoint: _endpoint, ...flags } = connection;
   if (lab !== undefined) return [];
   if (hasHosts) return [command('recover run', [], flags)];

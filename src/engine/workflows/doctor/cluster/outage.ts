@@ -5,6 +5,7 @@ import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
 import type { Product } from '../../../products/product.ts';
 import { knownReply } from './probes.ts';
 import { type EndpointRow, hasTold, isRunning } from './survey.ts';
+import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
 
 /** The way on when members do not come back. */
 export const IF_LOST = `If they are lost, see what a recovery would do: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
@@ -14,6 +15,14 @@ export function movedAdvice({ health }: Product, moves: readonly Word[] = [unquo
   return health.movesAllVoters
     ? `stop them all and plan the move: ${commandText('recover plan', [placeholder('data directories')], { 'new-address': moves })}`
     : `stop them all and recover one: ${commandText('recover plan', [placeholder('data directory')], { 'self-address': placeholder('address') })}`;
+}
+
+/** Whether enough voters are running, so that only their addresses have to be corrected. */
+export function hasMovedMajority({ members }: MemberList): boolean {
+  const running = members.filter(
+    ({ role, healthy, movedTo }) => role === 'voter' && (healthy || movedTo !== undefined),
+  );
+  return running.some(({ movedTo }) => movedTo !== undefined) && running.length >= toleranceOf(members).quorum;
 }
 
 export function ifMoved(product: Product): string {

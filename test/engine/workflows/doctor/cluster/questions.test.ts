@@ -25,6 +25,7 @@ import {
 import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
 import { formatCommand } from '../../../../../src/engine/model/command.ts';
+import { GOSSIP, parseAnswer } from '../../../../../src/engine/products/hashicorp/live/api.ts';
 
 const DAY_MS = 86_400_000;
 const healthy = listOf([member('n1'), member('n2'), member('n3')]);
@@ -304,5 +305,27 @@ describe('what doctor asks a cluster', () => {
     );
     const mixed = listOf([member('n1', { addresses: ['http://10.0.0.11:2380'] }), member('n2')]);
     assert.match(addressCheck(mixed).detail, /^the others know n2 by a loopback address/);
+  });
+
+  it('takes new addresses from gossip, and sends nobody to the old ones', () => {
+    const nomad = '{"Members":[{"Addr":"a","Status":"alive","Tags":{"id":"n1","rpc_addr":"b","port":"1"}}]}';
+    const consul = '[{"Addr":"b","Status":1,"Tags":{"id":"n1","port":"1"}}]';
+    for (const body of [nomad, consul])
+      assert.deepEqual(GOSSIP.parse(parseAnswer(body)), [{ id: 'n1', isAlive: true, address: 'b:1' }]);
+    const moved = (count: number) =>
+      listOf(
+        [1, 2, 3].map((at) =>
+          down(`n${at}`, { addresses: [`old${at}:1`], ...(at <= count && { movedTo: `new${at}:1` }) }),
+        ),
+        { leader: null },
+      );
+    const next = (count: number) =>
+      nextOnHosts(moved(count), 'nomad', { connection: {}, hasHosts: false }).map(formatCommand);
+    assert.deepEqual([next(3), next(1)], [[], ['raft-inspector recover run --host new1,old2,old3']]);
+    const fixes = listChecks(facts({ last: moved(3), product: productNamed('nomad') }), [], '')
+      .map(({ fix }) => fix)
+      .join();
+    assert.match(fixes, /n1=new1:1 --new-address n2=new2:1 --new-address n3=new3:1/);
+    assert.doesNotMatch(fixes, /recover run/);
   });
 });
