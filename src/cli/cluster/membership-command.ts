@@ -330,7 +330,7 @@ function buildAnswer(
     (state === 'already' && productNamed(kind).membership.joinsByItself) ||
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
-  const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan))];
+  const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan, kind))];
   return {
     data: { state, changed: hasChanged(plan, steps), ...shown, steps, settings, journal },
     findings,
@@ -350,12 +350,15 @@ function buildAnswer(
 /**
  * Warns if a member has a loopback address, as after a restore, because a new member on another host cannot reach it.
  */
-function unreachedFrom({ members }: MembershipPlan): Finding[] {
+function unreachedFrom({ members }: MembershipPlan, kind: string): Finding[] {
   const isLocal = ({ addresses }: MemberDiff): boolean => addresses.some((address) => isLoopback(parseHost(address)));
   const joining = members.find(({ sign }) => sign === '+');
   const local = members.find((member) => member.sign === ' ' && isLocal(member));
   if (joining === undefined || local === undefined || isLocal(joining)) return [];
-  const fix = `Give ${local.name} its real address first: ${commandText('member update', [local.name, placeholder('address')])}`;
+  const isAlone = members.filter(({ sign }) => sign !== '+').length === 1;
+  const fix =
+    productNamed(kind).membership.addressAdvice?.({ name: local.name, isAlone }) ??
+    `Give ${local.name} its real address first: ${commandText('member update', [local.name, placeholder('address')])}`;
   const what = `${joining.name} cannot reach ${local.name} at ${local.addresses.join(', ')}: that is its own host`;
   return [finding('local-address', 'warn', what, { fix })];
 }

@@ -1,6 +1,7 @@
 import type { ManualStep } from '../model/old-members.ts';
 import type { MemberId } from '../raft/core/types.ts';
 import type { MemberList } from './member-list.ts';
+import type { Word } from '../model/command.ts';
 
 /** A member that is about to be started for the first time. */
 export interface NewMember {
@@ -14,6 +15,16 @@ export interface Reached {
   readonly endpoints: readonly string[];
   /** `ca` is the authority that the operator gave, or null for the system's. */
   readonly tls: { readonly ca?: string | null } | null;
+}
+
+/** A member that needs another address. */
+export interface AddressChange {
+  readonly name: string;
+  /** Absent if the new address is not known. */
+  readonly address?: string;
+  readonly isAlone: boolean;
+  /** For a caller that is not connected to the cluster. */
+  readonly connection?: { readonly endpoint?: Word };
 }
 
 /** How members join and leave a cluster of a product. */
@@ -32,6 +43,8 @@ export interface MembershipRules {
   readonly rejoinMs: number;
   /** What to do with a running server before it is removed, or null if removing it is enough. */
   readonly beforeRemoval: string | null;
+  /** How to change the address of a member while there is a leader, or null if `member update` does it. */
+  readonly addressAdvice: ((change: AddressChange) => string) | null;
   /** The settings that a new member starts with, one to a line: flags quoted for a shell, or lines of its configuration. */
   joinSettings(list: MemberList, member: NewMember, reached?: Reached): string[];
   /**

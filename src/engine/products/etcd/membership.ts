@@ -9,6 +9,7 @@ export const membership: MembershipRules = {
   // etcd rejects a server that has not been added.
   startsBeforeAdd: false,
   rejoinsWithOldId: false,
+  addressAdvice: null,
   hasPeerUrls: true,
   rejoinMs: 5000,
   beforeRemoval: null,

@@ -5,7 +5,7 @@ import {
   isOn,
   type StoredMember,
 } from '../../live/host-checks.ts';
-import { commandText, placeholder } from '../../model/command.ts';
+import { commandText, placeholder, unquoted } from '../../model/command.ts';
 import { type DoctorCheck, good, notKnown, warning, wrong } from '../../model/doctor-check.ts';
 import type { Finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
@@ -19,6 +19,8 @@ import { NETWORK_SETTINGS } from './host-certificates.ts';
 import { joinRules } from './join.ts';
 import type { HashicorpKind } from './live/api.ts';
 import { hostAdviceFor } from './recover/host-advice.ts';
+import { membership as membershipRules } from './membership.ts';
+import type { AddressChange } from '../../live/membership-rules.ts';
 
 export function hostChecks(kind: HashicorpKind): HostChecks {
   const network = NETWORK_SETTINGS[kind];
@@ -103,7 +105,7 @@ async function judgeIdentity(
     return [judgeUnlisted(kind, data, id, stored ?? atAddress)];
   }
   const membership = good('membership', `a ${own.role} among ${counted(members.length, 'member')}`);
-  return [membership, judgeAddress(own, atAddress, configured.address)];
+  return [membership, judgeAddress(kind, own, members, configured.address)];
 }
 
 const NAME_SETTINGS = 'Its settings may give another id. Name them with --from';
@@ -145,19 +147,37 @@ function judgeUnlisted(
   );
 }
 
-function judgeAddress(own: MemberInfo, atAddress: MemberInfo | undefined, address: string | null): DoctorCheck {
+function judgeAddress(
+  kind: HashicorpKind,
+  own: MemberInfo,
+  members: readonly MemberInfo[],
+  address: string | null,
+): DoctorCheck {
   const name = 'identity';
   const [stored = ''] = own.addresses;
   // A name and an address may mean the same machine.
   const isName = (text: string): boolean => /[g-z]/i.test(splitAddress(text).host);
   const isComparable = address !== null && splitAddress(address).port !== 0 && isName(address) === isName(stored);
   if (!isComparable || address === stored) return good(name, `the data lists ${own.id} at ${stored}`);
+  const atAddress = members.find(({ addresses }) => addresses.includes(address));
   const detail = `the data lists ${own.id} at ${stored}, but the settings give ${address}`;
   return warning(
     name,
     atAddress === undefined ? detail : `${detail}, the address of ${atAddress.id}`,
-    'Check that this is its own data and address. If a majority has moved, no leader is elected until they are ' +
-      `recovered: ${commandText('recover run', [], { host: placeholder('hosts') })}`,
+    `Check that this is its own data and address. ${movedAdvice(kind, { name: own.id, address, isAlone: members.length === 1 })}`,
+  );
+}
+
+function movedAdvice(kind: HashicorpKind, change: AddressChange & { address: string }): string {
+  const single =
+    membershipRules[kind].addressAdvice?.({ ...change, connection: { endpoint: placeholder('endpoint') } }) ?? '';
+  if (change.isAlone) return single;
+  const moves = [`${change.name}=${change.address}`, unquoted('<member>=<host:port>')];
+  const all = commandText('recover plan', [placeholder('data directories')], { 'new-address': moves });
+  const alone = commandText('recover plan', [], { from: placeholder('configuration'), 'self-address': change.address });
+  return (
+    `If the others have a leader: ${single}. If a majority has moved, stop them all and plan the move: ${all}. ` +
+    `If only this server is left, stop it and recover it: ${alone}`
   );
 }
 

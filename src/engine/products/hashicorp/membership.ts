@@ -1,7 +1,8 @@
 import type { MemberList } from '../../live/member-list.ts';
-import { continueLines, type MembershipRules, type Reached } from '../../live/membership-rules.ts';
+import { type AddressChange, continueLines, type MembershipRules, type Reached } from '../../live/membership-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HashicorpKind } from './live/api.ts';
+import { commandText, placeholder } from '../../model/command.ts';
 
 const AUTOPILOT = {
   assignsIds: true,
@@ -41,6 +42,7 @@ export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {
     // Vault takes its id from its configuration, and only a node without data can join.
     rejoinsWithOldId: true,
     beforeRemoval: null,
+    addressAdvice: (change) => (change.isAlone ? moveOnlyServer(change) : rejoinVault(change)),
     joinSettings: (list, { address }, reached) => [
       vaultJoinCommand(otherHosts(list, address)[0] ?? 'localhost', reached),
       'vault operator unseal',
@@ -65,6 +67,8 @@ function gossipRules(
   return {
     ...AUTOPILOT,
     beforeRemoval: own.beforeRemoval,
+    addressAdvice: (change) =>
+      change.isAlone ? moveOnlyServer(change) : 'Start the server at its new address, with the same data',
     guesses: 'the data directory, the usual ports for gossip and clients, and that gossip is not encrypted',
     joinSettings(list, { name, address }) {
       const [, host = address, port = '0'] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
@@ -94,6 +98,22 @@ function gossipRules(
       },
     ],
   };
+}
+
+/** No other server can correct the address, so it is changed in the data. */
+function moveOnlyServer({ name, address }: AddressChange): string {
+  const plan = commandText('recover plan', [placeholder('data directory')], {
+    'self-address': address ?? placeholder('host:port'),
+  });
+  return `Stop ${name}, and change the address in its data: ${plan}`;
+}
+
+/** Vault records the address of a node when it joins. A later change of cluster_addr does not update it. */
+function rejoinVault({ name, address, connection = {} }: AddressChange): string {
+  return (
+    `Vault keeps the address with which a node joined. Remove the node: ${commandText('member remove', [name], connection)}. ` +
+    `When the others have a leader, add it again: ${commandText('member add', [name, address ?? placeholder('host:port')], connection)}`
+  );
 }
 
 /** The hosts of the healthy members, except the one at `address`. */

@@ -49,12 +49,12 @@ export function planMembership(
   list: MemberList,
   kind: ClusterKind = DEFAULT_KIND,
 ): MembershipPlan {
-  const { assignsIds, joinsByItself } = productNamed(kind).membership;
-  if (asked.kind === 'update' && joinsByItself)
+  const { assignsIds, joinsByItself, addressAdvice } = productNamed(kind).membership;
+  if (asked.kind === 'update' && addressAdvice !== null)
     throw new RefusedError(
       'not-supported',
-      `servers of ${kind} announce a new address by themselves`,
-      'Start the server at its new address, with the same data',
+      `${kind} cannot change the address of a server on request`,
+      addressAdvice({ name: asked.id, address: asked.address, isAlone: list.members.length === 1 }),
     );
   const request = assignsIds ? withKnownIds(asked, list) : asked;
   const steps = planSteps(request, list, assignsIds);

@@ -49,7 +49,11 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
   const { last, replies } = facts;
   const [leader, members, margin, alarms] = basicChecks(last, replies, alarmFix);
   const moved = movedCheck(facts);
-  const setup = [...endpointCheck(last, replies), moved === null ? addressCheck(last) : null, ...settingsCheck(last)];
+  const setup = [
+    ...endpointCheck(last, replies),
+    moved === null ? addressCheck(last, facts.product) : null,
+    ...settingsCheck(last),
+  ];
   const [version, conditions] = [
     versionCheck(last),
     [...conditionChecks(facts), ...roundTripCheck(last, facts.vitals, facts.roundTrips)],
@@ -451,16 +455,18 @@ function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
 }
 
 /** A member whose address is localhost cannot be reached from other hosts. */
-export function addressCheck(list: MemberList): DoctorCheck {
+export function addressCheck(list: MemberList, { membership }: Product): DoctorCheck {
   const name = 'addresses';
   const local = list.members.filter(({ addresses }) => addresses.some((address) => isLoopback(parseHost(address))));
-  if (local.length === 0) return good(name, 'none is a loopback address');
+  const [first] = local;
+  if (first === undefined) return good(name, 'none is a loopback address');
   if (local.length === list.members.length) return good(name, 'all on this host');
   const names = local.map(({ id }) => nameOf(list, id)).join(', ');
   return wrong(
     name,
     `the others know ${names} by a loopback address`,
-    `Give it an address that they can reach: ${helpText('member update')}`,
+    membership.addressAdvice?.({ name: nameOf(list, first.id), isAlone: false }) ??
+      `Give it an address that they can reach: ${helpText('member update')}`,
   );
 }
 

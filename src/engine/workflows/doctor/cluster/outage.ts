@@ -57,7 +57,10 @@ function adviceFor(rows: readonly EndpointRow[], product: Product | null = null)
   const steps = has('sealed')
     ? 'Unseal the sealed servers, and start those that are down'
     : 'Start the servers that are down';
-  return `${steps}. ${IF_LOST}`;
+  const changed = rows.every(isRunning)
+    ? `If this server has a new address or id, run ${commandText('doctor host')} on its host. `
+    : '';
+  return `${changed}${steps}. ${IF_LOST}`;
 }
 
 /** The checks for servers that answer, but list their members only through a leader. Null in any other case. */

@@ -33,6 +33,7 @@ import { run } from '../../../system/process.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import { readPermitted } from '../../../system/permission.ts';
 import { setAsideCommand } from '../../../model/old-members.ts';
+import type { MembershipRules } from '../../../live/membership-rules.ts';
 
 /** The address of a new member, as this host resolves it. */
 export interface AddressFacts {
@@ -65,7 +66,11 @@ function resolve(host: string, timeoutMs: number): Promise<string[]> {
 }
 
 /** Checks whether the other members can reach a member at this address. */
-export function judgeAddress({ host, resolved }: AddressFacts, { members }: Pick<MemberList, 'members'>): DoctorCheck {
+export function judgeAddress(
+  { host, resolved }: AddressFacts,
+  { members }: Pick<MemberList, 'members'>,
+  advise: MembershipRules['addressAdvice'] = null,
+): DoctorCheck {
   const name = 'address';
   if (resolved.length === 0)
     return wrong(
@@ -93,7 +98,8 @@ export function judgeAddress({ host, resolved }: AddressFacts, { members }: Pick
     return warning(
       name,
       `${shown}, but the other members have loopback addresses, which it cannot reach`,
-      `Give them their real addresses first: ${helpText('member update')}`,
+      advise?.({ name: members[0]?.name ?? '', isAlone: members.length === 1 }) ??
+        `Give them their real addresses first: ${helpText('member update')}`,
     );
   return good(name, areLocal ? `${shown}, this host like the others` : shown);
 }
@@ -434,7 +440,7 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
     // A member that still has its data must be started, and not replaced.
     const hasOwnData = !isUp && former !== undefined && contents?.member?.id === former.id;
     const checks = [
-      judgeAddress(facts, list),
+      judgeAddress(facts, list, productNamed(kind).membership.addressAdvice),
       ...membership.filter((check) => !hasOwnData || check.name !== 'membership'),
       ...unreadChecks(list).map((check) => ({ ...check, fix: UNREAD_FIX })),
       ...(isUp ? [] : own),

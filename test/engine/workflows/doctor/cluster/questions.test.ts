@@ -26,6 +26,8 @@ import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
 import { formatCommand } from '../../../../../src/engine/model/command.ts';
 import { GOSSIP, parseAnswer } from '../../../../../src/engine/products/hashicorp/live/api.ts';
+import { planMembership } from '../../../../../src/engine/workflows/membership/plan.ts';
+import { checksWithoutList } from '../../../../../src/engine/workflows/doctor/cluster/outage.ts';
 
 const DAY_MS = 86_400_000;
 const healthy = listOf([member('n1'), member('n2'), member('n3')]);
@@ -304,7 +306,7 @@ describe('what doctor asks a cluster', () => {
       ],
     );
     const mixed = listOf([member('n1', { addresses: ['http://10.0.0.11:2380'] }), member('n2')]);
-    assert.match(addressCheck(mixed).detail, /^the others know n2 by a loopback address/);
+    assert.match(addressCheck(mixed, productNamed('etcd')).detail, /^the others know n2 by a loopback address/);
   });
 
   it('takes new addresses from gossip, and sends nobody to the old ones', () => {
@@ -327,5 +329,18 @@ describe('what doctor asks a cluster', () => {
       .join();
     assert.match(fixes, /n1=new1:1 --new-address n2=new2:1 --new-address n3=new3:1/);
     assert.doesNotMatch(fixes, /recover run/);
+  });
+
+  it('advises a change of address that the product supports', () => {
+    const mixed = listOf([member('n1', { addresses: ['10.0.0.11:8201'] }), member('n2')]);
+    assert.match(addressCheck(mixed, productNamed('etcd')).fix ?? '', /member update/);
+    assert.match(addressCheck(mixed, productNamed('vault')).fix ?? '', /member remove n2.*member add n2/);
+    const update = { kind: 'update', id: 'n2', address: 'new:1' } as const;
+    for (const kind of ['consul', 'nomad', 'vault']) {
+      assert.doesNotMatch(addressCheck(mixed, productNamed(kind)).fix ?? '', /member update/);
+      assert.throws(() => planMembership(update, listOf([member('n2')]), kind), { hint: /--self-address new:1$/ });
+    }
+    const alone = { ...endpointState('a:8200', { state: 'no-leader' }), host: null };
+    assert.match(checksWithoutList([alone])?.at(-1)?.fix ?? '', /doctor host/);
   });
 });
