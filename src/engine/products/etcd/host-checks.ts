@@ -133,7 +133,8 @@ async function compare(server: ConfiguredServer, data: StoredMember): Promise<Co
   const isConfigured = settings.size > 0 && program === 'etcd';
   const forced = (report: MemberReport | null): DoctorCheck[] => (isConfigured ? [judgeForced(settings, report)] : []);
   if (data === 'unread') return { checks: forced(null), explained: [] };
-  if (data === 'empty' || isLeftByFailedStart(data.report)) {
+  const hasNotJoined = data !== 'empty' && data.findings.some(({ rule }) => rule === 'joined-without-data');
+  if (data === 'empty' || hasNotJoined || isLeftByFailedStart(data.report)) {
     const joins = isConfigured && settings.get('initial-cluster-state') === 'existing';
     const checks = [...(joins ? [await judgeJoining(server)] : []), ...forced(null)];
     return { checks, explained: data === 'empty' ? [] : data.findings };

@@ -3,6 +3,8 @@ import { finding, type Finding } from '../../../model/finding.ts';
 import type { EtcdDb } from './db/index.ts';
 import { type MemberParts, minorVersion } from './member-parts.ts';
 import { followMembership, type Membership, type MembershipSources } from './membership.ts';
+import { helpText } from '../../../model/command.ts';
+import type { MemberReport } from '../../../model/member-report.ts';
 
 /**
  * Compares the members according to raft and the v2 store with the `members` bucket of the db. Before 3.6 the bucket is
@@ -102,4 +104,22 @@ export function storeFindings(membership: Membership): Finding[] {
       fix: 'Compare with the other members before changing the membership',
     }),
   ];
+}
+
+/** A member that starts without data takes its id from the others, and writes an empty log before it hears a leader. */
+export function emptyJoinFindings({
+  memberId,
+  lastEntry,
+  appliedIndex,
+  confState,
+  damage,
+  running,
+}: MemberReport): Finding[] {
+  const isEmpty = lastEntry.index === 0 && appliedIndex === 0 && confState === null && damage.length === 0;
+  if (memberId === null || running !== null || !isEmpty) return [];
+  const message =
+    `it was started without data as member ${memberId}, and has received no entry. If that member has run before, ` +
+    'etcd panics when the leader contacts it, because "tocommit" is out of range';
+  const fix = `If it is a new member, start it again. If its data was lost, replace it: ${helpText('member replace')}`;
+  return [finding('joined-without-data', 'warn', message, { fix })];
 }

@@ -21,7 +21,7 @@ import {
   alarmFindings,
   foreignParts,
 } from './part-findings.ts';
-import { memberFindings, storeFindings } from './member-findings.ts';
+import { emptyJoinFindings, memberFindings, storeFindings } from './member-findings.ts';
 import { followMembership, type Membership, membershipSources, newestMinor } from './membership.ts';
 import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
 import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
@@ -110,6 +110,7 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
     ...foreign.findings,
     ...restoredFindings(report, parts),
     ...alarmFindings(backend.db?.alarms ?? [], backend.name, (id) => memberName(id, membership, backend)),
+    ...emptyJoinFindings(report),
     ...storeFindings(membership),
     ...(own === null ? [] : memberFindings(own, parts, sources, membership)),
   ];
