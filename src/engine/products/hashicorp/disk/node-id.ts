@@ -40,7 +40,7 @@ export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers:
   if (servers.some((server) => server.id === text)) return { ...NONE, id: text };
   if (program !== 'consul' && program !== 'nomad') return /^[\x21-\x7e]+$/.test(text) ? { ...NONE, id: text } : NONE;
   const id = text.toLowerCase();
-  return UUID.test(id) ? { ...NONE, id } : refused(file, program, text);
+  return UUID.test(id) ? { ...NONE, id } : refused(file, program, text, servers);
 }
 
 /** What a server prints if it is not in the configuration. It starts, but never leads or votes. */
@@ -56,10 +56,7 @@ function absent(file: string, program: 'consul' | 'nomad', servers: readonly Raf
   const message =
     `${file} is missing. At its next start ${name} makes a new id${option}. No configuration lists that id, so the ` +
     `server waits for a leader to add it: "${NOT_IN_CONFIGURATION}"`;
-  const fix =
-    servers.length === 1
-      ? `Before you start it, write ${servers[0]?.id} into ${file}`
-      : `Before you start it, write its id into ${file}. The servers are ${choices(servers)}`;
+  const fix = writeIdAdvice(file, servers);
   return { ...NONE, findings: [finding('node-id-missing', 'warn', message, { file, namesPlace: true, fix })] };
 }
 
@@ -77,11 +74,17 @@ export function unlistedIdFindings(
     `starts, and waits for a leader to add it: "${NOT_IN_CONFIGURATION}"`;
   const fix =
     `If this is the disk of ${servers.length === 1 ? 'the' : 'a'} listed server, write its ` +
-    `id into ${file}: ${choices(servers)}`;
+    `id into ${file}: ${serverChoices(servers)}`;
   return [finding('node-id-unlisted', 'warn', message, { file, namesPlace: true, fix })];
 }
 
-function choices(servers: readonly RaftServer[]): string {
+function writeIdAdvice(file: string, servers: readonly RaftServer[]): string {
+  return servers.length === 1
+    ? `Before you start it, write ${servers[0]?.id} into ${file}`
+    : `Before you start it, write its id into ${file}. The servers are ${serverChoices(servers)}`;
+}
+
+export function serverChoices(servers: readonly RaftServer[]): string {
   return idChoices(servers.map(({ id, address }) => ({ id, name: null, addresses: [address] })));
 }
 
@@ -89,7 +92,7 @@ function directoryInstead(file: string, program: 'consul' | 'nomad'): NodeId {
   return invalidId(file, program, 'is a directory', 'failed to setup node ID', 'Put the file with the id in its place');
 }
 
-function refused(file: string, program: 'consul' | 'nomad', text: string): NodeId {
+function refused(file: string, program: 'consul' | 'nomad', text: string, servers: readonly RaftServer[]): NodeId {
   const isCut = /^.{8}-.{4}-.{4}-.{4}-.{12}$/.test(text);
   const why =
     Buffer.byteLength(text.toLowerCase()) !== UUID_BYTES
@@ -98,7 +101,10 @@ function refused(file: string, program: 'consul' | 'nomad', text: string): NodeI
         ? 'encoding/hex: invalid byte'
         : 'uuid is improperly formatted';
   const how = `holds ${JSON.stringify(text.slice(0, 80))}, which is not a UUID`;
-  return invalidId(file, program, how, why, "Write the server's id into it, as the newest configuration names it");
+  const fix = servers.some(({ id }) => UUID.test(id))
+    ? writeIdAdvice(file, servers)
+    : `Its data lists no id to put back. Delete ${file}, and the server makes a new one`;
+  return invalidId(file, program, how, why, fix);
 }
 
 function invalidId(file: string, program: Program, how: string, consulSays: string, fix: string): NodeId {

@@ -5,7 +5,7 @@ import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts'
 import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
 import { inDirectory, type RaftLayout } from './layout.ts';
 import { PROGRAM_NAMES, type ServerStart, type StartEffect } from './program.ts';
-import { NOT_IN_CONFIGURATION } from './node-id.ts';
+import { NOT_IN_CONFIGURATION, serverChoices } from './node-id.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 
 const MAX_BYTES = 1 << 20;
@@ -56,13 +56,18 @@ export function waitingPeers(layout: RaftLayout, facts: PeersFacts): StartEffect
     const fix = `To have it read, create ${sentinel} as well, which may be empty`;
     return report('peers-json-unread', 'warn', { file, message, fix });
   }
-  if (isInTheWay) return refused(file, program, PARSE_ERRORS[program]);
+  if (isInTheWay) return refused(file, program, facts.servers, PARSE_ERRORS[program]);
   const text = readIfPermitted(path.join(root, file), file);
   if (text === null) return NOTHING;
   const peers = readPeersText(text);
   if (peers.kind === 'servers') return checkServerList(file, program, peers.servers, facts);
   if (peers.kind === 'addresses') return listOfAddresses(file, program, facts);
-  return refused(file, program, peers.says === '' ? PARSE_ERRORS[program] : `${PARSE_ERRORS[program]}: ${peers.says}`);
+  return refused(
+    file,
+    program,
+    facts.servers,
+    peers.says === '' ? PARSE_ERRORS[program] : `${PARSE_ERRORS[program]}: ${peers.says}`,
+  );
 }
 
 /** Returns null if the file cannot be read here. The server may run as another user. */
@@ -85,9 +90,10 @@ const PARSE_ERRORS = {
 } as const;
 type PeersProgram = keyof typeof PARSE_ERRORS;
 
-function refused(file: string, program: PeersProgram, says: string): StartEffect {
+function refused(file: string, program: PeersProgram, servers: readonly RaftServer[], says: string): StartEffect {
+  const known = servers.length === 0 || idsAreAddresses(servers) ? '' : `. Its data lists ${serverChoices(servers)}`;
   const message = `${PROGRAM_NAMES[program]} does not start while ${file} exists: "${says}"`;
-  const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]`;
+  const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]${known}`;
   return report('peers-json-refused', 'error', { file, message, fix }, failsWith(says));
 }
 
@@ -107,7 +113,8 @@ function refusedForChunks(file: string): StartEffect {
  */
 function listOfAddresses(file: string, program: PeersProgram, { servers }: PeersFacts): StartEffect {
   const says = `${PARSE_ERRORS[program]}: json: cannot unmarshal string into Go value of type raft.configEntry`;
-  if (!idsAreAddresses(servers) || program === 'vault' || program === 'rqlite') return refused(file, program, says);
+  if (!idsAreAddresses(servers) || program === 'vault' || program === 'rqlite')
+    return refused(file, program, servers, says);
   const message =
     `${file} is a list of addresses, which ${PROGRAM_NAMES[program]} reads with raft ` +
     `protocol 2 only; with protocol 3, its default, it does not start: "${says}"`;
@@ -117,7 +124,7 @@ function listOfAddresses(file: string, program: PeersProgram, { servers }: Peers
 
 function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): StartEffect {
   const problem = configurationError(servers, program);
-  if (problem !== null) return refused(file, program, problem);
+  if (problem !== null) return refused(file, program, facts.servers, problem);
   if (facts.hasChunks && program === 'consul') return refusedForChunks(file);
   const names = servers.map(({ id }) => id).join(', ');
   const isOwn = servers.some(({ id, suffrage }) => id === facts.memberId && suffrage === 0);

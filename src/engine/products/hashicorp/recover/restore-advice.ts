@@ -20,7 +20,8 @@ interface RestoreAdvice {
 
 export const RESTORE_ADVICE: Readonly<Record<HashicorpKind, RestoreAdvice>> = {
   consul: {
-    identityHint: 'Give its id and Raft address: --id <the content of its node-id file> --address 10.0.0.11:8300',
+    identityHint:
+      'Give its node_id, or any UUID if it has none, and its Raft address: --id "$(uuidgen)" --address 10.0.0.11:8300',
     ownAddress: (settings) => ({
       setting: 'advertise_addr',
       port: firstSetting(settings, 'server-port', 'ports.server') ?? '8300',

@@ -225,4 +225,13 @@ describe('doctor host compares the settings with the data', function () {
     assert.match(other('certificate'), /^wrong: not valid for \S+member\/n2, only for \S+member\/n1$/);
     assert.match((await examine(host, 'etc/bad.yaml'))('settings'), /^wrong: .*unknown key x/);
   });
+
+  it('names the ids that belong into an empty node-id or a rejected peers.json', async () => {
+    const host = configure({ 'consul.hcl': 'server = true\nnode_name = "c"\ndata_dir = "@/data"\n' });
+    copyData(host, 'consul/quorum-loss-187', 'consul-2');
+    fs.writeFileSync(host.at('data/node-id'), '');
+    fs.writeFileSync(host.at('data/raft/peers.json'), '["127.0.0.1:8300"]');
+    const check = await examine(host, 'consul.hcl');
+    for (const name of ['data', 'leftovers']) assert.match(check.fix(name), /[0-9a-f-]{36} \(/, name);
+  });
 });
