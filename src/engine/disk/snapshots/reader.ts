@@ -61,6 +61,8 @@ export interface SnapshotLocation {
   readonly name: string;
   /** Set if the snapshot is a directory. The format of a file is told from its content. */
   readonly verifyDirectory?: (path: string, name: string, options: VerifyOptions) => Verified;
+  /** The names of its files, if it is a backup that somebody has unpacked. Other backups may lie beside it. */
+  readonly looseFiles?: readonly string[];
 }
 
 /** The most snapshots that are taken from one directory. */

@@ -73,7 +73,13 @@ export class SnapshotFinder {
   /** The snapshots that a server keeps in a directory or, if there are none, the backup files in it. */
   findInDirectory(directory: string, findings: Finding[]): SnapshotLocation[] {
     const kept = this.readers.flatMap((reader) => reader.find(directory, findings));
-    if (kept.length > 0) return kept;
+    if (kept.some(({ looseFiles }) => looseFiles === undefined)) return kept;
+    if (kept.length > 0) {
+      const beside = listDirectory(directory).filter(
+        (name) => !kept.some(({ looseFiles }) => looseFiles?.includes(name)),
+      );
+      return [...this.selectBackups(directory, beside, findings), ...kept];
+    }
     const folders = [...new Set(this.readers.flatMap((reader) => reader.folders))];
     for (const folder of ['.', ...folders.sort((a, b) => a.split('/').length - b.split('/').length)]) {
       const names = listDirectory(path.join(directory, folder)).map((name) => path.join(folder, name));

@@ -333,4 +333,13 @@ describe('backups as they lie around', () => {
       assert.equal(report?.index, index);
     }
   });
+
+  it('an unpacked archive is checked by its SHA256SUMS, and does not hide the backups beside it', async () => {
+    execFileSync('tar', ['-xzf', path.join(CASES, '../../corpus/consul/snapshot-archives-187/good.snap'), '-C', place]);
+    const { findings } = await verifySnapshotPath(place);
+    execFileSync('tar', findings[0]?.fix.split(': tar ')[1]?.split(' ') ?? [], { cwd: place });
+    assert.deepEqual(await verdicts(place), { '': 'unverifiable', 'repacked.snap': 'verified' });
+    fs.appendFileSync(path.join(place, 'meta.json'), ' ');
+    assert.deepEqual(await verdicts(place), { '': 'bad', 'repacked.snap': 'verified' });
+  });
 });

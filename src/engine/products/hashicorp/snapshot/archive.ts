@@ -1,7 +1,8 @@
 import crypto from 'node:crypto';
-import { CorruptDataError } from '../../../errors.ts';
+import { join } from 'node:path';
+import { CorruptDataError, UnreadableError } from '../../../errors.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import type { FileSource } from '../../../system/file-source.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
 import { type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
 import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -11,6 +12,7 @@ import { StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
 import { vaultOrigin, VaultSampleSink } from './vault-origin.ts';
+import { RAFT_FILES } from '../../../formats/archives/signature.ts';
 
 const SMALL_FILES: Readonly<Record<string, number>> = {
   'meta.json': MAX_META_BYTES,
@@ -48,8 +50,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   try {
     const open = (entry: TarEntry): EntrySink => {
       admitEntry(entry, contents, source.name, reading.position());
-      if (entry.name !== 'state.bin') return smallSink(entry.name, contents);
-      return stateSink(contents, new StateCounter(options.depth, options.records ?? sampleSink));
+      return openSink(entry.name, contents, options, sampleSink);
     };
     const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
     ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
@@ -64,8 +65,58 @@ export async function verifyArchive(source: FileSource, path: string, options: V
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('archive', error.problem, error.byteOffset);
   }
+  if (trailingBytes > 0) checkTrailing(list, detectProduct(contents), trailingBytes, source.size);
+  return checkContents(list, contents, path, source, sampleSink);
+}
+
+/** The files of an archive that was unpacked into this directory. A server's own snapshots have no SHA256SUMS. */
+export function unpackedFiles(directory: string): string[] {
+  const files = [...RAFT_FILES].filter((file) => isFile(join(directory, file)));
+  return files.includes(SUMS) ? files : [];
+}
+
+/** Makes the checks of an archive on its unpacked files. */
+export function verifyUnpacked(directory: string, name: string, options: VerifyOptions = {}): Verified {
+  const list = new CheckList(name);
+  const contents = new Contents();
+  const sampleSink = options.readsOrigin === true ? new VaultSampleSink() : undefined;
+  const files = unpackedFiles(directory);
+  let size = 0;
+  try {
+    for (const file of files) {
+      using source = FileSource.open(join(directory, file), `${name}/${file}`);
+      admitEntry({ kind: 'file', name: file, size: source.size, modifiedMs: null }, contents, name, 0);
+      const sink = openSink(file, contents, options, sampleSink);
+      for (const chunk of source.chunks()) sink.write(Buffer.from(chunk));
+      sink.end();
+      size += source.size;
+    }
+    // Without -b 1, tar pads the archive, which Consul and Nomad refuse.
+    list.unknown(
+      'archive',
+      'is an unpacked snapshot, which no server restores in this form',
+      `Pack it again in that directory: tar -b 1 -czf repacked.snap ${files.join(' ')}`,
+    );
+  } catch (error) {
+    if (!(error instanceof CorruptDataError || error instanceof UnreadableError)) throw error;
+    list.fail('archive', error.problem, null);
+  }
+  return checkContents(list, contents, directory, { name, size }, sampleSink);
+}
+
+function openSink(name: string, contents: Contents, options: VerifyOptions, sampleSink?: VaultSampleSink): EntrySink {
+  if (name !== 'state.bin') return smallSink(name, contents);
+  return stateSink(contents, new StateCounter(options.depth, options.records ?? sampleSink));
+}
+
+function checkContents(
+  list: CheckList,
+  contents: Contents,
+  path: string,
+  source: Pick<FileSource, 'name' | 'size'>,
+  sampleSink?: VaultSampleSink,
+): Verified {
   const format = detectProduct(contents);
-  if (trailingBytes > 0) checkTrailing(list, format, trailingBytes, source.size);
   const meta = checkMeta(list, contents);
   checkSums(list, contents, format);
   if (contents.state !== null)

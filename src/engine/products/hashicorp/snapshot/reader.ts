@@ -11,7 +11,7 @@ import { commandText } from '../../../model/command.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import { type FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { findLayout } from '../disk/layout.ts';
-import { verifyArchive } from './archive.ts';
+import { unpackedFiles, verifyArchive, verifyUnpacked } from './archive.ts';
 import { verifyFileSnapshot, isRqliteSnapshot, verifyRqliteSnapshot } from './file-snapshot.ts';
 import { SNAPSHOT_NAME } from './name.ts';
 import { CorruptDataError } from '../../../errors.ts';
@@ -74,6 +74,9 @@ function findSnapshots(directory: string, findings: Finding[]): SnapshotLocation
 }
 
 function snapshotDirectory(directory: string, name: string): SnapshotLocation {
+  // Under the name of a server's snapshot, it has to pass the checks that the server makes.
+  const looseFiles = SNAPSHOT_NAME.test(path.basename(name)) ? [] : unpackedFiles(directory);
+  if (looseFiles.length > 0) return { path: directory, name, verifyDirectory: verifyUnpacked, looseFiles };
   const verifyDirectory = isRqliteSnapshot(directory) ? verifyRqliteSnapshot : verifyFileSnapshot;
   return { path: directory, name, verifyDirectory };
 }
