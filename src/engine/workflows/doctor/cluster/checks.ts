@@ -13,7 +13,7 @@ import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { parseHost, isLoopback } from './host-commands.ts';
 import { oddMember } from './maintenance.ts';
-import { IF_LOST, ifMoved, movedAdvice } from './outage.ts';
+import { hasMovedMajority, IF_LOST, ifMoved, movedAdvice } from './outage.ts';
 import { type RoundTrip, roundTripCheck } from './round-trip.ts';
 import type { EndpointRow } from './survey.ts';
 import type { Product } from '../../../products/product.ts';
@@ -49,7 +49,11 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
   const { last, replies } = facts;
   const [leader, members, margin, alarms] = basicChecks(last, replies, alarmFix);
   const moved = movedCheck(facts);
-  const setup = [...endpointCheck(last, replies), moved === null ? addressCheck(last) : null, ...settingsCheck(last)];
+  const setup = [
+    ...endpointCheck(last, replies),
+    moved === null ? addressCheck(last, facts.product) : null,
+    ...settingsCheck(last),
+  ];
   const [version, conditions] = [
     versionCheck(last),
     [...conditionChecks(facts), ...roundTripCheck(last, facts.vitals, facts.roundTrips)],
@@ -76,7 +80,7 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
 /** Checks a cluster without a leader: whether a majority answers, and whether elections are being held. */
 export function leaderlessChecks(facts: ClusterFacts): DoctorCheck[] {
   const majority = majorityCheck(facts);
-  return [majority, termCheck(facts, majority.ok)];
+  return [majority, termCheck(facts, hasMovedMajority(facts.last) ? null : majority.ok)];
 }
 
 function majorityCheck({ last }: ClusterFacts): DoctorCheck {
@@ -87,6 +91,7 @@ function majorityCheck({ last }: ClusterFacts): DoctorCheck {
   const silent = last.members.filter((member) => isVoter(member) && !member.healthy);
   const detail = `${up.length} of ${voters} voters ${up.length === 1 ? 'answers' : 'answer'}, ${quorum} are needed`;
   if (up.length >= quorum) return good(name, detail);
+  if (hasMovedMajority(last)) return good(name, 'a majority of the voters is running, but not at the listed addresses');
   const unknown = silent.filter(({ isUnknown }) => isUnknown === true);
   if (up.length + unknown.length < quorum) return wrong(name, detail, majorityAdvice(last, silent));
   const names = showList(unknown.map(({ id }) => nameOf(last, id)).toSorted());
@@ -323,7 +328,7 @@ function learnerCheck({ last, product }: ClusterFacts): DoctorCheck[] {
 /** Servers that have moved still call each other at the addresses in their configuration. */
 function movedCheck({ last, rows, product }: ClusterFacts): DoctorCheck | null {
   const now = last.members.map((member) => {
-    const present = rows.find(({ memberId }) => memberId === member.id)?.peerAddress;
+    const present = rows.find(({ memberId }) => memberId === member.id)?.peerAddress ?? member.movedTo;
     return { ...member, present, hasMoved: present !== undefined && !member.addresses.includes(present) };
   });
   const moved = now.filter(({ hasMoved }) => hasMoved);
@@ -450,16 +455,18 @@ function settingsCheck({ unequalSettings }: MemberList): DoctorCheck[] {
 }
 
 /** A member whose address is localhost cannot be reached from other hosts. */
-export function addressCheck(list: MemberList): DoctorCheck {
+export function addressCheck(list: MemberList, { membership }: Product): DoctorCheck {
   const name = 'addresses';
   const local = list.members.filter(({ addresses }) => addresses.some((address) => isLoopback(parseHost(address))));
-  if (local.length === 0) return good(name, 'none is a loopback address');
+  const [first] = local;
+  if (first === undefined) return good(name, 'none is a loopback address');
   if (local.length === list.members.length) return good(name, 'all on this host');
   const names = local.map(({ id }) => nameOf(list, id)).join(', ');
   return wrong(
     name,
     `the others know ${names} by a loopback address`,
-    `Give it an address that they can reach: ${helpText('member update')}`,
+    membership.addressAdvice?.({ name: nameOf(list, first.id), isAlone: false }) ??
+      `Give it an address that they can reach: ${helpText('member update')}`,
   );
 }
 
