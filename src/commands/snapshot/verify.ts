@@ -18,6 +18,8 @@ export interface SnapshotsData {
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
 const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
+/** The findings whose remedy the screen shows. */
+const SHOWN_FIXES = ['snapshot-age-unknown', 'snapshot-unverifiable'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
   static override summary = 'Check that a snapshot is intact';
@@ -65,7 +67,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
     if (findings.some(({ rule }) => rule === UNREACHED)) exits.push(EXIT.unreachable);
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
-    notes.push(...new Set(findings.flatMap(({ rule, fix }) => (rule === 'snapshot-age-unknown' ? [fix] : []))));
+    notes.push(...new Set(findings.flatMap(({ rule, fix }) => (SHOWN_FIXES.includes(rule) ? [fix] : []))));
     const good = reports.find((report) => report.verdict === 'verified');
     const given = givenFlags(encryptionFlags, flags);
     const next: Command[] =
