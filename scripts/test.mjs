@@ -123,5 +123,8 @@ if (!isBuilt) console.error('The build failed: no test was run.');
 else if (!hasReports) console.error('The test run ended without a report.');
 for (const [file, { ms }] of files.sort(([, a], [, b]) => b.ms - a.ms).slice(0, has('--times') ? undefined : 5))
   console.log(`${(ms / 1000).toFixed(1).padStart(7)} s  ${path.relative(root, file)}`);
+// Many CI systems show only the end of a long log.
+for (const [file, { reasons }] of files)
+  for (const reason of reasons) console.log(`Failed in ${path.relative(root, file)}: ${reason}`);
 console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
 process.exitCode = !hasReports || passed === 0 || failed > 0 || results.some(({ code }) => code !== 0) ? 1 : 0;
