@@ -14,6 +14,9 @@ interface InitialMember {
   readonly address: string;
 }
 
+/** With the default of 150 ms, members that share two cores with other tests hold elections that no test asked for. */
+const TIMING = { heartbeatMs: 150, electionMinMs: 700, electionMaxMs: 1400 };
+
 /** Three members of the embedded engine, each a process of the build that is wanted, with certificates. */
 export class NativeTrio {
   private readonly running = new Map<string, ChildServer>();
@@ -61,6 +64,7 @@ export class NativeTrio {
         ...{ clusterId: 'shop', member: { id }, dataDir: `${id}.data`, listen: endpoints[at], initialMembers, machine },
         ...(http[at] === undefined ? {} : { http: { listen: http[at] } }),
         ...{ tls: { ca: `${id}.ca`, cert: `${id}.crt`, key: `${id}.key` }, ballastBytes: 0 },
+        timing: TIMING,
         ...settings(at),
       };
       fs.writeFileSync(trio.config(id), JSON.stringify(config));

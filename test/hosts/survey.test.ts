@@ -151,6 +151,8 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
       });
 
     it('names the lost majority and the survivor', async () => {
+      // The test before may have caused an election. The write waits until the new leader has taken over.
+      await bed().put('before', 'the loss', 3);
       await Promise.all([bed().stopService(1), bed().cut(2)]);
       await eventually<DoctorReport>(bed(), ['doctor', ...bed().hostFlags()], ({ exit, data, next }) => {
         assert.deepEqual([exit.code, states(data.endpoints)], [3, ['closed', 'silent', 'no-leader']]);

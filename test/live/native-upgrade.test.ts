@@ -107,6 +107,7 @@ for (const release of RELEASES)
       assert.equal(unconfirmed.code, 2);
       const { clusterId } = (await cli<MemberList>('member', 'list', ...trio.words, '--json')).envelope.data;
       const done = await enable('--execute', '--confirm', clusterId);
+      assert.equal(done.code, 0, JSON.stringify(done.envelope));
       assert.deepEqual([done.envelope.data.state, done.envelope.data.featureLevel], ['done', 5]);
       assert.equal((await enable('--execute')).envelope.data.state, 'already');
       await put();

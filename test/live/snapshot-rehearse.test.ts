@@ -89,7 +89,7 @@ describe('live: snapshot rehearse of etcd', function () {
     assert.equal(due().code, 0);
 
     assert.equal(runCli((next[0] ?? '').split(' ').slice(1), { cwd: root }).code, 0);
-    assert.match(fs.readFileSync(inRoot('report.html'), 'utf8'), /3 keys, as in the snapshot/);
+    assert.match(fs.readFileSync(inRoot(next[0]?.split(' ').at(-1) ?? ''), 'utf8'), /3 keys, as in the snapshot/);
     const [again = ''] = due('--max-age', '1ms').next;
     assert.equal(json(again.split(' ').slice(1), { ETCDCTL_USER: 'root:swordfish' }).code, 0);
 
