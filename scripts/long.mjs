@@ -69,8 +69,13 @@ const runs = [
   },
   {
     title: 'apply, undo, restore: stopped at every call, twice deep',
-    files: ['test/crash/apply-recorded.test.ts', 'test/crash/apply-killed.test.ts', 'test/crash/corpus-killed.test.ts'],
-    env: { RAFT_INSPECTOR_CRASH: 'long' },
+    files: [
+      'test/crash/apply-recorded.test.ts',
+      'test/crash/apply-killed.test.ts',
+      'test/crash/corpus-killed.test.ts',
+      'test/engine/hosts/data.test.ts',
+    ],
+    env: { RAFT_INSPECTOR_CRASH: 'long', RAFT_INSPECTOR_LONG: '1' },
   },
   {
     title: `simulator, 20000 seeds from ${Number(seed) * 100_000}`,

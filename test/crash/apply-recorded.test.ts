@@ -18,7 +18,7 @@ import {
 import { SimulatedFiles } from '../helpers/simulated-files.ts';
 import { crashEverywhere } from './recorded.ts';
 
-/** `RAFT_INSPECTOR_CRASH=long` crashes every re-run as well, with the random subsets of the reference. */
+/** `RAFT_INSPECTOR_CRASH=long` takes every kind of exchange and crashes every re-run as well, with the random subsets of the reference. */
 const LONG = process.env['RAFT_INSPECTOR_CRASH'] === 'long';
 const DEPTH = LONG ? { subsets: 8, everySecond: 1 } : { subsets: 2, everySecond: 60 };
 const SWAPS: Record<string, Swap> = {
@@ -83,7 +83,7 @@ async function assertTidy(ops: SimulatedFiles, plan: RecoveryPlan, where: string
   await verifyBackup(Journal.read(JOURNAL, ops).stateOf(plan.planId).backup, plan.planId, ops);
 }
 
-for (const [name, swap] of Object.entries(SWAPS)) {
+for (const [name, swap] of Object.entries(SWAPS).slice(0, LONG ? undefined : 1)) {
   describe(`crash consistency, recorded: exchanging ${name}`, function () {
     this.timeout(LONG ? 3_600_000 : 120_000);
     let disk: SimulatedFiles;

@@ -19,15 +19,15 @@ import { START_BLOCKER } from '../../../src/engine/system/start-blocker.ts';
 import { dataOn, dyingHost, metered, readFiles, writeFiles } from '../../helpers/host-data.ts';
 import { localHost } from '../../helpers/local-host.ts';
 import { describeWithMounts, Mounts } from '../../helpers/mounts.ts';
-import { rounds } from '../../helpers/scope.ts';
+import { isLong } from '../../helpers/it-when-long.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
 
 const OLD = { 'member/snap/db': 'old db', 'member/snap/1.snap': 'old snap', 'member/wal/0.wal': 'old log' };
 const NEW = { 'member/snap/db': 'new db', 'member/snap/2.snap': 'new snap', 'member/wal/0.wal': 'new log' };
 const MIB = 1 << 20;
-/** The quick run takes every fifth point. */
-const STRIDE = 5 / rounds(5);
+/** `npm run test:long` takes every point. */
+const STRIDE = isLong ? 1 : 5;
 
 let root: string;
 let dataDir: string;
