@@ -8,7 +8,7 @@ import { NoSourceError } from '../plan/refusals.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
 import type { RunJournal } from './journal.ts';
-import { describeAmount, hasLog, hasSeveralClusters, isAhead, isUnused, judgeDisk } from './judge.ts';
+import { describeAmount, hasLog, hasSeveralClusters, isAhead, isForeign, isUnused, judgeDisk, serversOf, serversOn } from './judge.ts';
 import { isLeftBehind, mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
@@ -270,7 +270,13 @@ class Chooser {
         ),
       );
     if (snapshot !== null && this.kept === null && runCase.journal.rebuild === null) {
-      if (isAhead(snapshot, list.commitIndex, contents?.revision))
+      const isFurther = isAhead(snapshot, list.commitIndex, contents?.revision);
+      const ids = list.members.map(({ id }) => id);
+      const isStranger = isForeign(snapshot, ids);
+      // A restore gives the members new ids, and repeating its command afterwards must find nothing to do.
+      const isIdle = !isFurther && courses.every(({ action }) => action === 'keep');
+      if (isStranger && !isIdle) return this.foreignSnapshot(snapshot, inCluster);
+      if (isFurther)
         return this.conflict(
           new RefusedError(
             'hosts-disagree',
@@ -278,7 +284,8 @@ class Chooser {
             `To replace that cluster by the snapshot, add --replace ${names(this.hosts).join(',')}`,
           ),
         );
-      this.noteUnusedSnapshot('the cluster serves');
+      if (isStranger) this.risks.push('The snapshot is not used. It shares no server with the cluster that serves.');
+      else this.noteUnusedSnapshot('the cluster serves');
     }
 
     const started = hostsWith({ hosts: courses }, 'start');
@@ -331,6 +338,12 @@ class Chooser {
         `different writes were committed on ${histories.map(({ members }) => showList(members)).join(' than on ')}`,
       );
 
+    const { rebuild } = this.facts.runCase.journal;
+    const isRestored = rebuild !== null && 'restored' in rebuild.from;
+    const holders = pick.disks.map(({ host }) => host);
+    if (snapshot !== null && !isRestored && isForeign(snapshot, serversOn(pick.disks)))
+      return this.foreignSnapshot(snapshot, holders);
+
     const source = pick.disks.find(({ host }) => host.name === report.source);
     if (source === undefined) {
       if (snapshot !== null) return this.restore(snapshot, 'No host has usable data');
@@ -372,8 +385,10 @@ class Chooser {
     // The log holds writes that the database has not applied yet, so the snapshot must be ahead of both.
     const unapplied = own.lastEntry.index - (own.appliedIndex ?? own.lastEntry.index);
     const revision = own.state?.revision == null ? null : own.state.revision + unapplied;
-    if (snapshot !== null && this.kept === null && isAhead(snapshot, own.lastEntry.index, revision))
+    if (snapshot !== null && this.kept === null && isAhead(snapshot, own.lastEntry.index, revision)) {
+      if (serversOf(snapshot).length === 0) return this.foreignSnapshot(snapshot, holders);
       return { ...this.restore(snapshot, `The snapshot is further on than ${source.host.name}`), voters: facts.voters };
+    }
     if (snapshot !== null) this.noteUnusedSnapshot(`${source.host.name} holds at least as much`);
     const givenUp = this.hosts.filter((host) => this.replaced.has(host) && host.hasFiles);
     if (givenUp.length > 0 && this.kept === null)
@@ -453,6 +468,18 @@ class Chooser {
       },
       risks: [...this.risks, ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`)],
     };
+  }
+
+  private foreignSnapshot(snapshot: SnapshotFileReport, holders: readonly SurveyedHost[]): Course {
+    return this.conflict(
+      new RefusedError(
+        'hosts-disagree',
+        `the snapshot ${snapshot.path} shares no server with the data on ${showList(names(holders))}, ` +
+          'so it seems to be of another cluster',
+        'Check the file and the host names, or leave out --snapshot. Only if the file is right and every member has ' +
+          'been replaced since it was taken, give up the data of the hosts with --replace',
+      ),
+    );
   }
 
   private noteUnusedSnapshot(why: string): void {

@@ -50,3 +50,21 @@ export function isAhead(snapshot: SnapshotFileReport, index: number, revision: n
 export function describeAmount(index: number, revision: number | null | undefined): string {
   return revision == null ? `entry ${index}` : `revision ${revision}`;
 }
+
+export function serversOf({ confState }: SnapshotFileReport): string[] {
+  return [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
+}
+
+/** Every server that these disks know of, including former members. */
+export function serversOn(disks: readonly HostDisk[]): string[] {
+  return disks.flatMap(({ evidence }) => [
+    ...evidence.configurations.flatMap(({ voters, learners }) => [...voters, ...learners]),
+    ...(evidence.report.confState?.voters ?? []),
+  ]);
+}
+
+/** Indexes and revisions can be compared only within one cluster. It is false if either side names no servers. */
+export function isForeign(snapshot: SnapshotFileReport, servers: readonly string[]): boolean {
+  const own = serversOf(snapshot);
+  return own.length > 0 && servers.length > 0 && !own.some((id) => servers.includes(id));
+}
