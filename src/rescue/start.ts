@@ -4,15 +4,18 @@ import { getAsset } from 'node:sea';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { main } from '../cli/main.ts';
 import { shareStage, writeAll } from '../cli/frame/output.ts';
+import { RELAY_ENTRY, runRelay } from '../cli/rehearsal-relay.ts';
 import { exitSoon, isReadOnlyCommand, supervise, type ThreadData } from '../cli/supervise.ts';
 import { carriedParts, PACKAGE, packageJson } from './carried-parts.ts';
 
-/** Starts one command line, or a process of a practice cluster: those are started as scripts of a package. */
+/** Starts one command line, or a process of a practice cluster or rehearsal: those are started as scripts of a package. */
 async function start(words: string[]): Promise<void> {
   const [script, ...rest] = words;
   if (script === `${PACKAGE}dist/cli/lab-supervisor.js`) {
     process.argv.splice(2, 1);
     await import('../cli/lab-supervisor.ts');
+  } else if (script === RELAY_ENTRY) {
+    runRelay();
   } else if (script === `${PACKAGE}bin/run.js`) {
     await start(rest);
   } else if (words.length === 1 && script === '--version') {

@@ -4,11 +4,14 @@ import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { isSea } from 'node:sea';
 import type { Isolation } from '../../model/verify-report.ts';
 import { orElse } from '../../system/or-else.ts';
 import { run } from '../../system/process.ts';
 import { listTree } from '../../system/tree.ts';
 import { ChildServer, type Launch, withDeadProxy } from './child-server.ts';
+import { UnprovenError } from './rehearsal.ts';
+import { RELAY, RELAY_ENTRY } from './relay.ts';
 
 const PROBE_MS = 30_000;
 /** Searched after PATH, which is short under cron, and has no sbin for ordinary users. */
@@ -16,38 +19,13 @@ const SYSTEM_DIRECTORIES = ['/usr/sbin', '/usr/bin', '/sbin', '/bin'];
 /** What a program needs in order to be loaded. */
 const RUNTIME_DIRECTORIES = ['/lib', '/lib64', '/usr/lib', '/usr/lib64', '/nix/store', '/proc'];
 
-/**
- * Runs inside the namespace, beside the server. It receives connections that were accepted outside, and joins them to
- * the server's ports. Nothing leads the other way. It ends the server if this tool dies. In a private root, it also
- * stands in for syslog, and discards what it gets.
- */
-const RELAY = `
-const net = require('node:net');
-const [server, root] = process.argv.slice(1);
-process.on('SIGINT', () => {});
-process.on('message', (port, outer) => {
-  if (!outer) return;
-  const inner = net.connect({ port, host: '127.0.0.1', noDelay: true });
-  for (const [from, to] of [[inner, outer], [outer, inner]]) from.on('error', () => to.destroy()).pipe(to);
-});
-const end = () => {
-  if (process.ppid === Number(server)) process.kill(process.ppid, 'SIGKILL');
-  process.exit();
-};
-process.on('disconnect', end);
-if (!process.connected) end();
-if (root) {
-  process.chdir(root);
-  net.createServer((socket) => socket.on('error', () => {}).resume()).listen('dev/log');
-}`;
-
 /** Arguments: the search path, the private root or '', the paths to bind into it, `--`, and the command. */
 const ENTER = `set -e
 own=$PATH; PATH=$1; root=$2; shift 2
 ip link set lo up
 while [ "$1" != -- ]; do mount --rbind "$1" "$root$1"; shift; done; shift
 if [ -n "$root" ]; then set -- "$(command -v chroot)" "$root" "$@"; fi
-if [ -n "$RAFT_INSPECTOR_RELAY" ]; then NODE_OPTIONS= "$RAFT_INSPECTOR_NODE" -e "$RAFT_INSPECTOR_RELAY" $$ "$root" >/dev/null 2>&1 & fi
+if [ -n "$RAFT_INSPECTOR_RELAY" ]; then NODE_OPTIONS= "$RAFT_INSPECTOR_NODE" "$RAFT_INSPECTOR_RELAY" $$ "$root" >/dev/null 2>&1 & fi
 unset RAFT_INSPECTOR_RELAY RAFT_INSPECTOR_NODE NODE_CHANNEL_FD NODE_CHANNEL_SERIALIZATION_MODE
 PATH=$own
 exec "$@" 3>&-`;
@@ -195,12 +173,32 @@ async function launchInside(
     close();
     throw error;
   }
+  const relay = isSea() ? RELAY_ENTRY : `--eval=${RELAY}`;
   child = spawn(entry.unshare, enter(entry, command), {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    env: { ...withDeadProxy(env), RAFT_INSPECTOR_RELAY: RELAY, RAFT_INSPECTOR_NODE: process.execPath },
+    env: { ...withDeadProxy(env), RAFT_INSPECTOR_RELAY: relay, RAFT_INSPECTOR_NODE: process.execPath },
   });
   child.once('exit', close).once('error', close);
-  return new ChildServer(child, name);
+  return new RelayedServer(child, name);
+}
+
+/** Only the relay holds the other end of the child's channel. Without it, even a sound server cannot be reached. */
+class RelayedServer extends ChildServer {
+  constructor(
+    private readonly channel: ChildProcess,
+    name: string,
+  ) {
+    super(channel, name);
+  }
+
+  override ready(isServing: () => Promise<boolean>, timeoutMs: number): Promise<void> {
+    return super.ready(async () => {
+      if (await isServing()) return true;
+      if (this.channel.connected || this.hasEnded) return false;
+      await this.kill();
+      throw new UnprovenError('the server could not be asked, because the relay into its network namespace has ended');
+    }, timeoutMs);
+  }
 }
 
 /**

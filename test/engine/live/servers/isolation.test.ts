@@ -6,6 +6,7 @@ import net from 'node:net';
 import path from 'node:path';
 import type { ChildServer } from '../../../../src/engine/live/servers/child-server.ts';
 import { isolate } from '../../../../src/engine/live/servers/isolation.ts';
+import { UnprovenError } from '../../../../src/engine/live/servers/rehearsal.ts';
 import { freePorts } from '../../../../src/engine/raft/adapters/free-ports.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { until } from '../../../helpers/lab.ts';
@@ -93,6 +94,18 @@ describe('the isolation of a rehearsed server', function () {
     server = await launch('sh', 'sh', ['-c', script, given, other], { env: process.env, ports: [] });
     await until('its end', async () => server?.hasEnded === true);
     assert.deepEqual([fs.readdirSync(given), fs.readdirSync(other)], [['a'], []]);
+  });
+
+  it('does not blame the server for a relay that has ended', async () => {
+    const { launch } = await isolate(scratch);
+    const { execPath } = process;
+    process.execPath = '/bin/false';
+    server = await launch('sleep', 'sleep', ['60'], { env: process.env, ports: [] }).finally(() => {
+      process.execPath = execPath;
+    });
+    const never = async (): Promise<boolean> => false;
+    await assert.rejects(server.ready(never, 30_000), UnprovenError);
+    assert.ok(server.hasEnded);
   });
 
   it('ends the server when the tool is killed', async () => {
