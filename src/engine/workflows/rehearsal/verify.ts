@@ -183,19 +183,23 @@ export interface OperatorCheckOptions {
   readonly endpoints: readonly string[];
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Set if the check is meant for the operator's real cluster, whose credentials may be in a profile. */
+  readonly keepsProfile?: boolean;
 }
 
 /** Runs an operator's own check in a shell. It passes if the command exits with 0 before the timeout. */
 export async function operatorCheck(
   command: string,
-  { timeoutMs, endpoints, env }: OperatorCheckOptions,
+  { timeoutMs, endpoints, env, keepsProfile = false }: OperatorCheckOptions,
 ): Promise<CheckLine> {
   const result = (ok: boolean, outcome: string): CheckLine => ({
     name: 'check',
     ok,
     detail: `--check ${hideSecrets(command)}: ${outcome}`,
   });
-  const variables = { ...env, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') };
+  // The hosts of a profile take precedence over the endpoints, and would lead the check to production.
+  const profile = keepsProfile ? {} : { RAFT_INSPECTOR_PROFILE: '' };
+  const variables = { ...env, ...profile, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') };
   const ended = await runShell(command, { timeoutMs, env: variables }).catch((error: Error) => error);
   if (ended instanceof Error) return result(false, ended.message);
   const { code, signal, timedOut, output } = ended;
@@ -311,7 +315,7 @@ async function runOperatorChecks(plan: RecoveryPlan, options: CheckOptions): Pro
   const { endpoints, checks = [], checkTimeoutMs: timeoutMs = CHECK_MS } = options;
   const results: CheckLine[] = [];
   for (const command of [...plan.checks, ...checks])
-    results.push(await operatorCheck(command, { timeoutMs, endpoints }));
+    results.push(await operatorCheck(command, { timeoutMs, endpoints, keepsProfile: true }));
   return results;
 }
 
