@@ -185,15 +185,6 @@ export async function applyOnHost(
   }
 }
 
-/** Whether the data on a host has changed since the plan was made, and not by the swap of this change. */
-export async function isOutdated(plan: RecoveryPlan, data: HostData, options: HostApplyOptions): Promise<boolean> {
-  const [listing, mirror] = [await listData(data), mirrorOf(data, options.caseDir)];
-  if (journalsOf(listing, options.changeId).change !== undefined) return false;
-  await refresh(listing, mirror, options.progress);
-  const job = mirrorJob(plan, mirror, options.progress);
-  return differences(job.plan.files, await filesNow(job)).length > 0;
-}
-
 function withinScope(listing: Listing, scope: readonly string[]): Listing {
   const isIn = ({ path: below }: { path: string }): boolean =>
     scope.some((part) => isBelow(below, part) || isBelow(part, below));

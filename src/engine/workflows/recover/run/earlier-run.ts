@@ -1,24 +1,80 @@
 import { journalsOf } from '../../../hosts/data.ts';
-import { listData } from '../../../hosts/data/listing.ts';
+import { type HostJournal, listData } from '../../../hosts/data/listing.ts';
 import type { Course } from './course.ts';
-import type { RunJournal } from './journal.ts';
-import type { Survey } from './survey.ts';
+import { readDisks } from './disks.ts';
+import type { Rebuild, RunJournal } from './journal.ts';
+import { readRebuildPlan } from './old-members.ts';
+import type { RunOptions } from './options.ts';
+import type { RunCase } from './run-case.ts';
+import type { Survey, SurveyedHost } from './survey.ts';
 
 // An operator may give up a run, and use the same hosts and working directory for another cluster months later.
 // The decisions of the old run must not be applied to that cluster. Each `why` function returns null if the run still fits.
 
 const OLD_AFTER_MS = 24 * 3_600_000;
 
-/** Checks whether the hosts still hold what the unfinished run has built. A host that does not answer may do so. */
-export async function whyRebuildIsGone(journal: RunJournal, { hosts }: Survey): Promise<string | null> {
-  const { rebuild } = journal;
-  if (rebuild === null || rebuild.stage === 'decided') return null;
-  for (const { host: name, changeId } of journal.changes) {
+/** A decision that has not changed its host binds nobody, so the course is chosen again from what the hosts hold now. */
+export async function dropUnappliedRebuilds({ journal, dropped }: RunCase, { hosts }: Survey): Promise<void> {
+  dropped.clear();
+  while (journal.rebuild?.stage === 'decided') {
+    const { host: name, changeId } = journal.rebuild;
     const host = hosts.find((each) => each.name === name);
+    if (host === undefined || (await findChange(host, changeId)) !== undefined) return;
+    dropped.add(changeId);
+  }
+}
+
+async function findChange({ server }: SurveyedHost, changeId: string): Promise<HostJournal | undefined> {
+  return journalsOf(await listData(server.data), changeId).change;
+}
+
+/** Checks whether the hosts still hold what the unfinished run has built. A host that does not answer may do so. */
+export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options: RunOptions): Promise<string | null> {
+  const { rebuild, changes } = runCase.journal;
+  if (rebuild === null) return null;
+  const since = changes.slice(changes.findIndex(({ changeId }) => changeId === rebuild.changeId));
+  for (const { host: name, changeId } of since) {
+    const host = survey.hosts.find((each) => each.name === name);
     if (host === undefined) return null;
-    if (journalsOf(await listData(host.server.data), changeId).change !== undefined) return null;
+    const change = await findChange(host, changeId);
+    if (change === undefined) continue;
+    // The files of an interrupted swap cannot be read.
+    if (change.state !== 'done') return null;
+    // The host's journal is hidden, and so outlives `rm -rf <data directory>/*`.
+    if (host.hasFiles && (await mayHoldRebuild(host, rebuild, runCase, options))) return null;
   }
   return `the data that it built is no longer on ${rebuild.host}`;
+}
+
+/** False if the server or the data of a host shows another cluster than the rebuilt one. */
+async function mayHoldRebuild(host: SurveyedHost, rebuild: Rebuild, runCase: RunCase, options: RunOptions) {
+  const found = await readCluster(host, runCase, options);
+  if (found === null) return true;
+  const { journal, directory } = runCase;
+  const { memberId, former } = rebuild;
+  if (memberId !== null && journal.rejoin(rebuild.host) === null && !found.ids.includes(memberId)) return false;
+  // A cluster that is founded again from the same settings has the old ids, which an added member never gets.
+  const { assignsIds, joinsByItself } = host.server.product.membership;
+  const hasServed = host.view !== null || journal.sinceRebuild('serving').length > 0;
+  const hasOldMembers = found.ids.some((id) => id !== memberId && former.ids.includes(id));
+  if (assignsIds && !joinsByItself && hasServed && hasOldMembers) return false;
+  const planned = (await readRebuildPlan(directory, rebuild))?.outcome;
+  if (planned === undefined) return true;
+  if (planned.clusterId !== null && found.clusterId !== null && planned.clusterId !== found.clusterId) return false;
+  return found.index === 0 || found.index >= Math.min(former.lastIndex, planned.lastEntry.index);
+}
+
+/** Asks the server, or else reads its disk. Null if the data is damaged, and so proves nothing. */
+async function readCluster(host: SurveyedHost, runCase: RunCase, options: RunOptions) {
+  if (host.view !== null) {
+    const { clusterId, members, commitIndex } = host.view.list;
+    return { clusterId, ids: members.map(({ id }) => id), index: commitIndex };
+  }
+  const [disk] = await readDisks([host], runCase, options);
+  if (disk === undefined || disk.fault !== null) return null;
+  const { clusterId, memberId, confState, lastEntry } = disk.evidence.report;
+  const ids = [...(confState?.members ?? []).map(({ id }) => id), ...(memberId === null ? [] : [memberId])];
+  return { clusterId, ids, index: lastEntry.index };
 }
 
 /** Checks whether the hosts still belong to the cluster of the unfinished run. Only a rebuild may change its id. */

@@ -38,6 +38,8 @@ export type JournalEntry =
       readonly hints: ServerHints;
       /** The words that were given to `--replace`. */
       readonly replace?: readonly string[];
+      /** The change ids of earlier rebuilds that never reached their host, and no longer count. */
+      readonly dropped?: readonly string[];
       /** The hosts on which the server was running. */
       readonly running: readonly string[];
     }
@@ -69,7 +71,11 @@ export interface Rejoin extends HostChange {
 export class RunJournal {
   private readonly log: AppendLog<JournalLine>;
 
-  constructor(readonly caseDir: string) {
+  /** @param dropped The rebuilds that this run has dropped. They are recorded only when it is confirmed. */
+  constructor(
+    readonly caseDir: string,
+    private readonly dropped: ReadonlySet<string> = new Set(),
+  ) {
     const file = path.join(caseDir, RUN_JOURNAL);
     this.log = AppendLog.read(REAL_FILES, file, (value, byteOffset) => {
       if (isRecord(value) && typeof value['event'] === 'string' && typeof value['at'] === 'string')
@@ -83,8 +89,14 @@ export class RunJournal {
     this.log.append({ ...entry, at: new Date().toISOString() });
   }
 
-  /** The lines of the last incident, whether it has ended or not. */
+  /** The lines of the last incident, whether it has ended or not, without the rebuilds that were dropped. */
   get lines(): JournalLine[] {
+    const lines = this.recorded;
+    const dropped = [...this.dropped, ...this.all('confirmed', lines).flatMap((line) => line.dropped ?? [])];
+    return lines.filter((line) => line.event !== 'rebuild' || !dropped.includes(line.rebuild.changeId));
+  }
+
+  private get recorded(): JournalLine[] {
     const { lines } = this.log;
     const confirmed = lines.filter((line) => line.event === 'confirmed');
     const first = confirmed.find(({ runId }) => runId === confirmed.at(-1)?.runId);
@@ -140,7 +152,7 @@ export class RunJournal {
 
   /** Every change to a host in the last incident, in the order in which they were begun. */
   get changes(): HostChange[] {
-    return this.lines.flatMap((line): HostChange[] =>
+    return this.recorded.flatMap((line): HostChange[] =>
       line.event === 'rebuild' ? [line.rebuild] : line.event === 'change' ? [line] : [],
     );
   }

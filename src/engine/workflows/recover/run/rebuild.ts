@@ -15,7 +15,7 @@ import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
 import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
 import { verifyRecovery } from '../../rehearsal/verify.ts';
-import { applyOnHost, buildAhead, type BuiltResult, isOutdated, resultOf } from '../apply/on-host.ts';
+import { applyOnHost, buildAhead, type BuiltResult, resultOf } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
@@ -48,18 +48,10 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
   await settleAll(hosts.map((host) => steps.stop(host)));
 
-  const outdated = begun?.stage === 'decided' ? await findOutdatedPlan(steps, begun, source) : null;
-  const planned = hosts.filter(({ name }) => outdated?.evidence.some(({ label }) => label === name));
-  let rebuild: Rebuild | null = outdated === null ? (begun ?? restored) : null;
+  let rebuild: Rebuild | null = begun ?? restored;
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
   let built: BuiltResult | undefined;
-  if (rebuild === null)
-    ({ rebuild, built } = await prepareRecovery(
-      steps,
-      course,
-      source,
-      pick?.disks ?? planned.map((host) => ({ host })),
-    ));
+  if (rebuild === null) ({ rebuild, built } = await prepareRecovery(steps, course, source, pick?.disks ?? []));
   const { from, changeId, memberId } = rebuild;
   const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
@@ -96,16 +88,6 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
     }
   });
   journal.note({ event: 'verified' });
-}
-
-/**
- * A host that has rebooted starts its server on the old data. If the swap had not begun, that data no longer matches the
- * plan, and a new one has to be made. Returns the old plan in that case.
- */
-async function findOutdatedPlan({ runCase, options }: Steps, rebuild: Rebuild, source: SurveyedHost) {
-  const plan = await readRebuildPlan(runCase.directory, rebuild);
-  const where = { caseDir: runCase.directory, changeId: rebuild.changeId, progress: options.progress };
-  return plan !== null && (await isOutdated(plan, source.server.data, where)) ? plan : null;
 }
 
 /** Backs up the stopped hosts, plans from what they really hold, rehearses, and records the decision. */

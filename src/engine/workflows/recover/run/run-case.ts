@@ -14,10 +14,12 @@ const NO_LOSS_FILE = 'previewed-without-loss';
 /** The case directory of `recover run`. It is created, and locked, only when something has to be written to it. */
 export class RunCase {
   journal: RunJournal;
+  /** The change ids of the rebuilds that this run has found never to have reached their host. */
+  readonly dropped = new Set<string>();
   private lock: { release(): void } | null = null;
 
   constructor(readonly directory: string) {
-    this.journal = new RunJournal(directory);
+    this.journal = new RunJournal(directory, this.dropped);
   }
 
   /** @throws {RefusedError} `apply-running`, if another command is using the case. */
@@ -55,7 +57,7 @@ export class RunCase {
 
   /** Reads what another command may have written before this one held a lock. */
   reload(): void {
-    this.journal = new RunJournal(this.directory);
+    this.journal = new RunJournal(this.directory, this.dropped);
   }
 
   close(): void {

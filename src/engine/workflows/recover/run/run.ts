@@ -12,7 +12,7 @@ import { verifyForRestore } from '../restore/restore.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { type HostsPick, planRecovery, readAhead } from './disks.ts';
-import { describeOldRun, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
+import { describeOldRun, dropUnappliedRebuilds, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster, restoreFor } from './rebuild.ts';
@@ -147,7 +147,8 @@ class Run {
 
   private async choose(survey: Survey): ReturnType<typeof chooseCourse> {
     const { options, snapshot } = this;
-    this.leaveCase(await whyRebuildIsGone(this.runCase.journal, survey));
+    await dropUnappliedRebuilds(this.runCase, survey);
+    this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
     const chosen = await chooseCourse({ survey, runCase: this.runCase, options, snapshot });
     return this.leaveCase(whyClusterIsAnother(this.runCase.journal, chosen.course)) ? this.choose(survey) : chosen;
   }
@@ -202,6 +203,7 @@ class Run {
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
       replace: options.replace ?? [],
+      dropped: [...runCase.dropped],
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
     });
     this.isBegun = true;
