@@ -1,11 +1,14 @@
+import crypto from 'node:crypto';
+import { UsageError } from '../../../errors.ts';
 import { journalsOf } from '../../../hosts/data.ts';
 import { type HostJournal, listData } from '../../../hosts/data/listing.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { Course } from './course.ts';
 import { readDisks } from './disks.ts';
 import type { Rebuild, RunJournal } from './journal.ts';
 import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
-import type { RunCase } from './run-case.ts';
+import { type RunCase, undoRunCommand } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
 
 // An operator may give up a run, and use the same hosts and working directory for another cluster months later.
@@ -82,6 +85,32 @@ export function whyClusterIsAnother(journal: RunJournal, { clusterId }: Course):
   const before = journal.isOpen && journal.rebuild === null ? journal.all('confirmed')[0]?.preview.clusterId : null;
   if (before == null || clusterId === null || before === clusterId) return null;
   return `it was about cluster ${before}, and the hosts now hold cluster ${clusterId}`;
+}
+
+/** The digest stays the same if the file is renamed or packed. */
+export function identifySnapshot({ path, term, index, confState, state }: SnapshotFileReport) {
+  const content = JSON.stringify([term, index, confState, state?.revision, state?.hash]);
+  return { path, digest: crypto.hash('sha256', content) };
+}
+
+/** @throws {UsageError} If the unfinished run was decided without this snapshot, and so would ignore it. */
+export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileReport | null): void {
+  const { rebuild, lines, caseDir } = journal;
+  if (rebuild === null || snapshot === null) return;
+  const decidedAt = lines.findLastIndex(({ event }) => event === 'rebuild');
+  const confirmed = journal.all('confirmed', lines.slice(0, decidedAt)).at(-1);
+  const isRestore = 'restored' in rebuild.from;
+  // The journal of an older release shows only the entry at which the kept data ends.
+  const [index, { lastIndex }] = [snapshot.index ?? 0, rebuild.former];
+  if (confirmed?.snapshot === undefined && (isRestore ? index === lastIndex : index <= lastIndex)) return;
+  if (confirmed?.snapshot?.digest === identifySnapshot(snapshot).digest) return;
+  const done = isRestore ? `restored another snapshot (${confirmed?.preview.source})` : `recovered ${rebuild.host}`;
+  throw new UsageError(
+    `the unfinished run in ${caseDir} has ${done}, so ${snapshot.path} cannot be used`,
+    'To continue that run, leave out --snapshot. To use this snapshot, first take the run back with recover undo, ' +
+      'or begin a new one with --case <new directory>',
+    { next: [undoRunCommand(caseDir)] },
+  );
 }
 
 /** Nothing on the hosts tells a long incident from a new one, so the operator is told which of them is assumed. */

@@ -12,7 +12,7 @@ import { verifyForRestore } from '../restore/restore.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { type HostsPick, planRecovery, readAhead } from './disks.ts';
-import { describeOldRun, dropUnappliedRebuilds, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
+import { describeOldRun, dropUnappliedRebuilds, identifySnapshot, refuseOtherSnapshot, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster, restoreFor } from './rebuild.ts';
@@ -149,6 +149,7 @@ class Run {
     const { options, snapshot } = this;
     await dropUnappliedRebuilds(this.runCase, survey);
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
+    refuseOtherSnapshot(this.runCase.journal, snapshot);
     const chosen = await chooseCourse({ survey, runCase: this.runCase, options, snapshot });
     return this.leaveCase(whyClusterIsAnother(this.runCase.journal, chosen.course)) ? this.choose(survey) : chosen;
   }
@@ -203,6 +204,7 @@ class Run {
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
       replace: options.replace ?? [],
+      snapshot: this.snapshot && identifySnapshot(this.snapshot),
       dropped: [...runCase.dropped],
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
     });
