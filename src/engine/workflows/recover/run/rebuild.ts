@@ -33,6 +33,8 @@ import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
 const VERIFY_MS = 60_000;
+/** For this long, an answer of the old voters is as good as a new one, which can take as long to get. */
+const FRESH_MS = 2000;
 
 /**
  * Makes a verified cluster of one on the source, from its own data or from a snapshot. It continues an interrupted
@@ -60,10 +62,11 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
       const caseDir = steps.runCase.directory;
       const { data } = source.server;
       if (begun !== null && plan !== null) await checkOthers(plan, source, steps, 'begun');
+      const beforeSwap = begun === null && plan !== null && checkMeanwhile(() => checkOthers(plan, source, steps, 'before'));
       const { keptIn } =
         plan === null
           ? await installData(data, changeId, path.join(caseDir, 'restored' in from ? from.restored : ''))
-          : await applyOnHost(plan, data, { caseDir, changeId, built, progress: steps.options.progress });
+          : await applyOnHost(plan, data, { caseDir, changeId, built, progress: steps.options.progress, ...(beforeSwap && { beforeSwap }) });
       await prepareFirstMember(source.server, changeId, { memberId, authorityKey: steps.options.authorityKey });
       return keptIn === null ? `${data.dataDir} was empty` : `the original files are in ${keptIn}`;
     });
@@ -163,6 +166,19 @@ async function checkOthers(plan: RecoveryPlan, source: SurveyedHost, steps: Step
   const world = { askOthers, readClientAddresses: () => Promise.resolve(new Map()) };
   const job = { plan, dataDir: source.server.data.dataDir, shortId: shortPlanId(plan), lifted: new Set(overrides) };
   await checkOthersAreDown({ ...job, world }, stage);
+}
+
+/**
+ * Begins a check at once, so that the wait for silent hosts overlaps with other work. The returned function awaits its
+ * result, and repeats it if that is no longer fresh.
+ */
+export function checkMeanwhile(check: () => Promise<void>, freshMs = FRESH_MS): () => Promise<void> {
+  const ended = check().then(() => performance.now());
+  ended.catch(() => {});
+  return async () => {
+    const endedAt = await ended;
+    if (performance.now() - endedAt >= freshMs) await check();
+  };
 }
 
 async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { options, runCase }: Steps) {
