@@ -3,6 +3,7 @@ import { nameOf } from '../../../model/member-report.ts';
 import { retireWords } from '../../../model/old-members.ts';
 import type { Fence, Join, PlannedMember, PlannedOutcome } from '../../../model/plan.ts';
 import type { RaftServer } from '../disk/configuration.ts';
+import { hasLastSeenFile } from '../disk/last-seen.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import type { OwnServer } from './own-server.ts';
@@ -175,7 +176,9 @@ export function clusterOfOne(
   };
 }
 
-export function untestedServer({ store, program }: RaftLayout): string | undefined {
+export function untestedServer(layout: RaftLayout): string | undefined {
+  const { store, program } = layout;
+  if (store === 'raft-boltdb' && hasLastSeenFile(layout)) return 'a Consul as new as this one, only up to 1.8';
   if (program === 'rqlite') return 'a real rqlite';
   return store === 'raft-wal' && program !== 'vault' ? 'this server on raft-wal, only with Vault' : undefined;
 }

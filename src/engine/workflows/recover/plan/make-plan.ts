@@ -312,6 +312,7 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
   const by = request.by ?? operatorName();
   const picked = request.report.source ?? ranked.label;
   const behind = picked === ranked.label ? null : leftBehind(ranked.label, picked, parts.outcome);
+  if (draft.untestedServer !== undefined) request.onUntested?.(draft.untestedServer);
   const notes = [
     ...(draft.untestedServer === undefined ? [] : [untestedNote(draft.untestedServer)]),
     ...(picked === ranked.label ? [] : [`${ranked.label} was chosen, the pick is ${picked}`]),
@@ -475,6 +476,8 @@ export interface PlanRequest {
   /** The names or ids of the members that the operator declared permanently gone. */
   dead: string[];
   connection: RecoveryPlan['connection'];
+  /** Is told if the plan is for a server with which no recovery has been tested. */
+  onUntested?: ((server: string) => void) | undefined;
   quotaBytes?: number | null;
   now?: Date;
   randomHex?: (chars: number) => string;

@@ -269,8 +269,9 @@ function whatRemains(run: RunReport): string {
   const missing = run.hosts.filter(({ action }) => action === 'missing').map(({ host }) => host);
   if (run.state !== 'done') {
     const when = missing.length === 0 ? '' : ` when ${showList(missing)} can be used`;
-    parts.push(`Run the same command again${when}.`, ...run.risks.map(sentence));
+    parts.push(`Run the same command again${when}.`);
   }
+  parts.push(...run.risks.map(sentence));
   if ((['apply', 'restore', 'set-aside'] as const).some((step) => doneEvents(run, step).length > 0))
     parts.push(
       'The earlier data is still on the hosts. Never start a server on it, and delete it only when it is no longer needed.',

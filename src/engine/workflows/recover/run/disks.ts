@@ -97,7 +97,7 @@ export function pickAmong(disks: readonly HostDisk[]): HostsPick {
   return { disks, facts, outcome: examine(evidences, facts, { pairs: compareDisks(disks) }) };
 }
 
-export function planRecovery({ disks, facts, outcome }: HostsPick, options: RunOptions): Promise<RecoveryPlan> {
+export function planRecovery({ disks, facts, outcome }: HostsPick, options: RunOptions, onUntested?: (server: string) => void): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
   return makePlan({
     disks: [...disks],
@@ -113,6 +113,7 @@ export function planRecovery({ disks, facts, outcome }: HostsPick, options: RunO
     tool: options.tool,
     dead: [],
     connection: null,
+    onUntested,
     quotaBytes: source?.host.server.facts.quotaBytes ?? null,
     ...(options.progress && { progress: options.progress }),
   });

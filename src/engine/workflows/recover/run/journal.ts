@@ -19,6 +19,8 @@ export interface Rebuild {
   /** The members of the old cluster, and the last of its entries that is kept. */
   readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
   readonly isKubernetes: boolean;
+  /** What the operator has to know about the new data, for the report. */
+  readonly notes?: readonly string[];
 }
 
 /** A change of a host's data and settings, which the host keeps under this id. */

@@ -1,11 +1,12 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { CheckFailedError, DriftError } from '../../../errors.ts';
+import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { readHostAddresses } from '../../../hosts/addresses.ts';
 import { installData } from '../../../hosts/data.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { mayPass } from '../../../live/failures.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { loadReaders } from '../../../products/index.ts';
@@ -14,7 +15,8 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
 import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
-import { verifyRecovery } from '../../rehearsal/verify.ts';
+import { rehearseSnapshot } from '../../rehearsal/rehearse-snapshot.ts';
+import { alarmsCheck, guarded, verifyRecovery } from '../../rehearsal/verify.ts';
 import { applyOnHost, buildAhead, type BuiltResult, resultOf } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
@@ -225,6 +227,7 @@ async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuil
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
+  await steps.take('rehearse', null, () => rehearseRestore(steps));
   let report!: RestoreReport;
   await steps.take('plan', null, async () => {
     // A run that was interrupted here has not used what it built.
@@ -241,7 +244,35 @@ async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuil
     memberId: report.member.id,
     former: { ids: [...(confState?.voters ?? []), ...(confState?.learners ?? [])], lastIndex: index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
+    notes: describeRestore(report),
   };
+}
+
+async function rehearseRestore({ options, runCase }: Steps) {
+  const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
+  if (rehearsal === undefined) return { skipped: 'it was turned off' };
+  const hint = 'No server was stopped, and no data was changed. To restore without a rehearsal, add --skip-rehearsal';
+  const request = { ...rehearsal, file, scratch: runCase.directory, overrides, progress, ...(keys && { keys }) };
+  const { verdict, detail } = await rehearseSnapshot(request).catch((error: unknown) => {
+    const isFull = error instanceof RefusedError && error.rule === 'no-space';
+    throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
+  });
+  if (verdict === 'fail') throw new CheckFailedError(`the rehearsal on this machine failed: ${detail}`, hint);
+  return verdict === 'pass' ? detail : { skipped: detail };
+}
+
+export function describeAlarms({ alarms }: RestoreReport): string[] {
+  return keptAlarmFindings(alarms).map(({ message, fix }) => `In the restored data, ${message}. ${fix}.`);
+}
+
+function describeRestore(report: RestoreReport): string[] {
+  const { snapshot, notes } = report;
+  const lead = 'The notes of the restore follow. Ignore what they say about starting the server, which the run does';
+  return [
+    ...describeAlarms(report),
+    ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
+    ...(notes.length === 0 ? [] : [lead, ...notes]).map((note) => `${note}.`),
+  ];
 }
 
 async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: SurveyedHost, { options, runCase }: Steps) {
@@ -261,11 +292,13 @@ async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: Surv
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {
   await retry((timeoutMs) => cluster.probe({ timeoutMs }), { timeoutMs: VERIFY_MS, retryOn: mayPass });
-  const leads = { name: 'leader', ok: true, detail: 'it leads' };
-  if (revision === null) return [leads];
+  const checks: CheckLine[] = [{ name: 'leader', ok: true, detail: 'it leads' }];
+  if (cluster.alarms !== undefined)
+    checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => ({ timeoutMs: VERIFY_MS }))));
+  if (revision === null) return checks;
   const found = (await cluster.contents?.({ timeoutMs: VERIFY_MS }))?.revision;
   const detail = `the revision is ${found}, and the snapshot was restored at ${revision}`;
-  return [leads, { name: 'revision', ok: found === undefined ? null : found >= revision, detail }];
+  return [...checks, { name: 'revision', ok: found === undefined ? null : found >= revision, detail }];
 }
 
 function summariseChecks(checks: readonly CheckLine[], source: SurveyedHost, { runCase }: Steps): string {

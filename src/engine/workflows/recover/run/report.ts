@@ -109,6 +109,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     lines: [...new Set(losses.flatMap(({ lines }) => lines))],
   };
   const from = rebuilt?.rebuild.from;
+  const notes = state === 'undone' ? [] : (rebuilt?.rebuild.notes ?? []);
   const restarted = journal.all('clients-restarted').map(({ host }) => host);
   const owesRestart = rebuilt?.rebuild.isKubernetes === true && restarted.length === 0 && state !== 'undone';
   return {
@@ -116,7 +117,8 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     state,
     loss,
     risks: [
-      ...(state === 'partial' ? last.risks : []),
+      ...(state === 'partial' ? last.risks.filter((risk) => !notes.includes(risk)) : []),
+      ...notes,
       ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),
     ],
     hosts,

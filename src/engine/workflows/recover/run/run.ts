@@ -15,7 +15,7 @@ import { type HostsPick, planRecovery, readAhead } from './disks.ts';
 import { describeOldRun, dropUnappliedRebuilds, identifySnapshot, refuseOtherSnapshot, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
-import { rebuildCluster, restoreFor } from './rebuild.ts';
+import { describeAlarms, rebuildCluster, restoreFor } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { Steps } from './steps.ts';
@@ -80,7 +80,7 @@ class Run {
       this.snapshot = await verifyForRestore({ file, overrides, progress, ...(keys && { keys }) });
     const isFinal = isConfirmed || isLocked;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
-    if (!isFinal) await this.checkAhead(first);
+    const warnings = isFinal ? [] : await this.checkAhead(first);
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
     const isRebuild = first.course.source !== null;
@@ -89,7 +89,7 @@ class Run {
     // The case stays free while the operator reads the preview.
     if (!isFinal) this.runCase.close();
     return {
-      preview: first.preview,
+      preview: { ...first.preview, risks: [...first.preview.risks, ...warnings] },
       conflict: first.course.conflict,
       hasWork,
       release: () => this.release(),
@@ -169,12 +169,19 @@ class Run {
     return true;
   }
 
-  /** Makes the plan and throws it away, so that the operator learns of a refusal before confirming. */
-  private async checkAhead({ course, pick }: Assessment): Promise<void> {
-    if (pick === null) return;
-    if (course.situation === 'recover') await planRecovery(pick, this.options);
+  /** Makes the plan and throws it away, so that the operator learns of a refusal or a warning before confirming. */
+  private async checkAhead({ course, pick }: Assessment): Promise<string[]> {
+    if (pick === null) return [];
+    const warnings: string[] = [];
+    const advice = 'Let the run rehearse it with your own server program, from PATH or --binary.';
+    if (course.situation === 'recover')
+      await planRecovery(pick, this.options, (server) => {
+        warnings.push(`This recovery has not been tested with ${server}. ${advice}`);
+      });
+    const into = path.join(this.runCase.directory, 'preview');
     for (const host of hostsWith(course, 'restore'))
-      await restoreFor(host, this.options, path.join(this.runCase.directory, 'preview'), false);
+      warnings.push(...describeAlarms(await restoreFor(host, this.options, into, false)));
+    return warnings;
   }
 
   /** Anything may have happened while the operator read the preview, including another operator's run. */

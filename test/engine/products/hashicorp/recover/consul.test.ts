@@ -41,7 +41,7 @@ describe('Consul: the log is written anew, with the one voter at its end', () =>
     const result = await recover(source, decisionFor(source, { serverId: CONSUL_ID }));
     assert.deepEqual(failed(result.checks), []);
     assert.deepEqual(changesOf(result), ['remove server_metadata.json', 'replace raft/raft.db']);
-    assert.equal(result.draft.untestedServer, undefined);
+    assert.match(result.draft.untestedServer ?? '', /Consul/);
   });
 
   it('damaged snapshots that hide a good one are taken out before the log is exchanged', async () => {
