@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { UsageError } from '../errors.ts';
 import { sleep, waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import { type FindProcesses, killProcesses } from './processes.ts';
+import { type FindProcesses, killablePids, killProcesses } from './processes.ts';
 import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
@@ -108,7 +108,7 @@ export function commandService(
 
   /** Returns whether there was a process. */
   const killServer = async (): Promise<boolean> => {
-    const pids = (await findProcesses()).map(({ pid }) => pid);
+    const pids = killablePids(await findProcesses());
     await killProcesses(host, pids);
     return pids.length > 0;
   };

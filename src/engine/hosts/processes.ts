@@ -17,6 +17,8 @@ export interface HostProcess {
   readonly isContained: boolean;
   /** The systemd service whose control group it is in. */
   readonly unit: string | null;
+  /** Set if it only may be the server, because its data directory is unknown. It is waited for, but never killed. */
+  readonly isUncertain?: boolean;
 }
 
 /** Lists the processes of one server. */
@@ -86,6 +88,10 @@ function toProcess(record: readonly string[]): HostProcess[] {
 function decodeStrings(base64: string): string[] {
   const text = Buffer.from(base64, 'base64').toString('utf8');
   return text === '' ? [] : text.replace(/\0$/, '').split('\0');
+}
+
+export function killablePids(processes: readonly HostProcess[]): number[] {
+  return processes.filter(({ isUncertain }) => isUncertain !== true).map(({ pid }) => pid);
 }
 
 /** Sends SIGKILL, and runs `then` right after it, before a supervisor can react. `then` reads its argument as `$1`. */

@@ -1,6 +1,6 @@
 import { waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import { type FindProcesses, type HostProcess, killProcesses } from './processes.ts';
+import { type FindProcesses, type HostProcess, killablePids, killProcesses } from './processes.ts';
 import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
@@ -84,7 +84,7 @@ export function systemdService(
         );
     },
     async kill() {
-      const pids = (await findProcesses()).map(({ pid }) => pid);
+      const pids = killablePids(await findProcesses());
       await killProcesses(host, pids, STOP, unit);
       await this.stop();
     },

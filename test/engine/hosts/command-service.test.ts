@@ -87,6 +87,13 @@ describe("a service of the operator's commands", () => {
     assert.deepEqual([await own.isRunning(), host.read('calls')], [false, 'stop\n']);
   });
 
+  it('does not kill a process whose data directory is unknown', async () => {
+    await service('@/stand-in', STOP).start();
+    const findCertain = findProcesses;
+    findProcesses = async () => (await findCertain()).map((process) => ({ ...process, isUncertain: true }));
+    await assert.rejects(service(undefined, 'true', { ...LIMITS, afterCommandMs: 50 }).kill(), /it runs as process/);
+  });
+
   it('is of an unknown kind if a command is missing', () => {
     assert.equal(service(undefined, STOP).kind, 'unknown');
   });

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { InspectorError } from '../../../errors.ts';
+import { InspectorError, NoRaftStorageError } from '../../../errors.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import { type FindProcesses, type HostProcess, listProcesses } from '../../../hosts/processes.ts';
 import { runTask } from '../../../hosts/task.ts';
@@ -29,10 +29,10 @@ exit 0`;
 
 /**
  * Finds the processes of the server that has this data directory. Any process of its program counts, unless its
- * settings show that it has other data.
+ * settings show that it has other data. One whose settings cannot be read is marked as uncertain.
  */
 export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): FindProcesses {
-  const verdicts = new Map<string, boolean>();
+  const verdicts = new Map<string, boolean | 'uncertain'>();
   return async () => {
     const own: HostProcess[] = [];
     const all = await listProcesses(host, programNames(kind));
@@ -43,6 +43,7 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
         (isProgramOf(kind, commandProgram(process.words)) ? await hasData(host, process, dataDir) : null);
       if (isOwn !== null) verdicts.set(process.identity, isOwn);
       if (isOwn === true) own.push(process);
+      if (isOwn === 'uncertain') own.push({ ...process, isUncertain: true });
     }
     if (own.length > 0 || !kind.profile.isLibrary) return own;
     // A program that embeds the server can have any name.
@@ -56,7 +57,7 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
   };
 }
 
-async function hasData(host: Host, process: HostProcess, dataDir: string): Promise<boolean> {
+async function hasData(host: Host, process: HostProcess, dataDir: string): Promise<boolean | 'uncertain'> {
   const files = new HostFiles(host);
   const launch = processLaunch(process);
   let used: string;
@@ -64,7 +65,7 @@ async function hasData(host: Host, process: HostProcess, dataDir: string): Promi
     used = serverFacts(await files.resolve(() => fromLaunch(launch, 'process', files)), launch.file).dataDir;
   } catch (error) {
     if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-    return true;
+    return error instanceof NoRaftStorageError ? false : 'uncertain';
   }
   if (path.resolve(used) === path.resolve(dataDir)) return true;
   return (await runTask(host, 'compare two directories', IS_SAME, [path.resolve(used), path.resolve(dataDir)])) !== '';
