@@ -33,6 +33,8 @@ exec "$@" 3>&-`;
 /** Keeps the server of a rehearsal from reaching anything else. */
 export interface Isolator {
   readonly isolation: Isolation;
+  /** Whether the server sees only the files of its confinement. */
+  readonly isConfined: boolean;
   readonly launch: Launch;
 }
 
@@ -73,6 +75,7 @@ export async function isolate(scratch: string, confinement?: Confinement): Promi
         : ', and saw no files of this machine but its program and libraries';
   return {
     isolation: { kind: 'namespace', detail: `the server ran in a network namespace without any way out${files}` },
+    isConfined: confined !== null,
     launch: (name, file, args, options) =>
       launchInside(confined?.entry ?? entry, name, [confined?.program ?? file, ...args], options),
   };
@@ -85,6 +88,7 @@ export function withoutNamespace(reason: string): Isolator {
       kind: 'settings',
       detail: `only its settings kept the server from other machines. It had no network namespace, because ${reason}`,
     },
+    isConfined: false,
     launch: (name, file, args, { env, ports }) =>
       ChildServer.launch(name, file, args, { env: withDeadProxy(env), ports }),
   };

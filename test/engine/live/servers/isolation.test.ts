@@ -96,6 +96,11 @@ describe('the isolation of a rehearsed server', function () {
     assert.deepEqual([fs.readdirSync(given), fs.readdirSync(other)], [['a'], []]);
   });
 
+  it('says whether a program could be confined', async () => {
+    const confine = (script: string) => isolate(scratch, { program: 'sh', probe: ['-c', script], paths: [] });
+    assert.deepEqual([(await confine(':')).isConfined, (await confine('test -d /etc')).isConfined], [true, false]);
+  });
+
   it('does not blame the server for a relay that has ended', async () => {
     const { launch } = await isolate(scratch);
     const { execPath } = process;

@@ -82,7 +82,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
   const hasKeys = copy.unsealCommand !== undefined || copy.askToUnseal !== undefined;
   const licence = process.env['VAULT_LICENSE_PATH'];
   const paths = [directory, configFile, ...(licence ? [path.resolve(licence)] : [])];
-  const { isolation, launch } = await isolate(
+  const { isolation, isConfined, launch } = await isolate(
     scratch,
     hasKeys ? { program: found.binary, probe: ['version'], paths } : undefined,
   );
@@ -117,7 +117,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
           throw new UnprovenError(
             'it stayed sealed, so nothing was decrypted, read or written. To go on, add --unseal-command',
           );
-        refuseUnisolated(isolation, copy.overrides ?? []);
+        refuseUnisolated(isolation, isConfined, copy.overrides ?? []);
         await giveKeys(copy, server, variables, `${program} operator unseal -address=${url}`);
         await awaitActive(server, readyMs);
         return 'it is unsealed and active';
@@ -145,8 +145,14 @@ function checkSeal(status: SealStatus | null): CheckLine {
 }
 
 /** No setting stops an unsealed Vault from revoking leases and rotating passwords in the systems that its data names. */
-function refuseUnisolated({ kind }: Isolation, overrides: readonly string[]): void {
-  if (kind === 'namespace' || (overrides.includes(NOT_ISOLATED) && !hasNetwork())) return;
+function refuseUnisolated({ kind }: Isolation, isConfined: boolean, overrides: readonly string[]): void {
+  if (isConfined || (overrides.includes(NOT_ISOLATED) && !hasNetwork())) return;
+  if (kind === 'namespace')
+    throw new UnprovenError(
+      `it was not unsealed (${NOT_ISOLATED}): it could not be kept from the files of this machine, and could write to ` +
+        'your real audit logs and sockets. Name the program itself with --binary, not a script that starts it, or use ' +
+        `a machine without any network and --override ${NOT_ISOLATED}`,
+    );
   throw new UnprovenError(
     `it was not unsealed (${NOT_ISOLATED}): without a network namespace, it could revoke leases and change passwords ` +
       `in your real systems. Use a Linux machine that allows one, or a machine without any network and --override ${NOT_ISOLATED}`,
