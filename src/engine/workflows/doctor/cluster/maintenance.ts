@@ -76,9 +76,10 @@ function corruptMembers({ alarms }: StorageFacts): (string | null)[] {
   return (alarms ?? []).flatMap(({ kind, member }) => (kind === 'corrupt' ? [member] : []));
 }
 
-/** Whether every voter has reported the same hash for the same revision. */
+/** Whether every voter has reported the same hash for the same revision. A single voter proves nothing. */
 function areAllEqual({ list, hashes }: StorageFacts): boolean {
   const voters = list.members.filter(({ role }) => role === 'voter');
+  if (voters.length < 2) return false;
   if (hashes === null || !voters.every(({ id }) => hashes.some(({ member }) => member === id))) return false;
   return new Set(hashes.map((each) => [each.hash, each.revision, each.compactRevision].join())).size === 1;
 }
@@ -113,7 +114,7 @@ export function alarmAdvice(facts: StorageFacts, disarmCommand: string): string 
       `Remove ${nameOf(list, suspect)}, run this command again to disarm the alarm, and then add a new member: ` +
       commandText('member remove', [nameOf(list, suspect)])
     );
-  return areAllEqual(facts) && list.members.length > 1
+  return areAllEqual(facts)
     ? `All voters hold equal data now. Save a snapshot, then disarm the alarm: ${disarmCommand}`
     : `Check the data of each member with ${commandText('inspect fsck', [placeholder('data directory')])}, and remove ` +
         `those that differ. When the rest is intact, disarm the alarm: ${disarmCommand}`;

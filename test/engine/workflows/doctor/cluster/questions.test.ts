@@ -220,6 +220,12 @@ describe('what doctor asks a cluster', () => {
     assert.deepEqual([fromHere(140, 150), fromHere(1, 90), fromHere()], ['good', 'warning', 'unknown']);
   });
 
+  it('keeps the alarm of a removed member if the only voter cannot be compared', () => {
+    const list = { ...healthy, members: healthy.members.slice(0, 1), alarmKinds: ['corrupt' as const] };
+    const hashes = [{ member: 'n1', hash: 1, revision: 5, index: null }];
+    assert.deepEqual(planCures({ list, space: [], hashes, alarms: [{ kind: 'corrupt', member: 'gone' }] }), []);
+  });
+
   it('ends the alarm of a removed member only while all voters hold equal data', () => {
     const list = { ...healthy, alarmKinds: ['corrupt' as const] };
     const planned = (raisedBy: string | null, ...values: number[]) => {
