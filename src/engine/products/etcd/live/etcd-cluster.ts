@@ -491,7 +491,8 @@ class EtcdMaintenance implements Maintenance {
     const statuses = await this.statuses(options);
     const revision = Math.max(0, ...statuses.map((status) => status.revision));
     const request = { revision, physical: true };
-    await this.call(statuses[0], METHODS.compact, request, 'compact', options).catch((error: unknown) => {
+    const at = statuses.find(({ isLearner }) => !isLearner);
+    await this.call(at, METHODS.compact, request, 'compact', options).catch((error: unknown) => {
       if (!/has been compacted/.test(String(error))) throw error; // Another client compacted first.
     });
     return revision;
@@ -503,7 +504,7 @@ class EtcdMaintenance implements Maintenance {
   }
 
   async endSpaceAlarm(options: CallOptions): Promise<void> {
-    const [at] = await this.statuses(options);
+    const at = (await this.statuses(options)).find(({ isLearner }) => !isLearner);
     const request = { action: 0, memberId: '0', alarm: NO_SPACE };
     const { alarms } = await this.call(at, METHODS.alarm, request, 'alarms', options);
     for (const { memberId } of alarms)

@@ -278,6 +278,8 @@ export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], o
   const { timeoutMs } = options;
   for (const cure of cures) {
     options.begun(cure);
+    // The history must not be given up for a defragmentation that would then be refused.
+    if (cure.kind === 'compact') await waitForOtherMembers(cluster, null, options);
     if (cure.kind === 'compact') await maintenance.compact({ timeoutMs });
     else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm({ timeoutMs });
     else if (cure.kind === 'end-stale-alarm') await maintenance.endCorruptionAlarm(cure.member, { timeoutMs });
@@ -289,13 +291,13 @@ export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], o
 }
 
 /** @throws {RefusedError} `member-down`, because a second member must not become unavailable. */
-async function waitForOtherMembers(cluster: LiveCluster, id: string, { timeoutMs, pause }: CureOptions): Promise<void> {
+async function waitForOtherMembers(cluster: LiveCluster, id: string | null, { timeoutMs, pause }: CureOptions): Promise<void> {
   let blocker = id;
   const isReady = async (): Promise<boolean> => {
     const list = await cluster.memberList({ timeoutMs: ASK_MS });
     const down = list.members.find((member) => member.id !== id && !member.healthy);
     blocker = down === undefined ? id : nameOf(list, down.id);
-    return down === undefined && memberOf(list, id) !== undefined;
+    return down === undefined && (id === null || memberOf(list, id) !== undefined);
   };
   if (await waitUntil(isReady, { timeoutMs, clock: { ...REAL_CLOCK, pause } })) return;
   throw new RefusedError(

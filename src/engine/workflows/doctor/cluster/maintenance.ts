@@ -55,14 +55,16 @@ export function planCures(facts: StorageFacts): Cure[] {
   const isFull = list.alarmKinds?.includes('no-space') === true;
   const hasHistory = hashes?.some(({ revision, compactRevision = 0 }) => (revision ?? 0) > compactRevision) ?? true;
   // The history is given up only if freeing the unused pages is not enough.
-  const compacts = isFull || (hasHistory && space.some((own) => share(own.usedBytes, own) >= FAIL_AT));
+  const staysFull = (own: MemberSpace): boolean =>
+    (own.quotaBytes ?? 0) > 0 ? share(own.usedBytes, own) >= FAIL_AT : isFull;
+  const compacts = (isFull || hasHistory) && space.some(staysFull);
   const isWorthIt = (own: MemberSpace): boolean =>
     (own.fileBytes > MIN_DEFRAGMENT_BYTES && own.usedBytes < own.fileBytes / 2) ||
     (share(own.fileBytes, own) >= WARN_AT && share(own.fileBytes - own.usedBytes, own) >= WORTH_FREEING);
   // While writes are accepted, a member that is down is the more urgent matter.
   if (!isFull && list.members.some(({ healthy }) => !healthy)) return stale;
   const members = space
-    .filter((own) => (compacts || isWorthIt(own)) && memberOf(list, own.member)?.role === 'voter')
+    .filter((own) => (isFull || compacts || isWorthIt(own)) && memberOf(list, own.member)?.role === 'voter')
     .toSorted((a, b) => Number(a.member === list.leader) - Number(b.member === list.leader));
   return [
     ...stale,

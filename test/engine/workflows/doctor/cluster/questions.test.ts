@@ -220,6 +220,17 @@ describe('what doctor asks a cluster', () => {
     assert.deepEqual([fromHere(140, 150), fromHere(1, 90), fromHere()], ['good', 'warning', 'unknown']);
   });
 
+  it('gives up the history of a full database only if defragmenting is not enough', () => {
+    const list = { ...healthy, alarmKinds: ['no-space' as const] };
+    const planned = (usedBytes: number, quotaBytes: number | null) => {
+      const space = [{ member: 'n1', fileBytes: 100, usedBytes, quotaBytes }];
+      return planCures({ list, space, hashes: null, alarms: [] }).map(({ kind }) => kind);
+    };
+    assert.deepEqual(planned(30, 100), ['defragment', 'end-alarm']);
+    for (const kinds of [planned(90, 100), planned(30, null)])
+      assert.deepEqual(kinds, ['compact', 'defragment', 'end-alarm']);
+  });
+
   it('keeps the alarm of a removed member if the only voter cannot be compared', () => {
     const list = { ...healthy, members: healthy.members.slice(0, 1), alarmKinds: ['corrupt' as const] };
     const hashes = [{ member: 'n1', hash: 1, revision: 5, index: null }];
