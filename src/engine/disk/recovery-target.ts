@@ -35,6 +35,8 @@ export interface Decision {
   /** Members of the newest configuration, the source among them. */
   readonly members: readonly PlannedMember[];
   readonly targetMembers: number;
+  /** How clients reach the recovered member, if that is known. */
+  readonly connection?: { readonly endpoints: readonly string[]; readonly cacert: string | null } | null;
   /** Highest term seen on any surveyed disk. */
   readonly highestTerm: number;
   /** The reasons for the recovery, which a target may record in the log. */

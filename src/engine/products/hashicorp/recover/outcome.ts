@@ -46,13 +46,13 @@ function joinsFor(product: KnownProgram, own: RaftServer, decision: Decision): J
   const fresh = Array.from({ length: wanted - known.length }, (_, at) => ({ member: `new-${at + 1}`, address: null }));
   return [...known, ...fresh].map(({ member, address }) => ({
     member,
-    settings: joinSettings(product, own, member, address),
+    settings: joinSettings(product, own, member, address, decision),
   }));
 }
 
 const EMPTY = 'an empty data directory';
 
-function joinSettings(product: KnownProgram, own: RaftServer, member: string, address: string | null): string[] {
+function joinSettings(product: KnownProgram, own: RaftServer, member: string, address: string | null, decision: Decision): string[] {
   const host = stripPort(own.address);
   const bind = address ?? '<host:port>';
   switch (product) {
@@ -73,7 +73,7 @@ function joinSettings(product: KnownProgram, own: RaftServer, member: string, ad
     case 'vault':
       return [
         `storage "raft" { node_id = "${member}" }`,
-        `retry_join { leader_api_addr = "https://${host}:${VAULT_API_PORT}" }`,
+        ...vaultRetryJoin(host, decision.connection),
         `path: ${EMPTY}`,
         'unseal it once it has joined',
       ];
@@ -102,6 +102,21 @@ function joinSettings(product: KnownProgram, own: RaftServer, member: string, ad
         'then, on the leader: AddNonvoter, wait until it has caught up, AddVoter',
       ];
   }
+}
+
+/** Other servers cannot use a loopback endpoint, so its host is replaced by that of the cluster address. */
+export function vaultRetryJoin(host: string, connection: Decision['connection']): string[] {
+  const [endpoint = `${host}:${VAULT_API_PORT}`] = connection?.endpoints ?? [];
+  const url = (endpoint.includes('://') ? endpoint : `https://${endpoint}`).replace(
+    /(?<=:\/\/)(?:localhost|127(?:\.\d+){3}|\[::1\])(?=[:/]|$)/,
+    () => host,
+  );
+  const address = `leader_api_addr = ${JSON.stringify(url)}`;
+  if (connection?.cacert == null || !url.startsWith('https:')) return [`retry_join { ${address} }`];
+  return [
+    `retry_join { ${address}, leader_ca_cert_file = ${JSON.stringify(connection.cacert)} }`,
+    'leader_ca_cert_file: change it to the path of that CA file on the joining host',
+  ];
 }
 
 /** How to start the recovered server, and which settings to avoid. */

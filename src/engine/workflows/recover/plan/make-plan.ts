@@ -191,6 +191,7 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
     serverId,
     members,
     targetMembers: request.targetMembers,
+    connection: request.connection,
     highestTerm: Math.max(
       ...inCluster.map(({ member, evidence }) =>
         Math.max(evidence.report.hardState.currentTerm, member.last.term, member.end.term),
