@@ -34,9 +34,10 @@ export function nomadSetting(name: string, value: string | null, settings: Reado
 /** A later storage block replaces an earlier one as a whole. */
 export function vaultSetting(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileSetting {
   const inStorage = name === 'name' ? 'node_id' : name === 'data-dir' ? 'path' : null;
+  const block = settings.get('ha-storage') === 'raft' ? 'ha_storage' : 'storage';
   return inStorage === null
     ? consulSetting(name, value, settings)
-    : { path: ['storage', 'raft', inStorage], value, isMerged: false };
+    : { path: [block, 'raft', inStorage], value, isMerged: false };
 }
 
 function fileValue(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileValue | null {

@@ -111,13 +111,17 @@ const vault: ServerProfile = {
   installation: {
     manifests: [],
     usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config', '/etc/openbao'],
-    recognises: (settings) => settings.get('storage') === 'raft',
-    isMember: (settings) => settings.get('storage') === 'raft',
+    recognises: usesRaft,
+    isMember: usesRaft,
     memberFiles: () => ['vault.db', 'raft', 'node-id'],
     versionArguments: ['version'],
     inFile: vaultSetting,
   },
 };
+
+function usesRaft(settings: ReadonlyMap<string, string>): boolean {
+  return settings.get('storage') === 'raft' || settings.get('ha-storage') === 'raft';
+}
 
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
   for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);

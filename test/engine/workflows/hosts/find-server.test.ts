@@ -75,6 +75,13 @@ const SHAPES: readonly Shape[] = [
     only: ['vault.db', 'raft', 'node-id'],
   },
   {
+    is: 'a Vault that uses Raft only as ha_storage',
+    files: { 'vault.hcl': 'storage "s3" {}\nha_storage "raft" {\n  path = "@/data"\n  node_id = "v1"\n}\n' },
+    product: 'vault',
+    name: 'v1',
+    only: ['vault.db', 'raft', 'node-id'],
+  },
+  {
     is: 'a configuration of the embedded engine, with a relative path',
     files: { 'n1.yaml': 'clusterId: shop\nmember: {id: n1}\ndataDir: ./data\nlisten: 127.0.0.1:7311\n' },
     product: 'native',
