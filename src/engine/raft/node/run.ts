@@ -83,7 +83,7 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
     if (options.readyFile !== undefined) fs.writeFileSync(options.readyFile, `${process.pid}\n`);
     const reason = await asked.signal;
     log.write('info', 'stopping', { reason });
-    notifySystemd('--stopping');
+    notifySystemd('STOPPING=1');
     if (options.readyFile !== undefined) fs.rmSync(options.readyFile, { force: true });
     await member.drain();
     log.last('info', 'stopped', { reason });
@@ -159,7 +159,7 @@ function waitForSignal(): { signal: Promise<'SIGTERM' | 'SIGINT'>; forget(): voi
  * Notifies systemd if the unit asks for it (`Type=notify`, `NotifyAccess=all`). Node has no sockets of that kind, so
  * `systemd-notify` sends the message. Without that program, the unit's start times out.
  */
-function notifySystemd(state: '--ready' | '--stopping'): void {
+function notifySystemd(state: '--ready' | 'STOPPING=1'): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;
   execFile('systemd-notify', [state, `--pid=${process.pid}`], { timeout: 5000 }, () => undefined);
 }
