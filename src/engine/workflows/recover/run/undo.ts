@@ -58,7 +58,7 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
   const confirmed = journal.all('confirmed');
   const isRebuild = confirmed.some(({ preview }) => preview.source !== null);
   const { caseDir, changes, events } = journal;
-  if (!isRebuild || (changes.length > 0 && journal.all('rebuild').length === 0))
+  if (!isRebuild || (journal.all('change').length > 0 && journal.all('rebuild').length === 0))
     throw new RefusedError(
       'no-way-back',
       `the run in ${caseDir} started or replaced members of a cluster that kept its data, so there is nothing to undo`,
