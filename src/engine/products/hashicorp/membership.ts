@@ -46,7 +46,7 @@ export const membership: Readonly<Record<HashicorpKind, MembershipRules>> = {
       'vault operator unseal',
     ],
     startCommand: (settings, id) => [`vault server -config ${shellQuote(`${id}.hcl`)}`, ...settings],
-    guesses: 'the names of the files, and that VAULT_ADDR names the new node',
+    guesses: 'the names of the files, that the program is vault (OpenBao: bao), and that VAULT_ADDR names the new node',
     joinChanges: () => ({}),
     joinSteps: () => [],
   },

@@ -118,7 +118,7 @@ function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: 
   const threshold = needs.find(({ kind }) => kind === 'unseal-keys')?.threshold;
   const keys = threshold === 1 ? 'the original unseal key' : `${threshold ?? 'enough'} of the original unseal keys`;
   const unseal = {
-    text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address:`,
+    text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address. For OpenBao, type bao instead of vault:`,
     command: `vault operator unseal -address=http://${api}`,
   };
   return {

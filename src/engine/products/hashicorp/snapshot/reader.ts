@@ -137,7 +137,7 @@ function verifyVaultState(source: FileSource, target: string): Verified {
   list.unknown(
     'checksum',
     'is the state of a Vault server, which carries no checksum',
-    'Save one that does: vault operator raft snapshot save',
+    'Save one that does: vault operator raft snapshot save (OpenBao: bao)',
   );
   const { term = null, index = null, servers = null } = state ?? {};
   const confState = servers && idsBySuffrage(servers);
