@@ -120,7 +120,7 @@ async function findEntry(): Promise<Entry | string> {
   let problem = '';
   for (const rights of [...(process.getuid?.() === 0 ? [[]] : []), ['--user', '--map-root-user']]) {
     const entry = { unshare, flags: [...rights, '--net'], root: '', binds: [] };
-    const { code, stderr } = await run(unshare, enter(entry, ['true']), { timeoutMs: PROBE_MS });
+    const { code, stderr } = await run(unshare, enter(entry, ['/bin/sh', '-c', ':']), { timeoutMs: PROBE_MS });
     if (code === 0) return entry;
     problem = stderr.trim().split('\n')[0] ?? '';
   }
