@@ -115,6 +115,14 @@ describe('the executable for hosts without Node', function () {
       assert.deepEqual(steady(BUILT_PROGRAM, ...planning), planned);
     });
 
+  it('reaches the isolated server of a rehearsal', () => {
+    fs.cpSync(path.join(ROOT, 'fixtures/native/v1-healthy/n1'), path.join(directory, 'rehearsed'), { recursive: true });
+    run(rescue, ['recover', 'plan', 'n1=rehearsed', '--case', 'rehearsal']);
+    const { code, stdout, stderr } = run(rescue, ['recover', 'rehearse', 'rehearsal/plan.json', '--json']);
+    assert.equal(code, 0, stdout + stderr);
+    assert.match(stdout, /"namespace"/);
+  });
+
   it('loads its native code from the temporary directory, and leaves nothing there', () => {
     const temporary = path.join(directory, 'tmp');
     fs.mkdirSync(temporary);

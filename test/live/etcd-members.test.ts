@@ -100,8 +100,8 @@ describe('live: members of etcd that died, came back empty or moved', function (
     const leader = envelope.data.members.find(({ isLeader }) => isLeader)?.name ?? '';
     assert.deepEqual([seen.code, seen.envelope.data.state], [3, 'ill']);
     assert.deepEqual(
-      [0, 3, 4].map((at) => seen.envelope.data.steps[at]?.id),
-      ['compact', `defragment ${leader}`, 'end-alarm'],
+      seen.envelope.data.steps.slice(-2).map(({ id }) => id),
+      [`defragment ${leader}`, 'end-alarm'],
     );
     for (const key of Array.from({ length: 20 }, (_, at) => `k${at}`))
       etcdctl(trio.endpoints, ['del', key], etcdBinaries('3.5'));

@@ -332,6 +332,13 @@ describe('live: rehearsals of Vault', function () {
     assert.match(data.detail, /not-isolated/);
   });
 
+  it('is not unsealed if a wrapper keeps its files from being confined', () => {
+    fs.writeFileSync(inRoot('wrapper'), `#!/bin/sh\nexec '${binary[1]}' "$@"\n`, { mode: 0o755 });
+    const { code, data } = rehearse(['night.snap', '--binary', inRoot('wrapper'), '--unseal-command', ': > ran']);
+    assert.deepEqual([code, data.isolation?.kind, fs.existsSync(inRoot('ran'))], [11, 'namespace', false]);
+    assert.match(data.detail, /not-isolated/);
+  });
+
   it('rehearses a recovery, which takes effect at the unseal', () => {
     const { code, data, shown } = rehearseRecovery([...binary, ...unseal(key)], { VAULT_TOKEN: token });
     assert.equal(code, 0, shown);

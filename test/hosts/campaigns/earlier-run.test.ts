@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { useBed } from '../bed/bed.ts';
 import { Incident } from '../interruptions.ts';
+import { ownFlags } from '../recover-product.ts';
 import { actions, assertFullStrength, previewAndExecute, recoverRun, writeKeys } from '../run-helpers.ts';
 
 describe('recover run beside the case of an unfinished run', function () {
@@ -34,13 +35,14 @@ describe('recover run beside the case of an unfinished run', function () {
 describe('recover run with the wrong snapshot or a later cluster', function () {
   this.timeout(600_000);
   const theBed = useBed({ product: 'etcd', electionMs: 500 });
+  let settings: string[] = [];
   const save = (file: string) => theBed().client(['etcdctl', '--endpoints', theBed().endpoint(1), 'snapshot', 'save', file]);
 
   /** The hidden journals stay on the hosts, and the cluster gets the ids of the first one. */
   async function foundAgain(): Promise<void> {
     const bed = theBed();
     await Promise.all(bed.members.map((n) => bed.stopService(n)));
-    for (const n of bed.members) await bed.root(n, 'rm -rf /var/lib/etcd/*; cp /etc/default/etcd.first /etc/default/etcd');
+    for (const n of bed.members) await bed.root(n, `rm -rf /var/lib/etcd/*; echo ${settings[n - 1]} | base64 -d >/etc/default/etcd`);
     await Promise.all(bed.members.map((n) => bed.startService(n)));
     await bed.waitHealthy(bed.members);
     await writeKeys(bed, 'later', 1);
@@ -48,7 +50,7 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
 
   beforeEach(async () => {
     await theBed().reset();
-    for (const n of theBed().members) await theBed().root(n, 'cp /etc/default/etcd /etc/default/etcd.first');
+    settings = await Promise.all(theBed().members.map((n) => theBed().root(n, 'base64 -w0 /etc/default/etcd')));
   });
 
   it('rehearses a restore, and then refuses another snapshot and that of another cluster', async () => {
@@ -101,3 +103,22 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
     assert.equal(later.data.situation, 'healthy', later.said);
   });
 });
+
+for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
+  describe(`an unfinished recovery of ${product}`, function () {
+    this.timeout(600_000);
+    const theBed = useBed({ product });
+
+    it('is recognised by its server and by its disk', async () => {
+      const bed = theBed();
+      await Promise.all([bed.wipe(1), bed.wipe(2), bed.stopService(3)]);
+      const flags = [...ownFlags(bed), '--skip-rehearsal', '--case', 'case-own'];
+      const partial = await previewAndExecute(bed, 'recover', flags, [3]);
+      assert.equal(partial.code, 8, partial.said);
+      const serving = await recoverRun(bed, flags);
+      assert.equal(serving.code, 0, serving.said);
+      await bed.stopService(3);
+      const stopped = await recoverRun(bed, flags);
+      assert.equal(stopped.code, 0, stopped.said);
+    });
+  });
