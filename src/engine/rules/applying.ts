@@ -105,7 +105,9 @@ export const RESTORING = {
       cause:
         'A rehearsal does not unseal Vault without a network namespace and a private root directory, because the ' +
         'copy could revoke real leases and write to real audit logs.',
-      remedy: 'Rehearse on Linux, with `unshare` and `ip` installed, as root or with user namespaces enabled. ' + 'Give `--binary` the program itself, not a script.',
+      remedy:
+        'Rehearse on Linux, with `unshare` and `ip` installed, as root or with user namespaces enabled. ' +
+        'Give `--binary` the program itself, not a script.',
       overrideNote: 'only on a machine without a network',
     },
     'no-restore': {

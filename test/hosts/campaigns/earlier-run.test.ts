@@ -36,13 +36,15 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
   this.timeout(600_000);
   const theBed = useBed({ product: 'etcd', electionMs: 500 });
   let settings: string[] = [];
-  const save = (file: string) => theBed().client(['etcdctl', '--endpoints', theBed().endpoint(1), 'snapshot', 'save', file]);
+  const save = (file: string) =>
+    theBed().client(['etcdctl', '--endpoints', theBed().endpoint(1), 'snapshot', 'save', file]);
 
   /** The hidden journals stay on the hosts, and the cluster gets the ids of the first one. */
   async function foundAgain(): Promise<void> {
     const bed = theBed();
     await Promise.all(bed.members.map((n) => bed.stopService(n)));
-    for (const n of bed.members) await bed.root(n, `rm -rf /var/lib/etcd/*; echo ${settings[n - 1]} | base64 -d >/etc/default/etcd`);
+    for (const n of bed.members)
+      await bed.root(n, `rm -rf /var/lib/etcd/*; echo ${settings[n - 1]} | base64 -d >/etc/default/etcd`);
     await Promise.all(bed.members.map((n) => bed.startService(n)));
     await bed.waitHealthy(bed.members);
     await writeKeys(bed, 'later', 1);
@@ -62,7 +64,11 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
     await Promise.all(bed.members.map((n) => bed.wipe(n)));
     const partial = await previewAndExecute(bed, 'restore', ['--snapshot', 'first.db', '--target-members', '3'], [1]);
     assert.equal(partial.code, 8, partial.said);
-    assert.deepEqual([partial.data.events[0]?.step, partial.data.events[0]?.status], ['rehearse', 'done'], partial.said);
+    assert.deepEqual(
+      [partial.data.events[0]?.step, partial.data.events[0]?.status],
+      ['rehearse', 'done'],
+      partial.said,
+    );
     assert.match(partial.data.risks.join(' '), /notes of the restore/);
 
     const other = await recoverRun(bed, ['--snapshot', 'second.db']);

@@ -52,7 +52,13 @@ function joinsFor(product: KnownProgram, own: RaftServer, decision: Decision): J
 
 const EMPTY = 'an empty data directory';
 
-function joinSettings(product: KnownProgram, own: RaftServer, member: string, address: string | null, decision: Decision): string[] {
+function joinSettings(
+  product: KnownProgram,
+  own: RaftServer,
+  member: string,
+  address: string | null,
+  decision: Decision,
+): string[] {
   const host = stripPort(own.address);
   const bind = address ?? '<host:port>';
   switch (product) {

@@ -291,7 +291,11 @@ export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], o
 }
 
 /** @throws {RefusedError} `member-down`, because a second member must not become unavailable. */
-async function waitForOtherMembers(cluster: LiveCluster, id: string | null, { timeoutMs, pause }: CureOptions): Promise<void> {
+async function waitForOtherMembers(
+  cluster: LiveCluster,
+  id: string | null,
+  { timeoutMs, pause }: CureOptions,
+): Promise<void> {
   let blocker = id;
   const isReady = async (): Promise<boolean> => {
     const list = await cluster.memberList({ timeoutMs: ASK_MS });

@@ -8,7 +8,17 @@ import { NoSourceError } from '../plan/refusals.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
 import type { RunJournal } from './journal.ts';
-import { describeAmount, hasLog, hasSeveralClusters, isAhead, isForeign, isUnused, judgeDisk, serversOf, serversOn } from './judge.ts';
+import {
+  describeAmount,
+  hasLog,
+  hasSeveralClusters,
+  isAhead,
+  isForeign,
+  isUnused,
+  judgeDisk,
+  serversOf,
+  serversOn,
+} from './judge.ts';
 import { isLeftBehind, mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';

@@ -97,7 +97,11 @@ export function pickAmong(disks: readonly HostDisk[]): HostsPick {
   return { disks, facts, outcome: examine(evidences, facts, { pairs: compareDisks(disks) }) };
 }
 
-export function planRecovery({ disks, facts, outcome }: HostsPick, options: RunOptions, onUntested?: (server: string) => void): Promise<RecoveryPlan> {
+export function planRecovery(
+  { disks, facts, outcome }: HostsPick,
+  options: RunOptions,
+  onUntested?: (server: string) => void,
+): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
   return makePlan({
     disks: [...disks],

@@ -64,11 +64,18 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
       const caseDir = steps.runCase.directory;
       const { data } = source.server;
       if (begun !== null && plan !== null) await checkOthers(plan, source, steps, 'begun');
-      const beforeSwap = begun === null && plan !== null && checkMeanwhile(() => checkOthers(plan, source, steps, 'before'));
+      const beforeSwap =
+        begun === null && plan !== null && checkMeanwhile(() => checkOthers(plan, source, steps, 'before'));
       const { keptIn } =
         plan === null
           ? await installData(data, changeId, path.join(caseDir, 'restored' in from ? from.restored : ''))
-          : await applyOnHost(plan, data, { caseDir, changeId, built, progress: steps.options.progress, ...(beforeSwap && { beforeSwap }) });
+          : await applyOnHost(plan, data, {
+              caseDir,
+              changeId,
+              built,
+              progress: steps.options.progress,
+              ...(beforeSwap && { beforeSwap }),
+            });
       await prepareFirstMember(source.server, changeId, { memberId, authorityKey: steps.options.authorityKey });
       return keptIn === null ? `${data.dataDir} was empty` : `the original files are in ${keptIn}`;
     });

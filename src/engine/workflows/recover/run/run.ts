@@ -12,7 +12,14 @@ import { verifyForRestore } from '../restore/restore.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { type HostsPick, planRecovery, readAhead } from './disks.ts';
-import { describeOldRun, dropUnappliedRebuilds, identifySnapshot, refuseOtherSnapshot, whyClusterIsAnother, whyRebuildIsGone } from './earlier-run.ts';
+import {
+  describeOldRun,
+  dropUnappliedRebuilds,
+  identifySnapshot,
+  refuseOtherSnapshot,
+  whyClusterIsAnother,
+  whyRebuildIsGone,
+} from './earlier-run.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
 import { describeAlarms, rebuildCluster, restoreFor } from './rebuild.ts';
