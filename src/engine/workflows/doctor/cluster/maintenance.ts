@@ -55,14 +55,16 @@ export function planCures(facts: StorageFacts): Cure[] {
   const isFull = list.alarmKinds?.includes('no-space') === true;
   const hasHistory = hashes?.some(({ revision, compactRevision = 0 }) => (revision ?? 0) > compactRevision) ?? true;
   // The history is given up only if freeing the unused pages is not enough.
-  const compacts = isFull || (hasHistory && space.some((own) => share(own.usedBytes, own) >= FAIL_AT));
+  const staysFull = (own: MemberSpace): boolean =>
+    (own.quotaBytes ?? 0) > 0 ? share(own.usedBytes, own) >= FAIL_AT : isFull;
+  const compacts = (isFull || hasHistory) && space.some(staysFull);
   const isWorthIt = (own: MemberSpace): boolean =>
     (own.fileBytes > MIN_DEFRAGMENT_BYTES && own.usedBytes < own.fileBytes / 2) ||
     (share(own.fileBytes, own) >= WARN_AT && share(own.fileBytes - own.usedBytes, own) >= WORTH_FREEING);
   // While writes are accepted, a member that is down is the more urgent matter.
   if (!isFull && list.members.some(({ healthy }) => !healthy)) return stale;
   const members = space
-    .filter((own) => (compacts || isWorthIt(own)) && memberOf(list, own.member)?.role === 'voter')
+    .filter((own) => (isFull || compacts || isWorthIt(own)) && memberOf(list, own.member)?.role === 'voter')
     .toSorted((a, b) => Number(a.member === list.leader) - Number(b.member === list.leader));
   return [
     ...stale,
@@ -76,9 +78,10 @@ function corruptMembers({ alarms }: StorageFacts): (string | null)[] {
   return (alarms ?? []).flatMap(({ kind, member }) => (kind === 'corrupt' ? [member] : []));
 }
 
-/** Whether every voter has reported the same hash for the same revision. */
+/** Whether every voter has reported the same hash for the same revision. A single voter proves nothing. */
 function areAllEqual({ list, hashes }: StorageFacts): boolean {
   const voters = list.members.filter(({ role }) => role === 'voter');
+  if (voters.length < 2) return false;
   if (hashes === null || !voters.every(({ id }) => hashes.some(({ member }) => member === id))) return false;
   return new Set(hashes.map((each) => [each.hash, each.revision, each.compactRevision].join())).size === 1;
 }
@@ -113,7 +116,7 @@ export function alarmAdvice(facts: StorageFacts, disarmCommand: string): string 
       `Remove ${nameOf(list, suspect)}, run this command again to disarm the alarm, and then add a new member: ` +
       commandText('member remove', [nameOf(list, suspect)])
     );
-  return areAllEqual(facts) && list.members.length > 1
+  return areAllEqual(facts)
     ? `All voters hold equal data now. Save a snapshot, then disarm the alarm: ${disarmCommand}`
     : `Check the data of each member with ${commandText('inspect fsck', [placeholder('data directory')])}, and remove ` +
         `those that differ. When the rest is intact, disarm the alarm: ${disarmCommand}`;

@@ -19,6 +19,8 @@ export interface Rebuild {
   /** The members of the old cluster, and the last of its entries that is kept. */
   readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
   readonly isKubernetes: boolean;
+  /** What the operator has to know about the new data, for the report. */
+  readonly notes?: readonly string[];
 }
 
 /** A change of a host's data and settings, which the host keeps under this id. */
@@ -38,6 +40,10 @@ export type JournalEntry =
       readonly hints: ServerHints;
       /** The words that were given to `--replace`. */
       readonly replace?: readonly string[];
+      /** What was given to `--snapshot`. The digest tells it from another one under the same name. */
+      readonly snapshot?: { readonly path: string; readonly digest: string } | null;
+      /** The change ids of earlier rebuilds that never reached their host, and no longer count. */
+      readonly dropped?: readonly string[];
       /** The hosts on which the server was running. */
       readonly running: readonly string[];
     }
@@ -69,7 +75,11 @@ export interface Rejoin extends HostChange {
 export class RunJournal {
   private readonly log: AppendLog<JournalLine>;
 
-  constructor(readonly caseDir: string) {
+  /** @param dropped The rebuilds that this run has dropped. They are recorded only when it is confirmed. */
+  constructor(
+    readonly caseDir: string,
+    private readonly dropped: ReadonlySet<string> = new Set(),
+  ) {
     const file = path.join(caseDir, RUN_JOURNAL);
     this.log = AppendLog.read(REAL_FILES, file, (value, byteOffset) => {
       if (isRecord(value) && typeof value['event'] === 'string' && typeof value['at'] === 'string')
@@ -83,8 +93,14 @@ export class RunJournal {
     this.log.append({ ...entry, at: new Date().toISOString() });
   }
 
-  /** The lines of the last incident, whether it has ended or not. */
+  /** The lines of the last incident, whether it has ended or not, without the rebuilds that were dropped. */
   get lines(): JournalLine[] {
+    const lines = this.recorded;
+    const dropped = [...this.dropped, ...this.all('confirmed', lines).flatMap((line) => line.dropped ?? [])];
+    return lines.filter((line) => line.event !== 'rebuild' || !dropped.includes(line.rebuild.changeId));
+  }
+
+  private get recorded(): JournalLine[] {
     const { lines } = this.log;
     const confirmed = lines.filter((line) => line.event === 'confirmed');
     const first = confirmed.find(({ runId }) => runId === confirmed.at(-1)?.runId);
@@ -140,7 +156,7 @@ export class RunJournal {
 
   /** Every change to a host in the last incident, in the order in which they were begun. */
   get changes(): HostChange[] {
-    return this.lines.flatMap((line): HostChange[] =>
+    return this.recorded.flatMap((line): HostChange[] =>
       line.event === 'rebuild' ? [line.rebuild] : line.event === 'change' ? [line] : [],
     );
   }

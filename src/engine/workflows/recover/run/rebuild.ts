@@ -1,11 +1,12 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { CheckFailedError, DriftError } from '../../../errors.ts';
+import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { readHostAddresses } from '../../../hosts/addresses.ts';
 import { installData } from '../../../hosts/data.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { mayPass } from '../../../live/failures.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { loadReaders } from '../../../products/index.ts';
@@ -14,8 +15,9 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
 import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
-import { verifyRecovery } from '../../rehearsal/verify.ts';
-import { applyOnHost, buildAhead, type BuiltResult, isOutdated, resultOf } from '../apply/on-host.ts';
+import { rehearseSnapshot } from '../../rehearsal/rehearse-snapshot.ts';
+import { alarmsCheck, guarded, verifyRecovery } from '../../rehearsal/verify.ts';
+import { applyOnHost, buildAhead, type BuiltResult, resultOf } from '../apply/on-host.ts';
 import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
@@ -33,6 +35,8 @@ import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
 const VERIFY_MS = 60_000;
+/** For this long, an answer of the old voters is as good as a new one, which can take as long to get. */
+const FRESH_MS = 2000;
 
 /**
  * Makes a verified cluster of one on the source, from its own data or from a snapshot. It continues an interrupted
@@ -48,18 +52,10 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
   await settleAll(hosts.map((host) => steps.stop(host)));
 
-  const outdated = begun?.stage === 'decided' ? await findOutdatedPlan(steps, begun, source) : null;
-  const planned = hosts.filter(({ name }) => outdated?.evidence.some(({ label }) => label === name));
-  let rebuild: Rebuild | null = outdated === null ? (begun ?? restored) : null;
+  let rebuild: Rebuild | null = begun ?? restored;
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
   let built: BuiltResult | undefined;
-  if (rebuild === null)
-    ({ rebuild, built } = await prepareRecovery(
-      steps,
-      course,
-      source,
-      pick?.disks ?? planned.map((host) => ({ host })),
-    ));
+  if (rebuild === null) ({ rebuild, built } = await prepareRecovery(steps, course, source, pick?.disks ?? []));
   const { from, changeId, memberId } = rebuild;
   const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
@@ -68,10 +64,18 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
       const caseDir = steps.runCase.directory;
       const { data } = source.server;
       if (begun !== null && plan !== null) await checkOthers(plan, source, steps, 'begun');
+      const beforeSwap =
+        begun === null && plan !== null && checkMeanwhile(() => checkOthers(plan, source, steps, 'before'));
       const { keptIn } =
         plan === null
           ? await installData(data, changeId, path.join(caseDir, 'restored' in from ? from.restored : ''))
-          : await applyOnHost(plan, data, { caseDir, changeId, built, progress: steps.options.progress });
+          : await applyOnHost(plan, data, {
+              caseDir,
+              changeId,
+              built,
+              progress: steps.options.progress,
+              ...(beforeSwap && { beforeSwap }),
+            });
       await prepareFirstMember(source.server, changeId, { memberId, authorityKey: steps.options.authorityKey });
       return keptIn === null ? `${data.dataDir} was empty` : `the original files are in ${keptIn}`;
     });
@@ -96,16 +100,6 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
     }
   });
   journal.note({ event: 'verified' });
-}
-
-/**
- * A host that has rebooted starts its server on the old data. If the swap had not begun, that data no longer matches the
- * plan, and a new one has to be made. Returns the old plan in that case.
- */
-async function findOutdatedPlan({ runCase, options }: Steps, rebuild: Rebuild, source: SurveyedHost) {
-  const plan = await readRebuildPlan(runCase.directory, rebuild);
-  const where = { caseDir: runCase.directory, changeId: rebuild.changeId, progress: options.progress };
-  return plan !== null && (await isOutdated(plan, source.server.data, where)) ? plan : null;
 }
 
 /** Backs up the stopped hosts, plans from what they really hold, rehearses, and records the decision. */
@@ -183,6 +177,19 @@ async function checkOthers(plan: RecoveryPlan, source: SurveyedHost, steps: Step
   await checkOthersAreDown({ ...job, world }, stage);
 }
 
+/**
+ * Begins a check at once, so that the wait for silent hosts overlaps with other work. The returned function awaits its
+ * result, and repeats it if that is no longer fresh.
+ */
+export function checkMeanwhile(check: () => Promise<void>, freshMs = FRESH_MS): () => Promise<void> {
+  const ended = check().then(() => performance.now());
+  ended.catch(() => {});
+  return async () => {
+    const endedAt = await ended;
+    if (performance.now() - endedAt >= freshMs) await check();
+  };
+}
+
 async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { options, runCase }: Steps) {
   const { overrides, progress } = options;
   const report = await rehearse(plan, { ...given, scratch: runCase.directory, overrides, progress });
@@ -227,6 +234,7 @@ async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuil
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
+  await steps.take('rehearse', null, () => rehearseRestore(steps));
   let report!: RestoreReport;
   await steps.take('plan', null, async () => {
     // A run that was interrupted here has not used what it built.
@@ -243,7 +251,35 @@ async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuil
     memberId: report.member.id,
     former: { ids: [...(confState?.voters ?? []), ...(confState?.learners ?? [])], lastIndex: index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
+    notes: describeRestore(report),
   };
+}
+
+async function rehearseRestore({ options, runCase }: Steps) {
+  const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
+  if (rehearsal === undefined) return { skipped: 'it was turned off' };
+  const hint = 'No server was stopped, and no data was changed. To restore without a rehearsal, add --skip-rehearsal';
+  const request = { ...rehearsal, file, scratch: runCase.directory, overrides, progress, ...(keys && { keys }) };
+  const { verdict, detail } = await rehearseSnapshot(request).catch((error: unknown) => {
+    const isFull = error instanceof RefusedError && error.rule === 'no-space';
+    throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
+  });
+  if (verdict === 'fail') throw new CheckFailedError(`the rehearsal on this machine failed: ${detail}`, hint);
+  return verdict === 'pass' ? detail : { skipped: detail };
+}
+
+export function describeAlarms({ alarms }: RestoreReport): string[] {
+  return keptAlarmFindings(alarms).map(({ message, fix }) => `In the restored data, ${message}. ${fix}.`);
+}
+
+function describeRestore(report: RestoreReport): string[] {
+  const { snapshot, notes } = report;
+  const lead = 'The notes of the restore follow. Ignore what they say about starting the server, which the run does';
+  return [
+    ...describeAlarms(report),
+    ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
+    ...(notes.length === 0 ? [] : [lead, ...notes]).map((note) => `${note}.`),
+  ];
 }
 
 async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: SurveyedHost, { options, runCase }: Steps) {
@@ -263,11 +299,13 @@ async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: Surv
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {
   await retry((timeoutMs) => cluster.probe({ timeoutMs }), { timeoutMs: VERIFY_MS, retryOn: mayPass });
-  const leads = { name: 'leader', ok: true, detail: 'it leads' };
-  if (revision === null) return [leads];
+  const checks: CheckLine[] = [{ name: 'leader', ok: true, detail: 'it leads' }];
+  if (cluster.alarms !== undefined)
+    checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => ({ timeoutMs: VERIFY_MS }))));
+  if (revision === null) return checks;
   const found = (await cluster.contents?.({ timeoutMs: VERIFY_MS }))?.revision;
   const detail = `the revision is ${found}, and the snapshot was restored at ${revision}`;
-  return [leads, { name: 'revision', ok: found === undefined ? null : found >= revision, detail }];
+  return [...checks, { name: 'revision', ok: found === undefined ? null : found >= revision, detail }];
 }
 
 function summariseChecks(checks: readonly CheckLine[], source: SurveyedHost, { runCase }: Steps): string {
