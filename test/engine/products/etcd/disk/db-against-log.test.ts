@@ -34,6 +34,17 @@ describe("etcd's db against its log", () => {
     assert.deepEqual([report.health, report.serverStarts], ['damaged', true]);
   });
 
+  it('reports a field of the wrong wire type without the help of the log', () => {
+    member = copyMember('etcd/healthy-3530', 'n1');
+    using source = FileSource.open(db());
+    const [row] = BoltFile.open(source).bucket('key')?.items() ?? [];
+    assert.ok(row);
+    const bytes = fs.readFileSync(db());
+    bytes[bytes.indexOf(row.value, row.byteOffset)] = 0x1a; // the key becomes field 3, which is a number
+    fs.writeFileSync(db(), bytes);
+    assert.ok(etcdReader.read(db(), {}).findings.some(({ rule }) => rule === 'db-page-bad'));
+  });
+
   it('does not count a snapshot for entries that neither the db nor the log holds', () => {
     member = copyMember('etcd/healthy-3530', 'n1');
     const [entry] = etcdReader.read(member, { depth: 'log' }).records({ from: 50, to: 50 });

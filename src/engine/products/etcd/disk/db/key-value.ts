@@ -13,6 +13,9 @@ const REVISION_BYTES = 17;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const MAX_SUB = 2 ** 32;
+const KEY_FIELD = 1;
+const VALUE_FIELD = 5;
+const LEASE_FIELD = 6;
 
 /** Null when the bytes are not a revision key. */
 export function decodeRevision(key: Buffer): Revision | null {
@@ -42,7 +45,8 @@ export function userKeyOf(value: Buffer): Buffer | null {
 
 /**
  * Finds the user key of the `KeyValue` in `bytes[start, end)` and stores its position in `into`. Returns false if the
- * message is invalid. It steps over all fields, so that a broken length anywhere is noticed.
+ * message is invalid. It steps over all fields, so that a broken length anywhere is noticed. A known field of the wrong
+ * wire type is invalid too, because etcd exits when it loads such a row.
  */
 export function findUserKey(bytes: Uint8Array, start: number, end: number, into: KeySpan): boolean {
   into.from = into.to = start;
@@ -51,6 +55,7 @@ export function findUserKey(bytes: Uint8Array, start: number, end: number, into:
     const tag = bytes[at++] as number;
     const wire = tag & 7;
     if (tag >= 0x80 || tag < 8 || (wire !== 0 && wire !== 2)) return false; // only fields 1 to 15 exist, as varint or bytes
+    if (tag >> 3 <= LEASE_FIELD && (wire === 2) !== (tag >> 3 === KEY_FIELD || tag >> 3 === VALUE_FIELD)) return false;
     if (at >= end) return false;
     let number = bytes[at++] as number;
     if (number >= 0x80) {
