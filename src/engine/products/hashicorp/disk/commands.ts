@@ -2,6 +2,7 @@ import { decode, type DecoderOptions } from '@msgpack/msgpack';
 import type { EntryDecoders } from '../../../disk/store.ts';
 import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
+import { NOMAD_VARIABLE_TYPE } from './msgpack-log.ts';
 import { chunkOf } from './raft-log.ts';
 import { decodeServers, idsBySuffrage } from './configuration.ts';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
@@ -192,7 +193,6 @@ const NOMAD_TYPES = (
   'ReconcileJobSummaries VaultAccessorRegister VaultAccessorDeregister ApplyPlanResults DeploymentStatusUpdate DeploymentPromote ' +
   'DeploymentAllocHealth DeploymentDelete JobStability ACLPolicyUpsert ACLPolicyDelete ACLTokenUpsert ACLTokenDelete ACLTokenBootstrap'
 ).split(' ');
-const NOMAD_VARIABLE_TYPE = 50;
 
 export const decodeNomadEntry: EntryDecoder = (entry) => {
   const own = decodeOwnEntry(entry);

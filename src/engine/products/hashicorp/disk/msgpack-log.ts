@@ -33,13 +33,18 @@ export function decodeMsgpackLog(value: Uint8Array, from = 0, to = value.length)
  * What is wrong with a command of Consul or Nomad, which is a type byte and a Go struct as a msgpack map. Their servers
  * panic over one that does not decode. Null also for a command in another encoding.
  */
-export function findCommandFault({ type, data, extensions }: RaftLog): string | null {
+export function findCommandFault({ type, data, extensions }: RaftLog, program: 'consul' | 'nomad'): string | null {
   const [, map = 0, key = 0, letter = 0] = data.subarray(0, 4);
   const isStruct = (map & 0xf0) === 0x80 && (key & 0xe0) === 0xa0 && letter >= 0x41 && letter <= 0x5a;
   // An extension marks a part of a larger command.
   if (type !== LOG_TYPE.command || !isStruct || (extensions?.length ?? 0) > 0) return null;
-  return new Cursor(data, 1, data.length).structFault();
+  const isVariable = program === 'nomad' && data[0] === NOMAD_VARIABLE_TYPE;
+  return new Cursor(data, 1, data.length).structFault(isVariable ? VARIABLE_FIELD : null);
 }
+
+export const NOMAD_VARIABLE_TYPE = 50;
+/** Go skips a field whose name is damaged. Without this one, Nomad panics when it applies the command. */
+const VARIABLE_FIELD = Buffer.from('Var');
 
 class Cursor {
   private nextField = 0;
@@ -62,12 +67,15 @@ class Cursor {
     return log.index === 0 ? 'it has no index' : log;
   }
 
-  structFault(): string | null {
+  structFault(required: Buffer | null): string | null {
+    let missing = required;
     const keys = this.mapHeader();
     for (let n = 0; n < keys && this.problem === ''; n++) {
-      this.rawHeader();
+      const start = this.rawHeader();
+      if (missing?.length === this.length && this.matches(start, missing)) missing = null;
       this.skip(0);
     }
+    if (missing !== null) this.fail(`it has no field ${missing.toString()}`);
     return this.problem === '' || this.problem === TOO_DEEP ? null : this.problem;
   }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { rewriteBolt } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
+import { findCommandFault } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { LOG_TYPE } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
@@ -61,6 +62,17 @@ describe('losses in raft.db that leave its structure intact', () => {
     assert.deepEqual(judged(), [[], true]);
     endLogWith(SNAPSHOT_INDEX + 5, command('\xa1'));
     assert.deepEqual(judged(), [['log-damage'], false]);
+  });
+
+  it('a made command of Nomad that has lost the name of its variable field is damage', () => {
+    const faultWith = (field: string): string | null => {
+      const data = Buffer.from(`\x32\x82\xa2Op\xa3set\xa3${field}\x80`, 'latin1');
+      return findCommandFault(
+        { index: 1, term: 1, type: LOG_TYPE.command, data, extensions: null, appendedAt: null },
+        'nomad',
+      );
+    };
+    assert.deepEqual([faultWith('Var'), faultWith('Rar')], [null, 'it has no field Var']);
   });
 
   it('a large value of zeros is intact', () => {

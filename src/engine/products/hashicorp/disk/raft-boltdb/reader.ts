@@ -68,7 +68,7 @@ class BoltLog implements LogStore {
     const zeroed =
       page.overflow > 1 && this.program !== 'vault' ? findZeroedPage(page, cell.valueStart, cell.end) : null;
     if (zeroed !== null) return this.damage(index, zeroed, `a page inside entry ${index} is overwritten with zeros`);
-    const fault = this.program === 'consul' || this.program === 'nomad' ? findCommandFault(log) : null;
+    const fault = this.program === 'consul' || this.program === 'nomad' ? findCommandFault(log, this.program) : null;
     if (fault !== null)
       return this.damage(index, page.byteOffset, `the command in entry ${index} does not decode: ${fault}`);
     return toLogEntry(log, this.newestFile, page.byteOffset, times);
