@@ -51,7 +51,10 @@ function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): Bucket
       }
       if (append !== null) yield [boltCounter(append.index), append.value];
     },
+    // If the snapshot covers everything that is kept, no page is needed, whichever entries it held.
     isSpare: (last, after) =>
-      (last !== null && decodeCounter(last) >= keepTo) || (after !== null && decodeCounter(after) - 1 <= coveredTo),
+      keepTo <= coveredTo ||
+      (last !== null && decodeCounter(last) >= keepTo) ||
+      (after !== null && decodeCounter(after) - 1 <= coveredTo),
   };
 }

@@ -94,6 +94,16 @@ describe('vault.db is checked (made disks)', () => {
     });
   }
 
+  it('is enough for a recovery when no entry of the log can be read', async () => {
+    const directory = disk(ALONE);
+    const log = path.join(directory, 'raft/raft.db');
+    for (const { byteOffset } of Array.from(read(directory).records())) zeroPage(log, byteOffset);
+    const source = sourceAt(directory);
+    const result = await recover(source, decisionFor(source, { serverId: 'v1' }));
+    assert.deepEqual(failed(result.checks), []);
+    assert.deepEqual(pairsIn(result.directory), vaultPairs(ALONE, 120));
+  });
+
   it('lets the other two members go on, and has the damaged one replaced', () => {
     const places = [0, 1, 2].map((node) => disk({ node }, `v${node + 1}`));
     zeroPage(stateFile(places[0] ?? ''), 2 * 4096);
