@@ -30,6 +30,7 @@ const store: Store = {
     mainFiles: [/(?:^|\/)snap\/db$/],
     findingEffects: {
       'wal-end-missing': { whyNotCounted: 'its newest log segment is full, and the next one is missing' },
+      'wal-end-unconfirmed': { isNotWhole: true, whyNotCounted: 'its log breaks off, and no db shows how far it went' },
       'db-page-bad': { isStateLost: true },
       'db-unreadable': { isStateLost: true },
       'db-truncated': { isStateLost: true },

@@ -81,6 +81,19 @@ export function missingNext({ directory, log }: MemberParts): Finding[] {
   return [finding('wal-end-missing', 'warn', message, { file: newest.name, fix })];
 }
 
+/**
+ * A log that was cut short looks like one with an unfinished last write, and only the db's applied index tells them
+ * apart. A crash does not remove the db, so without one the harmless cause cannot be assumed.
+ */
+export function unconfirmedEnd({ directory, backend, log }: MemberParts): Finding[] {
+  if (directory.shape !== 'member' || backend.name !== null || !log.survey.isTorn) return [];
+  const message =
+    `the log breaks off after entry ${log.survey.run.last} and the db is missing, which a crash does not ` +
+    'explain: acknowledged entries may have been cut off';
+  const fix = 'Look for a complete copy before you start the server. Without one, recover plan keeps what is left';
+  return [finding('wal-end-unconfirmed', 'warn', message, { file: directory.segments.at(-1)?.name ?? null, fix })];
+}
+
 /** Reports parts that cannot be from the same moment. */
 export function fitFindings(
   { appliedIndex, hardState, lastEntry, running }: MemberReport,

@@ -20,6 +20,7 @@ import {
   restoredFindings,
   alarmFindings,
   foreignParts,
+  unconfirmedEnd,
 } from './part-findings.ts';
 import { emptyJoinFindings, memberFindings, storeFindings } from './member-findings.ts';
 import { followMembership, type Membership, membershipSources, newestMinor } from './membership.ts';
@@ -99,7 +100,7 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const found = [
     ...logFindings(survey, running !== null),
     ...droppedFindings(survey, report.confState?.voters.length ?? 0),
-    ...(running === null ? missingNext(parts) : []),
+    ...(running === null ? [...missingNext(parts), ...unconfirmedEnd(parts)] : []),
     ...brokenFindings(parts.broken),
     ...oversizedFindings(parts, serverMinor(report, parts)),
     ...missingParts(directory),

@@ -194,6 +194,8 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
           `${read}, which is enough for the proof, but ${showList(unopened)} ` +
           'could not be read. Fix that, or leave it out if its data is gone'
         );
+      if (question.proof.isLogUnconfirmed)
+        return `${label} is the only voter, but its db is too damaged to confirm where its log ended`;
       if (outvoted !== undefined)
         return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
       return (
@@ -247,6 +249,8 @@ function lossStatement(
           `${noLoss}, provided that ${showList(unopened)} did not continue ` +
           'as a cluster of its own. It could not be read: fix that, or leave it out if its data is gone.'
         );
+      if (question.proof.isLogUnconfirmed)
+        return `${noLoss}, provided that its log is not an older or shortened copy: its damaged db cannot show that.`;
       return `${noLoss}, provided that ${outvoted ?? 'no membership change was started after the newest one it shows'}.`;
     case 'bounded':
       return `At most entries ${missing?.from}-${missing?.to} may be missing from ${label}.`;

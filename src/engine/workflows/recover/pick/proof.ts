@@ -1,6 +1,7 @@
 import { comparePositions, quorumOf, type LogIndex, type MemberId } from '../../../raft/core/types.ts';
 import type { Standing } from '../../../model/assessment.ts';
 import type { IndexRange, LossProof } from '../../../model/pick-report.ts';
+import { storeNamed } from '../../../products/index.ts';
 import type { OperatorFacts } from './facts.ts';
 import type { Floor, Ranking } from './rank.ts';
 import type { StateComparison } from './states.ts';
@@ -37,6 +38,8 @@ export interface ProofReport {
   outvoted?: string;
   /** The places that were named but could not be opened, which makes the proof conditional. */
   unopened?: string[];
+  /** Set if nothing confirms that the only voter's log is its newest, which makes the proof conditional. */
+  isLogUnconfirmed?: true;
 }
 
 const UNOPENED_RULES = new Set(['place-unreachable', 'place-unreadable', 'place-corrupt', 'unknown-store']);
@@ -59,7 +62,15 @@ export function proveFrom(
   const isProven = proof.proof === 'proven' || proof.proof === 'proven-if-torn';
   if (outvoted !== null && isProven) return { ...proof, proof: 'conditional', outvoted };
   const unopened = inCluster.filter(isUnopened).map(({ member }) => member.label);
-  return unopened.length > 0 && isProven ? { ...proof, proof: 'conditional', unopened } : proof;
+  if (unopened.length > 0 && isProven) return { ...proof, proof: 'conditional', unopened };
+  const isLogUnconfirmed = isProven && proof.weakest?.voters === 1 && isAppliedIndexLost(source);
+  return isLogUnconfirmed ? { ...proof, proof: 'conditional', isLogUnconfirmed } : proof;
+}
+
+/** An older copy of a log is intact in itself. It shows only in a database that has applied more. */
+function isAppliedIndexLost({ assessment, evidence: { report } }: Survey): boolean {
+  const hasDatabase = storeNamed(report.store).traits.lastResort === 'state-file';
+  return hasDatabase && assessment.isStateLost && (report.appliedIndex ?? 0) === 0;
 }
 
 /** A place that could not be opened may hold a member that was recovered alone and has accepted writes since. */
