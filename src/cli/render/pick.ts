@@ -120,6 +120,7 @@ export interface PickScreen {
 
 const UNREACHED = 'place-unreachable';
 const IDENTITY_RULES = new Set(['duplicate-member', CONFIGURED_ID_UNKNOWN]);
+const CAUTION_RULES = new Set(['state-unchecked', 'keyrings-differ']);
 const LABEL_WIDTH = 8;
 const UNREAD = { mark: '-', reason: '', disk: undefined, lastEntry: undefined, currentTerm: null, commitFloor: null };
 
@@ -156,6 +157,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
     .filter(({ rule }) => rule === 'state-not-read' || rule === UNREACHED)
     .map(({ message }) => message);
   const identities = findings.filter(({ rule }) => IDENTITY_RULES.has(rule));
+  const cautions = findings.filter(({ rule }) => CAUTION_RULES.has(rule));
   const salvage = outcome.resort?.salvage;
   const list: Paragraph[] = [
     ['Refused', source ? null : (refused ?? ''), style.bad],
@@ -165,6 +167,7 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
     ['Identity', identities.map(({ message, fix }) => `${message}. ${fix}`), style.caution],
     ['Meaning', meaning, isCertain ? style.bad : undefined],
     ['Start', fault && `it cannot start unchanged: ${fault}`, style.caution],
+    ['Caution', cautions.map(({ message, fix }) => `${message}. ${fix}`), style.caution],
     ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],
     ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
     ['Advice', source && !explain ? null : advice],

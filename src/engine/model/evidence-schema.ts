@@ -255,6 +255,8 @@ export const evidenceSchema = z.strictObject({
   doubt: doubtSchema.nullable(),
   /** For stores without a server id: a SHA-256 that is equal for copies of one member with the same log. */
   storeDigest: hex(64).exactOptional(),
+  /** Identifies the gossip keys without revealing them. The key that encrypts comes first. */
+  keyring: z.strictObject({ file: text, fingerprints: z.array(hex(16)) }).exactOptional(),
   /** The SHA-256 of the canonical form of all other fields. */
   digest: hex(64),
 });

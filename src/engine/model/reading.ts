@@ -60,6 +60,8 @@ export interface MemberReading {
   records(range?: EntryRange): IterableIterator<LogRecord>;
   /** A digest of the log store, which identifies copies of one member. Only for stores without a server id. */
   storeDigest?(): string | null;
+  /** Identifies the gossip keys, if the member has any. The key that encrypts comes first. */
+  keyring?: { file: string; fingerprints: string[] };
 }
 
 /** Called now and then while reading, with the number of bytes done and the total. */

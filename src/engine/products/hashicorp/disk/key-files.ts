@@ -1,7 +1,9 @@
+import crypto from 'node:crypto';
 import path from 'node:path';
 import { z } from 'zod';
 import { InspectorError } from '../../../errors.ts';
 import { finding } from '../../../model/finding.ts';
+import type { MemberReading } from '../../../model/reading.ts';
 import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import type { RaftLayout } from './layout.ts';
@@ -101,6 +103,23 @@ export function gossipFiles({ root, program, raft }: RaftLayout): StartEffect {
     'not a directory',
     'Move the file serf away: Consul makes the directory',
   );
+}
+
+/** Fingerprints the keys with which the servers of one cluster gossip. `gossipFiles` reports a file that is invalid. */
+export function readKeyring({ root, program, raft }: RaftLayout): Pick<MemberReading, 'keyring'> {
+  const name = KEYRINGS[program]?.files[0];
+  if (name === undefined) return {};
+  const file = path.posix.join(path.posix.dirname(raft), name);
+  const read = (): Pick<MemberReading, 'keyring'> => {
+    using source = FileSource.open(path.join(root, file));
+    const keys = keyringSchema.parse(JSON.parse(source.read(0, MAX_BYTES).toString('utf8')));
+    return { keyring: { file, fingerprints: keys.map(fingerprintKey) } };
+  };
+  return orElse(read, {});
+}
+
+function fingerprintKey(key: string): string {
+  return crypto.createHmac('sha256', Buffer.from(key, 'base64')).update('fingerprint').digest('hex').slice(0, 16);
 }
 
 function gossipRefused(name: string, file: string, how: string, says: string, fix: string): StartEffect {

@@ -9,7 +9,7 @@ import { heldLock } from '../../../system/proc.ts';
 import { grownFinding } from './bolt-findings.ts';
 import { idsAreAddresses, toStored } from './configuration.ts';
 import { isLogRestarted, isFromRecovery, isUsable, readFileSnapshots, toSnapshotReport } from './file-snapshots.ts';
-import { gossipFiles, keystoreFiles, protocolFile } from './key-files.ts';
+import { gossipFiles, keystoreFiles, protocolFile, readKeyring } from './key-files.ts';
 import { lastSeenFindings } from './last-seen.ts';
 import { findLayout, type RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
@@ -75,6 +75,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
     configurations: toChanges(fit.history.map(toStored)),
     records,
     storeDigest: () => digestOfStore(layout),
+    ...readKeyring(layout),
   };
 }
 

@@ -147,6 +147,10 @@ function adviceToStart({ start, running, replace }: NothingToRecover, outcome: O
     );
   const apart = labels(outcome.surveys.filter((survey) => survey.isApart === true && survey.member.barred !== null));
   if (apart.length > 0) advice.push(`Do not start ${apart.join(' and ')}: its data differs from that of the others`);
+  for (const label of labels(outcome.surveys.filter((survey) => survey.hasOtherKeys === true)))
+    advice.push(
+      `Do not start ${label} with its gossip keys. Copy the keyring of the others and ask again before you replace it`,
+    );
   const alarms = new Set([...start, ...running].flatMap((label) => surveyed(label)?.evidence.report.alarms ?? []));
   if (alarms.size > 0)
     advice.push(

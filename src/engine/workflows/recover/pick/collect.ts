@@ -60,6 +60,7 @@ export function collectEvidence(reading: MemberReading, options: CollectOptions)
     log: fingerprint.finish(),
     doubt: hideKeys(doubt?.finish(report.revisionAtEnd) ?? null, options.showKey),
     ...(storeDigest === null ? {} : { storeDigest }),
+    ...(reading.keyring && { keyring: reading.keyring }),
   });
 }
 

@@ -20,13 +20,14 @@ import {
   newestVoters,
 } from './survey.ts';
 import { committedHistories, describeHistory } from './histories.ts';
+import { compareKeyrings } from './keyrings.ts';
 import { groupByLineage, isInOneCluster, rankEachCluster, candidateCondition } from './lineage.ts';
 import type { PickOutcome } from './pick-outcome.ts';
 import { chooseLastResort, assessResortLoss, rankResort, describeResort, assessLoss } from './loss.ts';
 import { factFindings } from './check-facts.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
 import { rankMembers, type Ranking, revisionsDiffer, type SeenPosition } from './rank.ts';
-import { compareStates, type StateComparison } from './states.ts';
+import { compareStates, type StateComparison, uncheckedStateFindings } from './states.ts';
 import { quorumOf, comparePositions } from '../../../raft/core/types.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { counted } from '../../../report/words.ts';
@@ -68,6 +69,7 @@ export function examine(
   states.unclear ??= votes.find(({ rule }) => rule === 'two-leaders-in-term')?.message ?? null;
   findings.push(...states.findings, ...votes);
   if (!isMixed) discountRestored(inCluster);
+  if (!isMixed) findings.push(...compareKeyrings(inCluster));
   noteForcedAlone(inCluster);
   const members = inCluster.map((survey) => survey.member);
   const usual = isMixed ? rankEachCluster(members, lineage.clusters, seen) : rankMembers(members, seen);
@@ -96,7 +98,7 @@ export function examine(
     : resort
       ? assessResortLoss(resort, question)
       : assessLoss(question);
-  if (shown) findings.push(...lossFindings(shown, loss, facts));
+  if (shown) findings.push(...lossFindings(shown, loss, facts), ...uncheckedStateFindings(shown, inCluster));
   findings.push(...factFindings(inCluster, shown, facts));
   const outcome: Omit<PickOutcome, 'report'> = {
     findings,

@@ -62,6 +62,21 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   return { findings, unclear: null, outvoted: `the data of ${witnesses} is right, not that of ${names(wrong)}` };
 }
 
+/** Warns if the source's database is the only record of some writes, because it has no checksums. */
+export function uncheckedStateFindings(source: Survey, inCluster: readonly Survey[]): Finding[] {
+  const { store, label, log, appliedIndex } = source.evidence.report;
+  const { isWhole, isStateLost } = source.assessment;
+  if (storeNamed(store).traits.lastResort !== 'state-file' || isWhole || isStateLost || appliedIndex === null)
+    return [];
+  if (log.entries > 0 && log.lastIndex >= appliedIndex) return [];
+  if (inCluster.some((other) => other !== source && isComparable(source, other))) return [];
+  const message =
+    `the values in the db of ${label} are unchecked: it has no checksums, and neither its log nor another member ` +
+    'confirms them';
+  const fix = 'After the recovery, compare the keys that matter with a backup';
+  return [finding('state-unchecked', 'warn', message, { member: label, fix })];
+}
+
 function isComparable(a: Survey, b: Survey): boolean {
   return isStateComparable(a.evidence.report, b.evidence.report);
 }

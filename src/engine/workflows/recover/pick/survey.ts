@@ -26,6 +26,8 @@ export interface Survey {
   whyNot: string | null;
   /** Set if its data differs from that of the others, so that it must not be started with them. */
   isApart?: boolean;
+  /** Set if its gossip keys keep it from joining the majority. */
+  hasOtherKeys?: boolean;
 }
 
 export function labels(surveys: readonly { member: SurveyedMember }[]): string[] {
@@ -436,7 +438,7 @@ export function presentQuorum(inCluster: readonly Survey[], source: Survey): Not
   const isSingle = ({ member }: Survey): boolean =>
     inCluster.filter((other) => other.member.serverId === member.serverId).length === 1;
   const found = inCluster.filter((survey) => isVoter(survey) && isSingle(survey));
-  const start = found.filter(isWhole);
+  const start = found.filter((survey) => isWhole(survey) && survey.hasOtherKeys !== true);
   const running = found.filter(isRunning);
   if (start.length + running.length < quorumOf(voters.length)) return null;
   const present = new Set([...start, ...running].map(({ member }) => member.serverId));
