@@ -10,7 +10,7 @@ import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './fra
  * Commands that only read members; those that ask questions or change a member keep the main thread and its terminal.
  */
 const READING_IDS = [
-  ...(['member', 'log', 'membership', 'timeline', 'fsck', 'evidence'] as const).map(
+  ...(['member', 'log', 'membership', 'timeline', 'fsck', 'evidence', 'keys', 'history'] as const).map(
     (verb) => `inspect:${verb}` as const,
   ),
   ...(['collect', 'pick', 'compare'] as const).map((verb) => `recover:${verb}` as const),

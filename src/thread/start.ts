@@ -14,6 +14,8 @@ const COMMANDS: Record<ReadingId, () => ReturnType<BundledPackage['load']>> = {
   'inspect:timeline': () => import('../commands/inspect/timeline.ts'),
   'inspect:fsck': () => import('../commands/inspect/fsck.ts'),
   'inspect:evidence': () => import('../commands/inspect/evidence.ts'),
+  'inspect:keys': () => import('../commands/inspect/keys.ts'),
+  'inspect:history': () => import('../commands/inspect/history.ts'),
   'recover:collect': () => import('../commands/recover/collect.ts'),
   'recover:pick': () => import('../commands/recover/pick.ts'),
   'recover:compare': () => import('../commands/recover/compare.ts'),

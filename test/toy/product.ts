@@ -64,6 +64,7 @@ export const product: Product = {
     singleLearner: null,
   },
   server: null,
+  data: null,
   drill: { electionMs: { fast: 1000, calm: 1000 }, writesKeys: false, numbersWrites: false },
   recovery: {
     hostAdvice: GENERAL_HOST_ADVICE,

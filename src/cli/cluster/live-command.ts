@@ -17,7 +17,7 @@ import {
 import { withClusterNamed } from './name-cluster.ts';
 import { givenFlags, splitCommas } from '../flags/common.ts';
 import type { ConnectionFlags } from '../../engine/model/command.ts';
-import type { EndpointState } from '../../engine/live/endpoint-state.ts';
+import type { EndpointState, StatusReader } from '../../engine/live/endpoint-state.ts';
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { FoundServers } from '../../engine/workflows/hosts/usable-servers.ts';
 import type { OpenedHosts } from '../flags/hosts.ts';
@@ -42,6 +42,8 @@ export interface OpenedCluster {
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
   /** Asks one of `endpoints` about itself. */
   readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
+  /** Like `ask`, for a command that asks again and again. */
+  readonly openStatusReader: () => Promise<StatusReader>;
   /** Set if `endpoints` cannot be connected to directly. */
   readonly route: Connection['route'];
   /** Null unless the cluster is reached through hosts. */
@@ -104,6 +106,8 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         const { askEndpoint } = await import('../../engine/workflows/connect/ask-endpoint.ts');
         return askEndpoint(product, connection, endpoint, timeoutMs);
       },
+      openStatusReader: async () =>
+        (await import('../../engine/workflows/connect/ask-endpoint.ts')).openStatusReader(product, connection),
       close: () => cluster.close().finally(() => opened?.close()),
     };
   } catch (error) {

@@ -33,7 +33,7 @@ import { type Redaction, escapeControl, escapeLine } from './escape.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Style } from '../render/style.ts';
 import { type Command, PROGRAM } from '../../engine/model/command.ts';
-import { ClosedPipe, Output, terminalWidth, writeAll, writeError } from './output.ts';
+import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 
 /** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
 export interface Answer<T> {
@@ -52,6 +52,8 @@ export interface Answer<T> {
    * is produced.
    */
   screen(style: Style): Iterable<string>;
+  /** What a pipe or a file gets in place of the screen, byte for byte. */
+  bytes?: Uint8Array;
   /** The answer as a Markdown document of its own; default is the screen in a code block. */
   markdown?(): Iterable<string>;
   /** The answer as a YAML document of its own; default is the envelope. */
@@ -366,7 +368,10 @@ async function print<T>(
       for (const line of answer.markdown?.() ?? markdown(answer, run, options)) output.write(`${line}\n`);
       break;
     default:
-      for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
+      if (answer.bytes !== undefined && !isTerminal(1)) {
+        writeAll(1, answer.bytes);
+        for (const { message } of answer.findings ?? []) writeError(`WARNING  ${escapeControl(message)}\n`);
+      } else for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
   }
   return failure;
 }

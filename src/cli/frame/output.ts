@@ -18,8 +18,8 @@ export function shareStage(shared: Int32Array): void {
  * Writes to a file descriptor synchronously. A slow reader then slows us down instead of filling memory, and
  * nothing is lost when the process ends. Retries while a non-blocking pipe is full.
  */
-export function writeAll(fd: number, text: string): void {
-  let bytes = Buffer.from(text, 'utf8');
+export function writeAll(fd: number, text: string | Uint8Array): void {
+  let bytes = Buffer.from(text);
   if (fd === 1 && stage !== undefined) Atomics.store(stage, 0, 1);
   while (bytes.length > 0) {
     try {

@@ -90,7 +90,9 @@ function formatOffset({ file, byteOffset }: LogRow): string | number {
   return path.posix.basename(file) === WAL_FILE ? `${WAL_FILE} ${byteOffset}` : byteOffset;
 }
 
-function describeEntry(row: LogRow, style: Style): string {
+type DescribedRow = Omit<LogRow, 'kind' | 'bytes' | 'file' | 'byteOffset' | 'appendedAt'>;
+
+export function describeEntry(row: DescribedRow, style: Style): string {
   const { damaged, index, detail, op, key, valueBytes, value, requestId, hex } = row;
   if (damaged) {
     const known = index === null ? 'index unknown' : 'index known from its neighbours';
@@ -109,7 +111,7 @@ function describeEntry(row: LogRow, style: Style): string {
 }
 
 /** `put /a (12 B), delete /b, else get /a`. */
-function describeNested(row: LogRow, { verbose }: Style): string[] {
+function describeNested(row: DescribedRow, { verbose }: Style): string[] {
   const all = nestedOperations<NestedFields>(row);
   const shown = verbose ? all : all.slice(0, SHOWN_OPERATIONS);
   const words = shown.map(({ op, verb = op, key, valueBytes, detail, value, branch }) => {

@@ -5,13 +5,13 @@ import { manualLines, warningLines, capitals, checks, head, paragraphs } from '.
 import type { Lines, Style } from './style.ts';
 import { listOf, formatPosition } from './words.ts';
 
-/** The screen of `snapshot restore`. */
-export function* restoreLines(report: RestoreReport, style: Style): Lines {
+/** The screen of `snapshot restore`. `replayed` describes the log that is applied, if there is one. */
+export function* restoreLines(report: RestoreReport, style: Style, replayed: Iterable<string> = []): Lines {
   const { snapshot, member, into } = report;
   const { format, index, term, state } = snapshot;
   const isPreview = report.state === 'preview';
   const last = term === null ? (index ?? '?') : formatPosition(snapshot);
-  const context = `${format}  last entry ${last}  ${showSize(snapshot.bytes)}`;
+  const context = `${format}  last entry ${report.replay?.to ?? last}  ${showSize(snapshot.bytes)}`;
   const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);
   const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
@@ -23,10 +23,18 @@ export function* restoreLines(report: RestoreReport, style: Style): Lines {
   const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
   yield* paragraphs(style, [
     ['from', `${snapshot.path}, ${snapshot.verdict}`],
-    ['holds', state?.revision == null ? null : `${held}; later writes are not included`],
+    [
+      'holds',
+      state?.revision == null ? null : `${held}${report.replay === undefined ? '; later writes are not included' : ''}`,
+    ],
+  ]);
+  yield* replayed;
+  yield* paragraphs(style, [
     [
       'revision',
-      report.bumpedRevision === undefined ? null : `bumped to ${report.bumpedRevision}, so that watchers start over`,
+      report.bumpedRevision === undefined
+        ? null
+        : `bumped ${isPreview && report.replay ? 'after the replay' : `to ${report.bumpedRevision}`}, so that watchers start over`,
     ],
     ['needs', (snapshot.needs ?? []).map(({ detail }) => detail)],
     ['member', `${name}, alone${cluster}${generation}${at}`],

@@ -19,29 +19,35 @@ import { UNREACHED } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
+import { repoFlag, requireFileOrRepo } from '../../cli/data/flags.ts';
+import type { RepositoryData } from '../../cli/data/repository.ts';
 
 export interface SnapshotListData {
   snapshots: SnapshotRow[];
 }
 
-export default class SnapshotList extends BaseCommand<SnapshotListData> {
+export default class SnapshotList extends BaseCommand<SnapshotListData | RepositoryData> {
   static override summary = 'List snapshots and backups, and whether they are intact';
   static override description = `Accepts data directories, backup files and directories of backups. It lists the newest
 first, with their age, their size and the number of entries written since. Exits 3 if a snapshot is damaged, or if the
 log refers to one that is missing.
 
-A [user@]host:path is copied over ssh to a temporary directory, and verified there.`;
+A [user@]host:path is copied over ssh to a temporary directory, and verified there.
+
+With --repo, it shows the ranges of time that a backup repository can restore. That needs no key.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> /var/lib/etcd',
     '<%= config.bin %> <%= command.id %> n1 n2 n3 --json',
   ];
   static override strict = false;
-  static override args = { place: placeArg({ required: true }) };
-  static override flags = { 'wal-dir': walDirFlag, ...encryptionFlags };
+  static override args = { place: placeArg() };
+  static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...encryptionFlags };
   private keys: Pick<VerifyOptions, 'keys'> = {};
 
-  protected async execute(): Promise<Answer<SnapshotListData>> {
+  protected async execute(): Promise<Answer<SnapshotListData | RepositoryData>> {
     const { argv, flags } = await this.parse(SnapshotList);
+    requireFileOrRepo(argv.length > 0, flags);
+    if (flags.repo !== undefined) return (await import('../../cli/data/repository.ts')).listRepository(flags.repo);
     const walDir = flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] };
     this.keys = keysFrom(flags);
     const nowMs = Date.now();

@@ -18,6 +18,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
 import { recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
 import { rehearseSnapshot } from '../../engine/workflows/rehearsal/rehearse-snapshot.ts';
+import { repoReadFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
+import { planFromFlags } from '../../cli/data/replay.ts';
 
 /** `drillId` names the record in the history. It is null if the product of a damaged file is unknown. */
 export type SnapshotRehearseData = SnapshotRehearsal & { drillId: string | null };
@@ -28,7 +30,8 @@ export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData> 
   static override summary = 'Prove a backup: restore it, and start a real server on it';
   static override description = `Restores the snapshot into a temporary directory, starts the product's own server there,
 compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything is
-removed afterwards. The result goes into the drill history, where drill history --due watches it.
+removed afterwards. The result goes into the drill history, where drill history --due watches it. With --repo, it
+restores the newest state of a backup repository, log included.
 
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
 only that Vault opens the restored storage. No key is stored.
@@ -41,12 +44,13 @@ because the server program is not installed or Vault stayed sealed.`;
     "<%= config.bin %> <%= command.id %> vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
   ];
   static override args = {
-    snapshot: Args.string({ required: true, description: 'Snapshot file: path or [user@]host:path' }),
+    snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
   static override flags = {
     check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy; may be repeated"),
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
+    ...repoReadFlags,
     ...rehearsalFlags,
   };
 
@@ -55,6 +59,7 @@ because the server program is not installed or Vault stayed sealed.`;
   protected async execute(): Promise<Answer<SnapshotRehearseData>> {
     const { args, flags } = await this.parse(SnapshotRehearse);
     const overrides = [...this.checkOverrides(OVERRIDES['snapshot rehearse'])];
+    requireFileOrRepo(args.snapshot !== undefined, flags);
     const { label = DEFAULT_LABEL } = flags;
     if (!/^[\w.-]{1,64}$/.test(label))
       throw new UsageError('--label is not a valid name', 'Use up to 64 letters, digits, dots and hyphens');
@@ -63,16 +68,19 @@ because the server program is not installed or Vault stayed sealed.`;
     const past = readHistory(flags.history);
     makeDirectory(flags.history, '--history');
 
-    const isLocal = parseHostPath(args.snapshot) === null;
-    const found = await withLocalCopies([args.snapshot], ([file]) =>
-      rehearseSnapshot({ ...options, file, progress: this.progress }),
+    const { progress } = this;
+    const { snapshot: given } = args;
+    const isLocal = given !== undefined && parseHostPath(given) === null;
+    const openReplay = given === undefined ? () => planFromFlags(given, flags, { progress, overrides }) : undefined;
+    const found = await withLocalCopies([given ?? '.'], ([file]) =>
+      rehearseSnapshot({ ...options, file, openReplay, progress }),
     );
     // Ctrl-C also reaches the server, and its end must not be recorded as a failure of the backup.
     if (this.endedBy !== null) throw this.endedBy;
-    const report = isLocal ? found : { ...found, snapshot: { ...found.snapshot, path: args.snapshot } };
+    const report = isLocal || given === undefined ? found : { ...found, snapshot: { ...found.snapshot, path: given } };
 
-    const hidden = (given: string | undefined) => (given === undefined ? undefined : placeholder('command'));
-    const again = command('snapshot rehearse', [isLocal ? path.resolve(args.snapshot) : args.snapshot], {
+    const hidden = (text: string | undefined) => (text === undefined ? undefined : placeholder('command'));
+    const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], {
       ...givenFlags(SnapshotRehearse.flags, flags),
       'unseal-command': hidden(flags['unseal-command']),
       'encryption-key-command': hidden(flags['encryption-key-command']),

@@ -19,17 +19,31 @@ import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
+import {
+  replayFlag,
+  repoReadFlags,
+  requireFileOrRepo,
+  serverFlags,
+  sourceFlags,
+  targetFlags,
+} from '../../cli/data/flags.ts';
+import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
+import { findingLines } from '../../cli/render/screen.ts';
 
-export default class SnapshotRestore extends ChangeCommand<RestoreReport> {
+type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
+
+export default class SnapshotRestore extends ChangeCommand<RestoreData> {
   static override summary = 'Restore a snapshot into a new data directory';
   static override description = `The result is a one-member cluster with new ids. The command accepts snapshots of etcd,
-Consul, Nomad, Vault and the embedded engine, which may be compressed with gzip or zip. It needs no server and no key:
+Consul, Nomad, Vault and the embedded engine, which may be compressed with gzip or zip. It needs no key of the cluster:
 a restored Vault is opened with its original unseal keys, or by its original auto-unseal.
 
 Without --execute, this command only previews the change. The file is verified first. The directory is built next to the
 target, read back and then moved into place, so it is either complete or absent.
 
-Writes made after the snapshot are lost. If a member's data directory survived, use recover plan, which keeps more.
+Writes made after the snapshot are lost, unless a log still holds them. --replay applies the logs of surviving members,
+even of damaged ones, and --repo restores the newest state in a backup repository. With --until or --before, the replay
+stops earlier, and the preview shows the entries on both sides. To replay its log, etcd has to be installed here.
 
 For Kubernetes data, the revision is bumped. A NOSPACE alarm is cleared. The output says what to do on the other
 hosts.`;
@@ -39,9 +53,11 @@ hosts.`;
     '<%= config.bin %> <%= command.id %> backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',
     '<%= config.bin %> <%= command.id %> consul.snap --into /opt/consul --id 6f2b4f1e-... --address 10.0.0.11:8300',
     '<%= config.bin %> <%= command.id %> vault.snap --into /opt/vault/data --id vault-1 --address 10.0.0.11:8201',
+    '<%= config.bin %> <%= command.id %> night.db --replay n1.tgz n2.tgz --until 48211 --into restored',
+    '<%= config.bin %> <%= command.id %> --repo s3://backups/etcd --identity key.txt --before 2026-03-14T09:30Z --into restored',
   ];
   static override args = {
-    snapshot: Args.string({ required: true, description: 'Snapshot file: path or [user@]host:path' }),
+    snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
   static override flags = {
     into: Flags.string({
@@ -53,13 +69,18 @@ hosts.`;
     id: textFlag('<id>', 'Id of the restored member: a UUID for Consul and Nomad, the node_id for Vault'),
     address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd; may be repeated'),
     'bump-revision': countFlag(0, BUMP_SUMMARY),
-    ...encryptionFlags,
+    replay: replayFlag,
+    ...targetFlags,
+    ...serverFlags,
+    ...repoReadFlags,
+    ...sourceFlags,
     execute: changeFlags.execute,
   };
 
-  protected async execute(): Promise<Answer<RestoreReport>> {
+  protected async execute(): Promise<Answer<RestoreData>> {
     const { args, flags } = await this.parse(SnapshotRestore);
     const overrides = this.checkOverrides(OVERRIDES['snapshot restore']);
+    requireFileOrRepo(args.snapshot !== undefined, flags);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
     const preview = command(
@@ -68,8 +89,11 @@ hosts.`;
       givenFlags(SnapshotRestore.flags, { ...flags, execute: false }),
     );
     const again = withFlags(preview, { override: [...overrides], execute: true });
+    const replay = await planFromFlags(args.snapshot, flags, { progress: this.progress, overrides: [...overrides] });
+    const edge = replay === undefined ? [] : await readEdgeRows(replay, this.globals.redact);
     if (flags.execute) this.changing(again);
     const request = {
+      replay,
       name: flags.name,
       id: flags.id,
       addresses,
@@ -81,7 +105,7 @@ hosts.`;
       ...keysFrom(flags),
     };
     const place = parseHostPath(flags.into);
-    const report = await withLocalCopies([args.snapshot], async ([file]) => {
+    const report = await withLocalCopies([replay?.base.file ?? args.snapshot ?? ''], async ([file]) => {
       if (place === null) return restoreSnapshot({ ...request, file, into: path.resolve(flags.into) });
       const { restoreOnHost } = await import('../../engine/workflows/recover/restore/on-host.ts');
       return restoreOnHost({ ...request, file }, place);
@@ -92,13 +116,18 @@ hosts.`;
       throw error;
     });
     return {
-      data: report,
-      findings: restoreFindings(report),
+      data: { ...report, ...(report.replay && { replay: { ...report.replay, edge } }) },
+      findings: [...restoreFindings(report), ...(replay?.findings ?? [])],
       next:
         report.state === 'preview'
           ? [again]
           : [command('inspect member', [flags.into], givenFlags(encryptionFlags, flags)), addCommand(report)],
-      screen: (style) => restoreLines(report, style),
+      screen: (style) =>
+        restoreLines(
+          report,
+          style,
+          report.replay && [...replayLines(report.replay, edge, style), ...findingLines(replay?.findings ?? [], style)],
+        ),
     };
   }
 }

@@ -3,15 +3,15 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { showSize } from '../../cli/flags/measure.ts';
-import { CorruptDataError, UsageError } from '../../engine/errors.ts';
+import { UsageError } from '../../engine/errors.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { writeOnHost } from '../../engine/places/ssh.ts';
 import { scratchDirectory } from '../../engine/places/unpack-room.ts';
-import { saveStream, withTime } from '../../engine/workflows/snapshot/save.ts';
-import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
-import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
-import { command, commandText } from '../../engine/model/command.ts';
+import { command, type Command, commandText } from '../../engine/model/command.ts';
 import { outputFlag } from '../../cli/flags/common.ts';
+import { repoWriteFlags } from '../../cli/data/flags.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { type DownloadedSnapshot, downloadSnapshot } from '../../engine/workflows/snapshot/save.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -26,27 +26,46 @@ interface SnapshotSaveReport {
   sha256: string;
 }
 
-const TIMEOUT_MS = 5 * 60_000;
-
 export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
   static override summary = 'Take a snapshot of a running cluster';
   static override description = `Writes a new file and never overwrites one. The file gets its final name only after it
 has been fully verified, so a file with that name is always complete.
 
 For etcd, the creation time is stored in an unused part of the snapshot file, so that its age is still known after it
-is copied.`;
+is copied.
+
+With --repo, the snapshot is stored in a backup repository, together with its time and its cluster.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',
     '<%= config.bin %> <%= command.id %> -o backup.snap --endpoint 10.0.0.11:7001 ' +
       '--cacert ca.crt --cert me.crt --key me.key',
+    '<%= config.bin %> <%= command.id %> --repo s3://backups/etcd --recipient age1... --profile production',
   ];
   static override flags = {
     output: outputFlag('<[host:]file>', 'File to create'),
+    ...repoWriteFlags,
     ...liveFlags,
   };
 
   protected async execute(): Promise<Answer<SnapshotSaveReport>> {
     const { flags } = await this.parse(SnapshotSave);
+    const options = { timeoutMs: this.globals.timeout, progress: this.progress };
+    const { repo, recipient: recipients, scratch } = flags;
+    if (flags.output !== undefined && (repo ?? recipients) !== undefined)
+      throw new UsageError(
+        '-o cannot be combined with --repo or --recipient',
+        'Save either a file, or into a repository',
+      );
+    if (repo !== undefined) {
+      const overrides = [...this.checkOverrides(OVERRIDES['snapshot save'])];
+      const store = await (await import('../../engine/workflows/repository/catalog.ts')).openRepository(repo);
+      const { saveToRepository } = await import('../../engine/workflows/repository/save.ts');
+      const { record, taken } = await readCluster(flags, (opened) =>
+        saveToRepository(store, opened, { ...options, recipients, overrides, scratch }),
+      );
+      const { object, bytes, sha256 } = record;
+      return answer({ ...taken, path: `${repo}/${object}`, bytes, sha256 }, command('snapshot list', [], { repo }));
+    }
     if (flags.output === undefined)
       throw new UsageError(
         'no file given for the snapshot',
@@ -61,57 +80,24 @@ is copied.`;
     const file = place === null ? path.normalize(flags.output) : flags.output;
     if (place !== null) await writeOnHost(place, null);
     const local = place === null ? file : path.join(scratchDirectory(), 'snapshot');
-    return readCluster(flags, async ({ cluster }) => {
-      const offer = await cluster.takeSnapshot({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-      const { id, member, memberName = member } = offer;
-      let covered: { index: number | null; term: number | null } = offer;
-      const taken = async (aside: string): Promise<void> => {
-        covered = await check(aside, file, offer);
-      };
-      const saved = await saveStream(local, await withTime(offer.chunks(), new Date()), taken, (bytes) =>
-        this.progress(0, 0, `${showSize(bytes)} of snapshot ${id}`),
-      );
-      if (place !== null) await writeOnHost(place, { file: local });
-      const { index, term } = covered;
-      const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
-      return {
-        data: { ...saved, path: file, id, member, index, term },
-        next: [command('snapshot verify', [file])],
-        screen: (style) => [
-          `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(saved.bytes)}`,
-          `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${saved.sha256}`)}`,
-        ],
-      };
-    });
+    const taken = await readCluster(flags, ({ cluster }) =>
+      downloadSnapshot(cluster, local, { ...options, shown: file }),
+    );
+    if (place !== null) await writeOnHost(place, { file: local });
+    return answer({ ...taken, path: file }, command('snapshot verify', [file]));
   }
 }
 
-/** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */
-async function check(
-  aside: string,
-  file: string,
-  offered: { index: number | null; term: number | null },
-): Promise<{ index: number | null; term: number | null }> {
-  const { reports, findings } = await verifySnapshotPath(aside);
-  const [report] = reports;
-  const wrong = findings.find((finding) => finding.severity === 'error');
-  if (report === undefined || !isWholeCopy(report)) {
-    const problem = wrong?.message ?? report?.verdict ?? 'nothing arrived';
-    throw new CorruptDataError(
-      file,
-      wrong?.byteOffset ?? 0,
-      `the member did not send a whole snapshot (${problem}); the file was not kept`,
-      'Try again, or from another member with --endpoint',
-    );
-  }
-  if (offered.index !== null && (report.index !== offered.index || report.term !== offered.term)) {
-    throw new CorruptDataError(
-      file,
-      0,
-      `the snapshot ends at ${report.term}/${report.index}, not at ` +
-        `${offered.term}/${offered.index}; the file was not kept`,
-      'Try again',
-    );
-  }
-  return { index: report.index, term: report.term };
+function answer(taken: DownloadedSnapshot, next: Command): Answer<SnapshotSaveReport> {
+  const { path: file, bytes, sha256, id, member, memberName = member } = taken;
+  const { index, term } = taken.report;
+  const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
+  return {
+    data: { path: file, bytes, sha256, id, member, index, term },
+    next: [next],
+    screen: (style) => [
+      `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(bytes)}`,
+      `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${sha256}`)}`,
+    ],
+  };
 }

@@ -11,6 +11,8 @@ import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts'
 import { MEMBER_NOT_WHOLE, UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command, type Command } from '../../engine/model/command.ts';
+import { repoReadFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
+import type { RepositoryData } from '../../cli/data/repository.ts';
 
 export interface SnapshotsData {
   snapshots: SnapshotFileReport[];
@@ -21,13 +23,15 @@ const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
 /** The findings whose remedy the screen shows. */
 const SHOWN_FIXES = ['snapshot-age-unknown', 'snapshot-unverifiable'];
 
-export default class SnapshotVerify extends BaseCommand<SnapshotsData> {
+export default class SnapshotVerify extends BaseCommand<SnapshotsData | RepositoryData> {
   static override summary = 'Check that a snapshot is intact';
   static override description = `Reads the whole snapshot and checks its checksums, structure and content. It writes
 nothing and starts no server. To prove that a server can run on it, use snapshot rehearse.
 
 The age is taken from the snapshot itself, because the file time of a copy is too recent. An etcd snapshot has a time
 only if snapshot save took it, or if its name contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.
+
+With --repo, it reads every snapshot and the whole log of a backup repository.
 
 Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, if its
 encryption key is missing, or if you gave --max-age and its age is not known.`;
@@ -37,16 +41,30 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
     '<%= config.bin %> <%= command.id %> backup.snap --against /var/lib/etcd --json',
   ];
   static override strict = false;
-  static override args = { snapshot: snapshotArg };
+  static override args = { snapshot: { ...snapshotArg, required: false } };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
-    against: textFlag('<place>', 'Also check that the snapshot has the same cluster id and log history as this member'),
+    against: textFlag(
+      '<place>',
+      'Also check that this member has the same history, and that its log reaches back to the snapshot',
+    ),
     'trial-restore': Flags.boolean({ summary: 'Also decode every record; this starts no server' }),
+    ...repoReadFlags,
     ...encryptionFlags,
   };
 
-  protected async execute(): Promise<Answer<SnapshotsData>> {
+  protected async execute(): Promise<Answer<SnapshotsData | RepositoryData>> {
     const { argv, flags } = await this.parse(SnapshotVerify);
+    requireFileOrRepo(argv.length > 0, flags);
+    if (flags.repo !== undefined) {
+      if (flags.against !== undefined)
+        throw new UsageError(
+          '--against needs a snapshot file',
+          'For a repository, preview snapshot restore --repo --replay',
+        );
+      const options = { identity: flags.identity, progress: this.progress, ...keysFrom(flags) };
+      return (await import('../../cli/data/repository.ts')).checkRepository(flags.repo, options, flags['max-age']);
+    }
     const nowMs = Date.now();
     const against =
       flags.against === undefined

@@ -3,6 +3,7 @@ import type { KubernetesFacts } from '../model/kubernetes.ts';
 import type { HostAdvice, ManualStep } from '../model/old-members.ts';
 import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
+import type { ReplayedLog } from './replay.ts';
 
 export interface TargetServer {
   /** The name of its host. */
@@ -16,6 +17,8 @@ export interface RestoreRequest {
   /** The keys for verifying an encrypted snapshot. The new directory stays encrypted. */
   readonly keys?: Keyring;
   readonly file: string;
+  /** Entries for the log of the new member, whose server applies them when it starts. */
+  readonly log?: ReplayedLog | undefined;
   /** A directory that does not exist, or is empty. */
   readonly into: string;
   /** etcd: the member's name; default `default`, as etcd's own. */

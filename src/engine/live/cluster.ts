@@ -1,6 +1,6 @@
 import type { Finding } from '../model/finding.ts';
 import type { MembershipChange } from '../raft/core/configuration.ts';
-import type { KvClient, KvWatchOptions } from '../raft/client/kv-client.ts';
+import type { KvClient, KvRead, KvWatchOptions } from '../raft/client/kv-client.ts';
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { KvEvent } from '../raft/native/kv-messages.ts';
 import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
@@ -137,8 +137,27 @@ export interface KvPut {
   readonly existed: boolean | null;
 }
 
+/** A write or a delete that takes effect only if the key is still at `revision`, which is 0 if it must not exist. */
+export interface ConditionalChange {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  /** Null deletes the key. */
+  readonly value: Uint8Array | null;
+  /** The number that is stored beside the value, in decimal, if the product has one. */
+  readonly flags?: string | undefined;
+}
+
+/** What a product stores with a key besides its value. */
+export interface KvAttributes {
+  readonly flags?: string | undefined;
+  readonly isLeased?: boolean;
+}
+
 /** Keys and values of a running cluster. */
-export interface KvAccess extends Pick<KvClient, 'get' | 'delete' | 'cas'> {
+export interface KvAccess extends Pick<KvClient, 'delete' | 'cas'> {
+  get(...request: Parameters<KvClient['get']>): Promise<KvRead & KvAttributes>;
+  /** Makes the changes in order. Returns the revision of each, or null if its key was at another revision. */
+  changeIf(changes: readonly ConditionalChange[], options: CallOptions): Promise<(number | null)[]>;
   put(key: Uint8Array, value: Uint8Array, options: CallOptions): Promise<KvPut>;
   /** Yields each change once, in order of revision, even if the leader or the connected member changes. */
   watch(options: KvWatchOptions): AsyncIterable<Exclude<KvEvent, { kind: 'lost' }>>;

@@ -24,7 +24,12 @@ export interface LogEntry {
   lockedBy?: string;
   /** The id of the client's request, if the store keeps it outside `data`. */
   requestId?: string;
+  /** Set if the stored entry wraps the command: its own kind, and its bytes before `data`. */
+  wrapper?: { readonly kind: string; readonly head: Uint8Array };
 }
+
+/** The parts of an entry that are the same on every member. */
+export type ReplicatedEntry = Omit<LogEntry, 'type' | 'file' | 'byteOffset' | 'bytes'>;
 
 /** A place in the log that cannot be read. The lost indexes are inferred from the entries around it. */
 export interface LogDamage {

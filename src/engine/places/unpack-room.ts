@@ -165,8 +165,8 @@ const scratch = new Set<string>();
 let isWatching = false;
 
 /** Creates a private directory (mode 0700) that is removed when the process ends, even by a signal. */
-export function scratchDirectory(): string {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-'));
+export function scratchDirectory(parent = os.tmpdir()): string {
+  const directory = fs.mkdtempSync(path.resolve(parent, 'raft-inspector-'));
   fs.chmodSync(directory, 0o700);
   scratch.add(directory);
   watch();

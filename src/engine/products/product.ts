@@ -11,6 +11,9 @@ import type { DrillProfile, ServerDriver } from '../live/servers/driver.ts';
 import type { UpgradeRules } from '../live/upgrade-rules.ts';
 import type { HostRules } from '../model/host-rules.ts';
 import type { StoreName } from '../model/member-report.ts';
+import type { KeyRules } from '../disk/keys.ts';
+import type { ReplayRules } from '../disk/replay.ts';
+import type { StatusReader } from '../live/endpoint-state.ts';
 
 // Every command loads these descriptions, so they hold only data and small functions, and import the rest when it is
 // first used. All fields are required, so that the compiler lists what a new product has to supply.
@@ -40,10 +43,21 @@ export interface Product {
   readonly server: ServerDriver | null;
   readonly drill: DrillProfile;
   readonly recovery: ProductRecovery;
+  /** If null, its log cannot be replayed or backed up, and its keys cannot be read. */
+  readonly data: ProductData | null;
   /** Loads the rules by which a server on a host is configured to join a cluster. */
   loadJoinRules(): Promise<JoinRules>;
   /** Opens a running cluster without sending a request yet. */
   connect(connection: Connection): Promise<LiveCluster>;
+}
+
+/** What the commands that get data back need. */
+export interface ProductData {
+  /** Null if the product has no plain keys. */
+  readonly loadKeyRules: (() => Promise<KeyRules>) | null;
+  loadReplayRules(): Promise<ReplayRules>;
+  /** Null if `client.loadAskEndpoint` is cheap enough to be used every second. */
+  readonly openStatusReader: ((connection: Connection) => Promise<StatusReader>) | null;
 }
 
 /** The contents of one folder below `products`: products that share their stores and most of their code. */

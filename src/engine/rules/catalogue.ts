@@ -1,6 +1,7 @@
 // Every rule by which a command can refuse. `npm run docs` generates docs/refusals.md from it. The rest of the source
 // imports only the type `RuleId`, so that no command loads these texts.
 import { APPLYING, FENCING, RESTORING } from './applying.ts';
+import { REPLAYING, REPOSITORY } from './data.ts';
 import { RUNNING } from './hosts.ts';
 import { LEADERSHIP, MEMBERSHIP, REQUESTS } from './live.ts';
 import { DRILLS, NODES, RUNBOOKS, UPGRADES } from './operations.ts';
@@ -16,6 +17,8 @@ export const SECTIONS = [
   APPLYING,
   RUNNING,
   RESTORING,
+  REPLAYING,
+  REPOSITORY,
   FENCING,
   MEMBERSHIP,
   LEADERSHIP,

@@ -14,7 +14,9 @@ export const OVERRIDES = {
   'recover run': ['certain-loss', 'quorum-present', 'others-unidentified', 'unverified-snapshot'],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
-  'snapshot restore': ['unverified-snapshot'],
+  'snapshot restore': ['unverified-snapshot', 'forced-recovery'],
+  'snapshot save': ['other-cluster'],
+  'snapshot follow': ['other-cluster'],
   'leader stepdown': ['target-lagging'],
   'upgrade plan': [
     'patch-too-old',

@@ -32,7 +32,9 @@ export interface HttpClientOptions {
 
 export interface HttpRequest {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
-  readonly body?: string;
+  readonly body?: string | Uint8Array;
+  /** In addition to those of the client. */
+  readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   /** For a request that is made many times a second. It shares a connection with others of its kind. */
   readonly isFrequent?: boolean;
@@ -165,7 +167,7 @@ export class HttpClient {
 
   private send(
     url: string,
-    { method = 'GET', body, signal, isFrequent = false }: AbortableRequest,
+    { method = 'GET', body, headers: own, signal, isFrequent = false }: AbortableRequest,
     routed: https.RequestOptions,
   ): Promise<http.IncomingMessage> {
     const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup } = this.options;
@@ -176,7 +178,7 @@ export class HttpClient {
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
       const agent = isFrequent && this.pool(isSecure);
-      const options = { method, headers, agent, signal, lookup, ...routed };
+      const options = { method, headers: { ...headers, ...own }, agent, signal, lookup, ...routed };
       try {
         const request = isSecure
           ? https.request(url, {

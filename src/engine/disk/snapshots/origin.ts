@@ -6,6 +6,7 @@ import { FileSource } from '../../system/file-source.ts';
 /** Distinguishes the cluster of a snapshot from another one whose members have the same names. */
 export interface SnapshotOrigin {
   readonly clusterId?: string;
+  readonly machine?: string;
   /** The hash over the log up to the last entry in the snapshot. */
   readonly chainHash?: string;
   /** The addresses of the members. */

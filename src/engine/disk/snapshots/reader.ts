@@ -83,6 +83,8 @@ export interface VerifyOptions {
   keys?: Keyring;
   /** The default is `count`. */
   depth?: ContentDepth;
+  /** Set by a caller that reads the content itself. A reader may then check only the checksum. */
+  skipsContent?: boolean;
   /** Receives every record, at depth `restore` only. */
   records?: RecordSink | undefined;
   /** Whether to also find out which cluster the snapshot came from, which takes longer. */

@@ -99,6 +99,11 @@ const product: Product = {
     numbersWrites: true,
   },
   recovery: productRecovery,
+  data: {
+    loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
+    loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
+    openStatusReader: null,
+  },
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),
 };
 

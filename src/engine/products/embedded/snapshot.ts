@@ -118,9 +118,9 @@ export async function verifyNativeSnapshot(
     formatVersion: manifest.version,
     takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
   };
-  const { clusterId, chainHash } = manifest;
+  const { clusterId, machine, chainHash } = manifest;
   const addresses = configuration.members.map(({ address }) => address);
-  return { ...concluded(report, list), origin: { clusterId, chainHash, addresses } };
+  return { ...concluded(report, list), origin: { clusterId, machine, chainHash, addresses } };
 }
 
 /** A member finds a snapshot by its id, which is the file's name. A copy may have any other name. */

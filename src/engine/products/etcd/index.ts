@@ -100,6 +100,11 @@ const product: Product = {
     numbersWrites: true,
   },
   recovery: productRecovery,
+  data: {
+    loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
+    loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
+    openStatusReader: async (connection) => (await import('./live/ask-endpoint.ts')).openStatusReader(connection),
+  },
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };
 

@@ -38,6 +38,8 @@ export interface EtcdOptions {
   readonly extra?: readonly string[] | undefined;
   /** Pass false for the members of a new cluster, which have no leader until a majority of them runs. */
   readonly awaitLeader?: boolean | undefined;
+  /** Replaces the question to the server, for one that never serves. */
+  readonly isReady?: () => boolean;
   readonly readyMs?: number | undefined;
   /** The user for the readiness check, if authentication is enabled. */
   readonly user?: Connection['user'] | undefined;
@@ -77,6 +79,7 @@ export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
   const statusClient = new EtcdClient({ tls, user });
   try {
     await child.ready(async () => {
+      if (options.isReady !== undefined) return options.isReady();
       try {
         const { leader } = await statusClient.call(clientUrl, METHODS.status, {}, STATUS_MS);
         return options.awaitLeader === false || leader !== '0';

@@ -32,6 +32,11 @@ function product(name: HashicorpKind, title: string): Product {
     server: server[name],
     drill: drill[name],
     recovery: productRecovery(name),
+    data: {
+      loadKeyRules: name === 'consul' ? async () => (await import('./data/keys.ts')).consulKeyRules : null,
+      loadReplayRules: async () => (await import('./data/replay.ts')).replayRules(name),
+      openStatusReader: null,
+    },
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };
 }

@@ -308,18 +308,25 @@ export interface NativeRestore {
   readonly why: Pick<RecoveryMark, 'planId' | 'at' | 'source' | 'verdict' | 'proof' | 'statement' | 'facts'>;
 }
 
+/** The entry from which a restored member continues, and the keys of the entries between it and the snapshot. */
+export type RestorePoint = Pick<SnapshotManifest, 'index' | 'term' | 'chainHash' | 'configuration' | 'generation'> & {
+  readonly keyIds?: readonly string[];
+};
+
 /**
  * Plans the store of a member that starts from a snapshot, as the only member of a new lineage. Its log starts after
  * the snapshot with the recovery entry. The snapshot's members can never become members again.
+ * @param point Set if the store already holds entries after the snapshot. The recovery entry then follows them.
  * @throws {RefusedError} When the new member does not follow the snapshot.
  */
 export function planNativeRestore(
   manifest: SnapshotManifest,
   restore: NativeRestore,
+  point: RestorePoint = manifest,
 ): { readonly operations: KvOperation[]; readonly identity: Identity; readonly last: LogPosition } {
   const { to, address, term, wallClockMs, why } = restore;
-  const chainHash = chainBytes(manifest.chainHash);
-  if (chainHash === null)
+  const [chainHash, keptHash] = [chainBytes(manifest.chainHash), chainBytes(point.chainHash)];
+  if (chainHash === null || keptHash === null)
     throw new RefusedError(
       'bad-snapshot',
       `the snapshot says the chain hash ${manifest.chainHash}`,
@@ -337,19 +344,19 @@ export function planNativeRestore(
       `term ${term} is not above term ${manifest.term} of the snapshot`,
       'Ask for a later one',
     );
-  const { index, configuration } = manifest;
-  const kept: LogPosition = { term: manifest.term, index };
+  const { index, configuration, keyIds = [] } = point;
+  const kept: LogPosition = { term: point.term, index };
   const { clusterId, generation, memberId, name } = to;
   const identity: Identity = { clusterId, generation, memberId, name, machine: manifest.machine };
   // It is unknown which of the members took the snapshot.
   const from = {
     clusterId: manifest.clusterId,
-    generation: manifest.generation,
+    generation: point.generation,
     memberId: configuration.configuration.members[0]?.id ?? to.memberId,
   };
   const mark = boundedMark({ ...why, from, to: { clusterId, generation, memberId }, floor: index, last: kept, kept });
-  const base = { ...kept, chainHash };
-  const edit = new LogEdit({ base, tail: base, firsts: [] }, () => []);
+  const base = { term: manifest.term, index: manifest.index, chainHash };
+  const edit = new LogEdit({ base, tail: { ...kept, chainHash: keptHash }, firsts: [] }, () => []);
   edit.append([
     {
       index: index + 1,
@@ -364,7 +371,7 @@ export function planNativeRestore(
       ...edit.operations(),
       ...putStore({
         identity,
-        keys: manifest.keyId === undefined ? [] : [manifest.keyId],
+        keys: [...new Set([...(manifest.keyId === undefined ? [] : [manifest.keyId]), ...keyIds])],
         snapshots: [manifest],
         hardState: { term, vote: '', commit: index },
         base,

@@ -1,5 +1,12 @@
 import type { Connection } from '../../live/connection.ts';
-import { CLOSED, type EndpointFacts, type EndpointState, endpointState, SILENT } from '../../live/endpoint-state.ts';
+import {
+  CLOSED,
+  type EndpointFacts,
+  type EndpointState,
+  endpointState,
+  SILENT,
+  type StatusReader,
+} from '../../live/endpoint-state.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
 import type { Product } from '../../products/product.ts';
 import { addressOf } from '../../system/route.ts';
@@ -39,4 +46,10 @@ export async function askEndpoint(
     answered.abort();
     ended.abort();
   }
+}
+
+/** For a caller that asks the same endpoints every second. */
+export async function openStatusReader(product: Product, connection: Connection): Promise<StatusReader> {
+  const own = await product.data?.openStatusReader?.(connection);
+  return own ?? { ask: (endpoint, timeoutMs) => askEndpoint(product, connection, endpoint, timeoutMs), close() {} };
 }

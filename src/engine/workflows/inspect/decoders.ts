@@ -5,10 +5,12 @@ import { STORES, storeNamed } from '../../products/index.ts';
 import { runSync } from '../../system/process.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 
-type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine' | 'encryption'>;
+type Decodable = Pick<MemberReport, 'store' | 'software' | 'machine'>;
 
 const COMMAND_MS = 5000;
 const MAX_ANSWER_BYTES = 64 * 1024;
+const VALUE_MS = 60_000;
+const MAX_VALUE_BYTES = 64 << 20;
 const FIELD_CHARS = 4096;
 
 /**
@@ -43,6 +45,20 @@ export function commandDecoder(command: string, hint = 'Name a program'): EntryD
   };
 }
 
+/** Passes a value through a program, which is run without a shell. @throws {UsageError} If it fails. */
+export function decodeValue(command: string, value: Uint8Array): Buffer {
+  const [program = '', ...args] = command.trim().split(/\s+/);
+  if (program === '') throw new UsageError('--decode needs a command', 'Name a program');
+  const { code, stdout, stderr, startError } = runSync(program, args, {
+    input: value,
+    timeoutMs: VALUE_MS,
+    maxBytes: MAX_VALUE_BYTES,
+  });
+  if (code === 0) return Buffer.from(stdout);
+  const problem = startError?.code ?? (stderr.trim().slice(0, 300) || `exit ${code}`);
+  throw new UsageError(`--decode: ${program} failed (${problem})`, 'Name a program that reads stdin and prints text');
+}
+
 function parseDecoderOutput(entry: LogEntry, text: string): DecodedEntry {
   const raw = tryParseJson(text.split('\n')[0] ?? '');
   if (raw === undefined) return undecoded(entry, 'the decoder printed no JSON');
@@ -69,7 +85,6 @@ export async function decoderFor(report: Decodable, asked?: string): Promise<Ent
     asked === undefined
       ? (await storeNamed(report.store).reading.loadDecoders()).forMember(report)
       : await namedDecoder(asked);
-  if (report.encryption === undefined) return decode;
   return (entry) =>
     entry.lockedBy === undefined
       ? decode(entry)

@@ -30,10 +30,13 @@ import { restoreSnapshot, UNVERIFIED } from '../recover/restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
 import { isSystemError, SPARE_BYTES } from './rehearse.ts';
 import { alarmsCheck, guarded, operatorCheck, writeCheck } from './verify.ts';
+import type { Replay } from '../replay/plan.ts';
 
 export interface SnapshotRehearsalOptions extends RehearsalServerOptions {
   /** The snapshot on this machine, which is only read. */
   readonly file: string;
+  /** Fetches a snapshot and its log, which take the place of `file`. */
+  readonly openReplay?: (() => Promise<Replay | undefined>) | undefined;
   /** The server runs in a temporary directory below this one. Defaults to the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly keys?: Keyring;
@@ -64,6 +67,7 @@ class Trial {
   private readonly checks: CheckLine[] = [];
   private readonly limits: string[] = [];
   private snapshot: SnapshotFileReport | null = null;
+  private replay: Replay | undefined;
   private product: Product | null = null;
   private software: string | null = null;
   private running: RunningCopy | null = null;
@@ -130,7 +134,9 @@ class Trial {
 
   private async verify(): Promise<[SnapshotFileReport, string]> {
     const { file, overrides = [] } = this.options;
-    const { reports, findings } = await this.read(file);
+    this.replay = await this.options.openReplay?.();
+    const { reports, findings } =
+      this.replay === undefined ? await this.read(file) : { reports: [this.replay.base.snapshot], findings: [] };
     const [snapshot] = reports;
     if (snapshot === undefined || reports.length > 1)
       throw new UsageError(
@@ -173,8 +179,10 @@ class Trial {
     refuseLackOfRoom(root, snapshot);
     const directory = path.join(root, 'data');
     const rules = await this.product?.server?.loadBackupRules();
-    const { member } = await restoreSnapshot({
-      file: options.file,
+    const own = this.replay?.base.file ?? options.file;
+    const { member, replay } = await restoreSnapshot({
+      file: own,
+      replay: this.replay,
       verified: snapshot,
       into: directory,
       name: undefined,
@@ -182,7 +190,7 @@ class Trial {
       addresses: [rules?.address ?? UNUSED_ADDRESS],
       // A bump hides the history, whose hash is what proves the state.
       bumpRevision: 0,
-      overrides: [],
+      overrides: [UNVERIFIED],
       now: this.startedAt,
       act: true,
       progress: options.progress,
@@ -197,14 +205,14 @@ class Trial {
       directory,
       scratch: root,
       member: { ...member, generation: member.generation ?? null },
-      snapshot,
-      readRecords: async (onRecord, file = options.file) => {
+      snapshot: { ...snapshot, state: replay?.state ?? snapshot.state },
+      readRecords: async (onRecord, file = own) => {
         const { findings } = await this.read(file, onRecord);
         const problem = findings.find(({ severity }) => severity === 'error');
         if (problem !== undefined) throw new CheckFailedError(problem.message, '');
       },
     };
-    return [copy, 'a cluster of one'];
+    return [copy, `a cluster of one${replay === undefined ? '' : `, with the log up to entry ${replay.to}`}`];
   }
 
   /** A new leader answers a linearizable read only after it has applied its whole log. */
@@ -220,9 +228,12 @@ class Trial {
   private async check(copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {
     const { cluster, server, variables, checkWrite } = running;
     const options = callOptions(copy);
-    const checks = await rules
-      .checkState(copy, running, options)
-      .catch(async (error: unknown) => [await guarded('state', () => Promise.reject(error as Error))]);
+    const { entries = 0, isAppliedBeforehand = true, to = 0 } = this.replay?.report ?? {};
+    const checks = await (
+      entries === 0 || isAppliedBeforehand
+        ? rules.checkState(copy, running, options)
+        : this.checkLog(running, to, options)
+    ).catch(async (error: unknown) => [await guarded('state', () => Promise.reject(error as Error))]);
     checks.push(await guarded('write', () => checkWrite?.(options) ?? writeCheck('rehearsal', cluster, () => options)));
     if (cluster.alarms !== undefined)
       checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => options)));
@@ -231,6 +242,19 @@ class Trial {
     this.addChecks(checks);
     const made = this.checks.filter(({ ok }) => ok !== null).length;
     return `${made}${made === this.checks.length ? '' : ` of ${this.checks.length}`} checks`;
+  }
+
+  /** A server that has applied a log no longer has the state of the snapshot. */
+  private async checkLog({ cluster }: RunningCopy, last: number, options: { timeoutMs: number }): Promise<CheckLine[]> {
+    const { commitIndex } = await cluster.memberList(options);
+    this.limits.push('The server applied the log, and there is nothing that its result could be compared with');
+    return [
+      {
+        name: 'log',
+        ok: commitIndex >= last,
+        detail: `committed up to entry ${commitIndex}; the backup ends at ${last}`,
+      },
+    ];
   }
 
   /** @throws {CheckFailedError} If one of them has failed. */

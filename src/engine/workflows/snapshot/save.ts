@@ -3,6 +3,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
 import { SnapshotFinder } from './find.ts';
+import { ENCRYPTED_CHECK, isWholeCopy } from '../../disk/snapshots/check-list.ts';
+import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import { CorruptDataError } from '../../errors.ts';
+import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
+import { showSize } from '../../model/measure-words.ts';
+import type { Progress } from '../../model/reading.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { verifySnapshotPath } from './index.ts';
 
 interface SavedFile {
   readonly path: string;
@@ -55,4 +63,79 @@ export async function saveStream(
 export async function withTime(chunks: AsyncIterable<Uint8Array>, takenAt: Date): Promise<AsyncIterable<Uint8Array>> {
   const { readers } = await SnapshotFinder.load();
   return readers.reduce((stream, { addTime }) => addTime?.(stream, takenAt) ?? stream, chunks);
+}
+
+const TIMEOUT_MS = 5 * 60_000;
+
+export interface DownloadedSnapshot extends SavedFile, Pick<SnapshotOffer, 'id' | 'member' | 'memberName'> {
+  /** When its first bytes arrived. It holds no later write. */
+  readonly takenAtMs: number;
+  readonly report: SnapshotFileReport;
+  readonly origin: SnapshotOrigin;
+}
+
+interface DownloadOptions {
+  readonly timeoutMs?: number | undefined;
+  readonly progress?: Progress;
+  /** Also decodes every record, as a restore would. */
+  readonly isThorough?: boolean;
+  /** The name for messages, if `file` is a temporary one. */
+  readonly shown?: string;
+}
+
+/** Takes a snapshot of a running cluster, and verifies it before the file gets its name. */
+export async function downloadSnapshot(
+  cluster: LiveCluster,
+  file: string,
+  options: DownloadOptions,
+): Promise<DownloadedSnapshot> {
+  const { timeoutMs = TIMEOUT_MS, progress, isThorough = false, shown = file } = options;
+  const offer = await cluster.takeSnapshot({ timeoutMs });
+  const { id, member, memberName = member } = offer;
+  let verified!: Pick<DownloadedSnapshot, 'report' | 'origin'>;
+  let takenAtMs = 0;
+  const saved = await saveStream(
+    file,
+    await withTime(offer.chunks(), new Date()),
+    async (aside) => {
+      verified = await checkDownload(aside, shown, offer, isThorough);
+    },
+    (bytes) => {
+      takenAtMs ||= Date.now();
+      progress?.(0, 0, `${showSize(bytes)} of snapshot ${id}`);
+    },
+  );
+  return { ...saved, ...verified, id, member, memberName, takenAtMs };
+}
+
+/** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */
+async function checkDownload(aside: string, file: string, offered: SnapshotOffer, isThorough: boolean) {
+  const { reports, findings, origins } = await verifySnapshotPath(
+    aside,
+    isThorough ? { depth: 'restore', readsOrigin: true } : {},
+  );
+  const [report] = reports;
+  const wrong = findings.find((finding) => finding.severity === 'error');
+  // The content of an unknown state machine cannot be decoded, which says nothing against the copy.
+  const isUndecodable =
+    report?.checks.every(({ name, ok }) => ok ?? ['trial-restore', ENCRYPTED_CHECK].includes(name)) === true;
+  if (report === undefined || !(isWholeCopy(report) || isUndecodable)) {
+    const problem = wrong?.message ?? report?.verdict ?? 'nothing arrived';
+    throw new CorruptDataError(
+      file,
+      wrong?.byteOffset ?? 0,
+      `the member did not send a whole snapshot (${problem}); the file was not kept`,
+      'Try again, or from another member with --endpoint',
+    );
+  }
+  if (offered.index !== null && (report.index !== offered.index || report.term !== offered.term)) {
+    throw new CorruptDataError(
+      file,
+      0,
+      `the snapshot ends at ${report.term}/${report.index}, not at ` +
+        `${offered.term}/${offered.index}; the file was not kept`,
+      'Try again',
+    );
+  }
+  return { report, origin: origins?.get(report.path) ?? {} };
 }

@@ -22,6 +22,7 @@ class Running extends FakeCluster {
   override kv() {
     const done: KvWritten = { revision: 1, existed: false };
     return {
+      changeIf: () => assert.fail('verify puts no keys back'),
       put: async (key: Uint8Array, value: Uint8Array): Promise<KvWritten> => {
         this.writes += 1;
         this.values.set(String(key), value);

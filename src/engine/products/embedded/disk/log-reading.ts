@@ -206,6 +206,8 @@ function toLogEntry({ entry, chainHash, byteOffset }: WalkedEntry, file: string)
     bytes: payload.length,
     extensions: chainHash,
   };
+  if (shown.kind !== entry.kind)
+    shown.wrapper = { kind: entry.kind, head: payload.subarray(0, payload.length - shown.data.length) };
   if (entry.lockedChain !== undefined) shown.lockedBy = keyIdOf(payload);
   if (wallClockMs > 0 && wallClockMs <= 253_402_300_799_999) shown.appendedAt = new Date(wallClockMs).toISOString();
   return shown;

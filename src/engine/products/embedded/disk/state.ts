@@ -20,6 +20,7 @@ import type { NativeDir } from './data-dir.ts';
 import { openEnvironment, readEnvironment, type Environment } from './environment.ts';
 import { decodeRow, isEncryptedRow } from '../../../raft/native/encrypted-row.ts';
 import type { Keyring } from '../../../raft/native/keyring.ts';
+import type { KvPair } from '../../../raft/native/kv-messages.ts';
 
 /** What the state machine's environment holds. */
 export interface MemberState {
@@ -73,6 +74,21 @@ export function* stateContent({ root, state: file }: NativeDir): Generator<Uint8
     yield END_OF_SESSIONS;
   }
   yield* encodeFrames(view, record.database, file);
+}
+
+/** Yields the keys of the state with their values. @throws {UnreadableError} At damage. */
+export function* statePairs({ root, state: file }: NativeDir, keyring: Keyring): Generator<KvPair> {
+  if (file === null) return;
+  using source = FileSource.open(path.join(root, file), file);
+  const { view } = openEnvironment(source, file);
+  const record = view && stateRecord(view, []);
+  if (view === null || record === null) throw new UnreadableError(file, 'it has changed since it was read');
+  for (const item of view.items(record.database)) {
+    if (item.kind === 'lost') throw new UnreadableError(file, item.problem, FIX);
+    const row = decodeRow(keyring, record.database, item.key, item.value);
+    if (!row.ok) throw new UnreadableError(file, row.problem, FIX);
+    yield decodeRecord(record.database, item.key, row.value);
+  }
 }
 
 function* encodeFrames(view: LmdbView, database: string, file: string): Generator<Uint8Array> {

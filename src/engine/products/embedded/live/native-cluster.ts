@@ -24,6 +24,7 @@ import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
+import { changeIf } from './key-changes.ts';
 
 /** The timeout of a status request, as long as some members answer. A leader that misses it is asked again. */
 const STATUS_MS = 2000;
@@ -278,6 +279,12 @@ function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
     delete: (key, { timeoutMs }) => callKv('delete', timeoutMs, () => kv.delete(key, { timeoutMs, traceparent })),
     cas: (key, expected, value, { timeoutMs }) =>
       callKv('cas', timeoutMs, () => kv.cas(key, expected, value, { timeoutMs, traceparent })),
+    async changeIf(changes, { timeoutMs }) {
+      const revisions: (number | null)[] = [];
+      for (const change of changes)
+        revisions.push(await callKv('cas', timeoutMs, () => changeIf(kv, change, { timeoutMs })));
+      return revisions;
+    },
     async *watch(options) {
       let { fromRevision } = options;
       while (!options.signal.aborted) {

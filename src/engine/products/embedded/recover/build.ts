@@ -32,6 +32,7 @@ import { type MemberParts, readNativeParts } from '../disk/parts.ts';
 import { type Salvage, salvagesOf } from '../disk/salvage.ts';
 import { stateContent } from '../disk/state.ts';
 import { type NativeParameters, readParameters } from './parameters.ts';
+import { NO_KEYS } from '../../../raft/native/keyring.ts';
 
 /** Path of the log's store, below the data directory. */
 export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
@@ -120,7 +121,7 @@ async function rebuildStore(
   const { identity, format, recoveries } = log.records;
   if (identity.value === null) throw sourceChangedError(dataDir);
   const manifest = await baseSnapshot(parts, salvage, into, parameters, identity.value.machine);
-  const tail = await copyEntries(store, parts, log, salvage);
+  const tail = await appendEntries(store, salvage.base, salvagedEntries(parts, log, salvage));
   await store.transact([
     ...putStore({
       identity: identity.value,
@@ -180,26 +181,38 @@ async function baseSnapshot(
   );
 }
 
-/** Copies the entries in commits of bounded size, without decrypting them. Returns the last position. */
-async function copyEntries(
-  store: KvStore,
+/** The entries that are kept, without decrypting them. */
+function* salvagedEntries(
   { directory, keys }: MemberParts,
   { transaction }: LogReading,
   { base, last }: Salvage,
-): Promise<ChainPosition> {
-  let tail = base;
-  let bytes = 0;
-  const waiting: StoredEntry[] = [];
+): Generator<StoredEntry> {
   for (const { entry } of storedEntries(directory, keys, transaction)) {
-    if (entry.index <= base.index) continue;
-    if (entry.index > last.index) break;
-    waiting.push(entry);
-    bytes += entry.payload.length;
-    if (entry.index < last.index && bytes < COMMIT_BYTES && waiting.length < COMMIT_ENTRIES) continue;
-    const edit = new LogEdit({ base, tail, firsts: [] }, () => []);
+    if (entry.index > last.index) return;
+    if (entry.index > base.index) yield entry;
+  }
+}
+
+/** Writes the log of a new store in commits of bounded size. Returns the last position. */
+export async function appendEntries(
+  store: KvStore,
+  base: ChainPosition,
+  entries: Iterable<StoredEntry>,
+  keys = NO_KEYS,
+): Promise<ChainPosition> {
+  let [tail, bytes] = [base, 0];
+  const waiting: StoredEntry[] = [];
+  const commit = async (): Promise<void> => {
+    const edit = new LogEdit({ base, tail, firsts: [] }, () => [], keys);
     edit.append(waiting.splice(0));
     await store.transact(edit.operations());
     [tail, bytes] = [edit.tail, 0];
+  };
+  for (const entry of entries) {
+    waiting.push(entry);
+    bytes += entry.payload.length;
+    if (bytes >= COMMIT_BYTES || waiting.length >= COMMIT_ENTRIES) await commit();
   }
+  if (waiting.length > 0) await commit();
   return tail;
 }

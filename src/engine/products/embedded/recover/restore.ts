@@ -24,8 +24,9 @@ import { nativeReader } from '../disk/reader.ts';
 import { baseFilesOf, checkSnapshotFile } from '../disk/snapshot-check.ts';
 import { TERM_STEP } from './draft.ts';
 import { HOST_ADVICE } from './host-advice.ts';
+import { writeReplayedLog } from '../data/replay.ts';
 
-export function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from: string): Recipe {
+export function nativeRecipe({ file, id, addresses, now, log, keys }: RestoreRequest, from: string): Recipe {
   const [address] = addresses;
   const recipe: Recipe = {
     member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
@@ -37,6 +38,8 @@ export function nativeRecipe({ file, id, addresses, now }: RestoreRequest, from:
         ...(id === undefined ? {} : { memberId: id }),
         why: { source: path.basename(file) },
         now,
+        log,
+        keys,
       });
       recipe.member = {
         id: made.identity.memberId,
@@ -79,6 +82,9 @@ export interface RestoreOptions {
   /** The content of the recovery entry. By default it records a restore of this file. */
   readonly why?: Partial<NativeRestore['why']> | undefined;
   readonly now?: Date | undefined;
+  readonly log?: RestoreRequest['log'];
+  /** Encrypts the entries of `log` again, if they were read with these keys. */
+  readonly keys?: RestoreRequest['keys'];
 }
 
 export interface RestoredNative {
@@ -111,23 +117,30 @@ export async function restoreNativeSnapshot(
     for (const name of [RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY])
       fs.mkdirSync(path.join(aside, name), { mode: 0o700 });
     const manifest = await takeSnapshot(archive, path.join(aside, SNAPSHOT_DIRECTORY));
-    const restore = toRestore(archive, manifest, options);
-    const { operations, identity, last } = planNativeRestore(manifest, restore);
-    const store = await LmdbKvStore.open(path.join(aside, RAFT_DIRECTORY));
-    try {
-      await store.transact(operations);
-    } finally {
-      await store.close();
-    }
+    const written = await writeLogStore(path.join(aside, RAFT_DIRECTORY), archive, manifest, options);
     fs.rmSync(path.join(aside, RAFT_DIRECTORY, 'lock.mdb'), { force: true });
     syncPath(REAL_FILES, path.join(aside, RAFT_DIRECTORY, DATA_FILE));
     for (const name of [RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY, '']) syncDirectory(path.join(aside, name));
     refuseTaken(target);
     fs.renameSync(aside, target);
     syncDirectory(path.dirname(target));
-    return { dataDir: target, identity, address: restore.address, manifest, last };
+    return { dataDir: target, manifest, ...written };
   } finally {
     fs.rmSync(aside, { recursive: true, force: true });
+  }
+}
+
+async function writeLogStore(directory: string, archive: string, manifest: SnapshotManifest, options: RestoreOptions) {
+  const store = await LmdbKvStore.open(directory);
+  try {
+    const point =
+      options.log === undefined ? manifest : await writeReplayedLog(store, manifest, options.log, options.keys);
+    const restore = toRestore(archive, { ...manifest, ...point }, options);
+    const { operations, identity, last } = planNativeRestore(manifest, restore, point);
+    await store.transact(operations);
+    return { identity, address: restore.address, last };
+  } finally {
+    await store.close();
   }
 }
 
@@ -186,7 +199,7 @@ function toRestore(archive: string, manifest: SnapshotManifest, options: Restore
       source: path.basename(archive),
       verdict: 'unknown',
       proof: 'best-effort',
-      statement: `restored from a snapshot of entry ${manifest.index}: whatever was written after it is not here`,
+      statement: `restored from a snapshot ${options.log === undefined ? 'of' : 'and its log, up to'} entry ${manifest.index}: whatever was written after it is not here`,
       facts: [],
       ...options.why,
     },

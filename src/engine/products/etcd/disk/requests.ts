@@ -1,4 +1,4 @@
-import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
+import type { DecodedEntry, LogEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { isV2 } from './member-writes.ts';
 import { decodeConfChange } from './raft-messages.ts';
@@ -12,7 +12,7 @@ const MAX_NESTED = 10_000;
  * hashes, tokens) never.
  * @see etcd v3.6.14, api/etcdserverpb/raft_internal.proto and rpc.proto; v2 requests: api/etcdserverpb/etcdserver.proto
  */
-export const decodeEtcdEntry: EntryDecoder = ({ kind, data }) => {
+export const decodeEtcdEntry = ({ kind, data }: Pick<LogEntry, 'kind' | 'data'>): DecodedEntry => {
   try {
     if (kind === 'noop') return decoded('noop');
     if (kind === 'confChange') return decodeConf(data);

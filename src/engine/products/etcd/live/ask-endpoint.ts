@@ -1,5 +1,11 @@
 import type { Connection } from '../../../live/connection.ts';
-import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import {
+  type AskEndpoint,
+  type EndpointFacts,
+  endpointState,
+  NO_LEADER,
+  type StatusReader,
+} from '../../../live/endpoint-state.ts';
 import { probeHttp } from '../../../live/probes.ts';
 import { EtcdCallError, EtcdClient, parseEtcdEndpoint } from './etcd-client.ts';
 import { denialCause } from './etcd-failures.ts';
@@ -15,22 +21,11 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
   // Until a member notices that its leader is gone, it holds a login. Its metrics still answer.
   const statusMs = user === null ? timeoutMs : timeoutMs * 0.75;
   try {
-    const status = toEtcdStatus(await client.call(endpoint, METHODS.status, {}, statusMs), endpoint);
-    const { memberId, clusterId, version, revision, leader } = status;
-    learn({
-      ...(leader === null ? NO_LEADER : { state: 'serving' }),
-      memberId,
-      clusterId,
-      version,
-      revision,
-      term: status.term,
-      isLeader: leader === memberId,
-      index: status.appliedIndex ?? status.commitIndex,
-      dataBytes: status.dbBytes,
-    });
+    const status = await readStatus(client, endpoint, statusMs);
+    learn(status);
     // A learner does not answer this.
     const list = await client.call(endpoint, METHODS.memberList, { linearizable: false }, leftMs()).catch(() => null);
-    learn({ name: list?.members.map(toEtcdMember).find(({ id }) => id === memberId)?.name || null });
+    learn({ name: list?.members.map(toEtcdMember).find(({ id }) => id === status.memberId)?.name || null });
   } catch (error) {
     if (!(error instanceof EtcdCallError)) throw error;
     if (error.trouble?.isMismatch === true) return learn({ state: 'denied', problem: `it ${error.trouble.says}` });
@@ -47,6 +42,44 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
     client.close();
   }
 };
+
+async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: number): Promise<EndpointFacts> {
+  const status = toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint);
+  const { memberId, clusterId, version, revision, leader } = status;
+  return {
+    ...(leader === null ? NO_LEADER : { state: 'serving' }),
+    memberId,
+    clusterId,
+    version,
+    revision,
+    term: status.term,
+    isLeader: leader === memberId,
+    index: status.appliedIndex ?? status.commitIndex,
+    dataBytes: status.dbBytes,
+  };
+}
+
+/** Keeps its connections open, because each login costs the server a password hash and a log entry. */
+export function openStatusReader({
+  tls,
+  user = null,
+  requiresTls = false,
+  route,
+  serverName,
+}: Connection): StatusReader {
+  const client = new EtcdClient({ tls, user, requiresTls, route, serverName });
+  return {
+    async ask(endpoint, timeoutMs) {
+      try {
+        return endpointState(endpoint, await readStatus(client, endpoint, timeoutMs));
+      } catch (error) {
+        if (!(error instanceof EtcdCallError)) throw error;
+        return endpointState(endpoint, { problem: error.trouble ? `it ${error.trouble.says}` : error.message });
+      }
+    },
+    close: () => client.close(),
+  };
+}
 
 /** The metrics need neither a user nor a leader. They hold most of the status, but not the cluster id. */
 async function readMetrics({ tls, route }: Connection, endpoint: string, ms: number): Promise<EndpointFacts | null> {

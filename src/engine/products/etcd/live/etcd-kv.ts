@@ -3,7 +3,7 @@ import type { KeyValue, PutResponse } from '../generated/raft_inspector/etcd/v3/
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts';
 import type { KvRead, KvSwapped, KvWatchOptions, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { ReadOptions } from '../../../raft/client/raft-client.ts';
-import type { CallOptions, KvAccess, KvPut } from '../../../live/cluster.ts';
+import type { CallOptions, ConditionalChange, KvAccess, KvAttributes, KvPut } from '../../../live/cluster.ts';
 import { METHODS, type EtcdMethod } from './methods.ts';
 
 /** Calls a voter that answers. */
@@ -17,6 +17,7 @@ type AnyCall = <Request, Response>(
 const NONE = new Uint8Array();
 /** A read of one key, linearizable. */
 const ONE = { rangeEnd: NONE, limit: 1, revision: 0, serializable: false, keysOnly: false, countOnly: false };
+const NO_OPERATION = { range: undefined, put: undefined, deleteRange: undefined };
 const EQUAL = 0;
 const TARGET = { modRevision: 2, value: 3 };
 
@@ -38,7 +39,7 @@ export class EtcdKv implements KvAccess {
     }
   }
 
-  async get(key: Uint8Array, { level, ...options }: ReadOptions): Promise<KvRead> {
+  async get(key: Uint8Array, { level, ...options }: ReadOptions): Promise<KvRead & KvAttributes> {
     if (level.kind === 'follower')
       throw new UsageError('etcd cannot limit how stale an answer is', 'Use --consistency linearizable or stale');
     const serializable = level.kind === 'stale';
@@ -48,7 +49,12 @@ export class EtcdKv implements KvAccess {
       { ...ONE, key, serializable },
       options,
     );
-    return { found: foundIn(kvs), index: header?.revision ?? 0, leaderContactMs: null };
+    return {
+      found: foundIn(kvs),
+      index: header?.revision ?? 0,
+      leaderContactMs: null,
+      ...(Number(kvs[0]?.lease ?? 0) !== 0 && { isLeased: true }),
+    };
   }
 
   async delete(key: Uint8Array, options: CallOptions): Promise<KvWritten> {
@@ -73,12 +79,36 @@ export class EtcdKv implements KvAccess {
     const put = { key, value, lease: 0, prevKv: false };
     const request = {
       compare: [compare],
-      success: [{ put, range: undefined }],
-      failure: [{ put: undefined, range: { ...ONE, key } }],
+      success: [{ ...NO_OPERATION, put }],
+      failure: [{ ...NO_OPERATION, range: { ...ONE, key } }],
     };
     const { header, succeeded, responses } = await this.call('cas', METHODS.txn, request, options);
     if (succeeded) return { swapped: true, revision: header?.revision ?? 0 };
     return { swapped: false, found: foundIn(responses[0]?.range?.kvs) };
+  }
+
+  /** Tries one transaction, so that a controller sees an object and its dependants together. A conflict halves it. */
+  async changeIf(changes: readonly ConditionalChange[], options: CallOptions): Promise<(number | null)[]> {
+    const request = {
+      compare: changes.map(({ key, revision }) => ({
+        key,
+        result: EQUAL,
+        target: TARGET.modRevision,
+        modRevision: revision,
+        value: NONE,
+      })),
+      success: changes.map(({ key, value }) =>
+        value === null
+          ? { ...NO_OPERATION, deleteRange: { key, rangeEnd: NONE, prevKv: false } }
+          : { ...NO_OPERATION, put: { key, value, lease: 0, prevKv: false } },
+      ),
+      failure: [],
+    };
+    const { header, succeeded } = await this.call('txn', METHODS.txn, request, options);
+    if (succeeded || changes.length === 1) return changes.map(() => (succeeded ? (header?.revision ?? 0) : null));
+    const half = changes.length >> 1;
+    const first = await this.changeIf(changes.slice(0, half), options);
+    return [...first, ...(await this.changeIf(changes.slice(half), options))];
   }
 
   watch(_options: KvWatchOptions): AsyncIterable<never> {

@@ -278,7 +278,7 @@ function alarmKey({ memberId, alarm }: DbAlarm): Buffer {
 }
 
 /** Copies the image without the hash at its end. */
-async function copyImage(file: string, db: string): Promise<void> {
+export async function copyImage(file: string, db: string): Promise<void> {
   await copyFile(file, db);
   fs.chmodSync(db, 0o600);
   const { size } = fs.statSync(db);

@@ -82,11 +82,12 @@ type Image = Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'parts' |
 function readImage(
   list: CheckList,
   source: FileSource,
-  { progress, depth, records, readsOrigin }: VerifyOptions,
+  { progress, depth, records, readsOrigin, skipsContent }: VerifyOptions,
 ): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
-    const db = readEtcdDb(source, { depth: 'full', ...(progress ? { progress } : {}) });
+    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', ...(progress ? { progress } : {}) });
     const problem = firstProblem(db);
+    if (skipsContent === true && problem === null) return { term: db.term, index: db.consistentIndex };
     if (problem === null) list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
     else list.fail('pages', problem.message, problem.byteOffset);
     if (depth === 'restore' && problem === null) tryRestore(db, list);

@@ -1,4 +1,4 @@
-import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+import { bytesField, numbersAndBytes, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import {
   type ConfChangeType,
@@ -33,8 +33,7 @@ export function encodeConfChange({ type, id, context }: ConfChangeToWrite): Buff
 
 /** raftpb.Entry {1 V type, 2 V term, 3 V index, 4 L data}; the field of the data is left out where there is none. */
 function encodeEntry(type: number, { term, index }: LogPosition, data: Uint8Array): Buffer {
-  const head = [varintField(1, type), varintField(2, term), varintField(3, index)];
-  return Buffer.concat(data.length > 0 ? [...head, bytesField(4, data)] : head);
+  return numbersAndBytes([type, term, index], data.length > 0 ? data : null);
 }
 
 export function encodeNormalEntry(position: LogPosition, data: Uint8Array): Buffer {
@@ -106,9 +105,9 @@ export function promoteJson(id: MemberId): string {
   return `{"id":${idNumber(id)},"peerURLs":null,"isPromote":true}`;
 }
 
-/** `meta/confState` of the db (etcd 3.5 and later) with one voter. */
-export function confStateJson(voter: MemberId): string {
-  return `{"voters":[${idNumber(voter)}],"auto_leave":false}`;
+/** `meta/confState` of the db (etcd 3.5 and later). */
+export function confStateJson(...voters: MemberId[]): string {
+  return `{"voters":[${voters.map(idNumber).join()}],"auto_leave":false}`;
 }
 
 /** Converts an id from lower-case hex, as tools print it, to the number that is stored. */

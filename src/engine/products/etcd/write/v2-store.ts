@@ -30,8 +30,13 @@ function leaf(path: string, value: string): Node {
  * short.
  * @see etcd v3.5.30, server/etcdserver/api/v2store/store.go (Recovery), membership/storev2.go
  */
-export function v2StoreJson(member: MemberToWrite, removed: readonly MemberId[], version: string | null): string {
-  const root = directory('/', { '0': clusterNode(member, removed, version), '1': directory('/1', {}) });
+export function v2StoreJson(
+  member: MemberToWrite,
+  removed: readonly MemberId[],
+  version: string | null,
+  others: readonly MemberToWrite[] = [],
+): string {
+  const root = directory('/', { '0': clusterNode(member, removed, version, others), '1': directory('/1', {}) });
   return JSON.stringify({ Root: root, CurrentIndex: 1, CurrentVersion: STORE_VERSION });
 }
 
@@ -40,7 +45,7 @@ export function v2ClusterJson(member: MemberToWrite, removed: readonly MemberId[
   return JSON.stringify(clusterNode(member, removed, version));
 }
 
-function clusterNode(member: MemberToWrite, removed: readonly MemberId[], version: string | null): Node {
+function memberNode(member: MemberToWrite): Node {
   const home = `/0/members/${member.id}`;
   const attributes: Record<string, Node> = {
     raftAttributes: leaf(`${home}/raftAttributes`, JSON.stringify({ peerURLs: member.peerUrls })),
@@ -49,8 +54,20 @@ function clusterNode(member: MemberToWrite, removed: readonly MemberId[], versio
     const own = { name: member.name, ...(member.clientUrls.length === 0 ? {} : { clientURLs: member.clientUrls }) };
     attributes['attributes'] = leaf(`${home}/attributes`, JSON.stringify(own));
   }
+  return directory(home, attributes);
+}
+
+function clusterNode(
+  member: MemberToWrite,
+  removed: readonly MemberId[],
+  version: string | null,
+  others: readonly MemberToWrite[] = [],
+): Node {
   const cluster: Record<string, Node> = {
-    members: directory('/0/members', { [member.id]: directory(home, attributes) }),
+    members: directory(
+      '/0/members',
+      Object.fromEntries([member, ...others].map((each) => [each.id, memberNode(each)])),
+    ),
   };
   cluster['removed_members'] = directory(
     '/0/removed_members',

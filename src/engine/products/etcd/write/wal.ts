@@ -1,5 +1,5 @@
 import { writeChunks } from '../../../disk/target-kit.ts';
-import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+import { numbersAndBytes } from '../../../formats/protobuf-writer.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
 import type { FileSource } from '../../../system/file-source.ts';
@@ -15,6 +15,7 @@ export interface SegmentToWrite {
   snapshots: readonly { position: LogPosition; confState: StoredConfState | null }[];
   /** Encoded raftpb.Entry messages, in order. They are read one at a time, so the log can have any size. */
   entries: Iterable<Uint8Array>;
+  /** It is read after the entries. */
   hardState: StoredHardState;
 }
 
@@ -72,21 +73,23 @@ export class WalEncoder {
 
   /** The record that begins a segment: the checksum so far. */
   seed(): Buffer {
-    return frame(Buffer.concat([varintField(1, RECORD.crc), varintField(2, this.crc)]));
+    return frame(numbersAndBytes([RECORD.crc, this.crc], null));
   }
 
   record(type: number, data: Uint8Array): Buffer {
     this.crc = crc32c(data, this.crc);
-    return frame(Buffer.concat([varintField(1, type), varintField(2, this.crc), bytesField(3, data)]));
+    return frame(numbersAndBytes([type, this.crc], data));
   }
 }
 
 function frame(record: Buffer): Buffer {
   const padding = (ALIGNMENT - (record.length % ALIGNMENT)) % ALIGNMENT;
-  const bytes = Buffer.alloc(ALIGNMENT + record.length + padding);
+  const bytes = Buffer.allocUnsafe(ALIGNMENT + record.length + padding);
+  for (let at = bytes.length - padding; at < bytes.length; at++) bytes[at] = 0;
   bytes.writeUInt32LE(record.length, 0);
+  bytes.writeUInt32LE(0, 4);
   // The highest byte holds the number of padding bytes, and has its top bit set.
   if (padding > 0) bytes[ALIGNMENT - 1] = 0x80 | padding;
-  record.copy(bytes, ALIGNMENT);
+  bytes.set(record, ALIGNMENT);
   return bytes;
 }

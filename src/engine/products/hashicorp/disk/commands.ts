@@ -75,7 +75,8 @@ function decodePart(entry: LogEntry, name: string | null): DecodedEntry | null {
   return { ...plain(op, `part ${chunk.part} of ${chunk.parts} of one large command`), valueBytes: entry.bytes };
 }
 
-function unpack(bytes: Uint8Array): unknown {
+/** Decodes msgpack with strings as bytes. Returns undefined if it is broken. */
+export function unpack(bytes: Uint8Array): unknown {
   try {
     return decodeMsgpack(bytes, { rawStrings: true, useBigInt64: true });
   } catch {

@@ -14,7 +14,7 @@ export interface RaftLog {
 }
 
 /** An entry that a recovery writes. */
-export type NewLog = Pick<RaftLog, 'index' | 'term' | 'type' | 'data'>;
+export type NewLog = Pick<RaftLog, 'index' | 'term' | 'type' | 'data'> & Partial<Pick<RaftLog, 'extensions'>>;
 
 /** hashicorp/raft log.go, v1.7.3. Types 2 and 3 are those of raft protocol 1 and carry the complete new peer set. */
 export const LOG_TYPE = { command: 0, noop: 1, addPeer: 2, removePeer: 3, barrier: 4, configuration: 5 } as const;

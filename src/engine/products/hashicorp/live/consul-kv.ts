@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { UnreachableError, UsageError } from '../../../errors.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
 import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts';
-import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
+import type { CallOptions, ConditionalChange, KvAccess, KvAttributes } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 import { APIS, parseAnswer } from './api.ts';
 import { toDenial, toForeignAnswer } from './failures.ts';
@@ -16,7 +16,14 @@ type Ask = (
 ) => Promise<HttpAnswer & { readonly endpoint: string }>;
 
 const index = z.number().int().nonnegative();
-const ROW = z.object({ key: z.string(), value: z.base64().nullish(), createindex: index, modifyindex: index });
+const ROW = z.object({
+  key: z.string(),
+  value: z.base64().nullish(),
+  createindex: index,
+  modifyindex: index,
+  flags: z.string().optional(),
+  session: z.string().nullish(),
+});
 const RESULTS = z.object({ results: z.array(z.object({ kv: ROW })).nullable() });
 const ERRORS = z.object({ errors: z.tuple([z.object({ what: z.string() })], z.unknown()) });
 const HEADER = z
@@ -75,7 +82,7 @@ export class ConsulKv implements KvAccess {
   async get(
     key: Uint8Array,
     { level, timeoutMs }: { level: { readonly kind: string }; timeoutMs: number },
-  ): Promise<KvRead> {
+  ): Promise<KvRead & KvAttributes> {
     const name = keyAsText(key);
     const mode = level.kind === 'linearizable' ? 'consistent' : 'stale';
     const { row, headers } = await (NO_CLEAN_PATH.test(name)
@@ -84,8 +91,23 @@ export class ConsulKv implements KvAccess {
     return {
       found: row === null ? null : { value: Buffer.from(row.value ?? '', 'base64'), revision: row.modifyindex },
       index: HEADER.safeParse(headers['x-consul-index']).data ?? row?.modifyindex ?? 0,
+      ...(Number(row?.flags ?? 0) > 0 && { flags: row?.flags }),
+      ...(Boolean(row?.session) && { isLeased: true }),
       leaderContactMs: HEADER.safeParse(headers['x-consul-lastcontact']).data ?? 0,
     };
+  }
+
+  async changeIf(changes: readonly ConditionalChange[], time: CallOptions): Promise<(number | null)[]> {
+    const revisions: (number | null)[] = [];
+    for (const { key, revision, value, flags = '0' } of changes) {
+      const target = { Key: keyAsText(key), Index: revision };
+      const operations =
+        value === null
+          ? ['get', 'delete-cas'].map((verb) => ({ Verb: verb, ...target }))
+          : [{ Verb: 'cas', ...target, Value: base64(value), Flags: flags }];
+      revisions.push((await this.change(`cas ${target.Key}`, operations, time))?.modifyindex ?? null);
+    }
+    return revisions;
   }
 
   watch(): never {
@@ -105,7 +127,7 @@ export class ConsulKv implements KvAccess {
     const { status, headers, body, endpoint } = await this.ask(what, path, { timeoutMs }, 'none', [404]);
     // Any web server answers 404. Only Consul's own means that there is no such key.
     if (status === 404 && headers['x-consul-index'] !== undefined) return { row: null, headers };
-    const [row] = z.tuple([ROW]).safeParse(parseAnswer(body)).data ?? [];
+    const [row] = z.tuple([ROW]).safeParse(parseRows(body)).data ?? [];
     if (row?.key !== name) throw toForeignAnswer(what, endpoint, APIS.consul);
     return { row, headers };
   }
@@ -124,11 +146,14 @@ export class ConsulKv implements KvAccess {
     mode: ReadMode | null,
     timeoutMs: number,
   ): Promise<Found> {
-    const body = JSON.stringify(operations.map((operation) => ({ KV: operation })));
+    const body = JSON.stringify(operations.map((operation) => ({ KV: operation }))).replaceAll(
+      /"Flags":"(\d+)"/g,
+      '"Flags":$1',
+    );
     const [path, effect] = mode === null ? (['/v1/txn', 'possible'] as const) : ([`/v1/txn?${mode}`, 'none'] as const);
     const answer = await this.ask(what, path, { method: 'PUT', body, timeoutMs }, effect, [409]);
     const { headers, endpoint } = answer;
-    const parsed = parseAnswer(answer.body);
+    const parsed = parseRows(answer.body);
     const why = ERRORS.safeParse(parsed).data?.errors[0].what;
     const denied = (reason: string) => toDenial(what, reason, APIS.consul, { path: mode === null ? path : '/v1/kv/' });
     if (why !== undefined) {
@@ -143,6 +168,11 @@ export class ConsulKv implements KvAccess {
     if (results !== undefined && mode !== null) throw denied('');
     throw toForeignAnswer(what, endpoint, APIS.consul, effect);
   }
+}
+
+/** Flags have 64 bits, so they are text on this side and never pass through a double. */
+function parseRows(body: string): unknown {
+  return parseAnswer(body.replaceAll(/"Flags":\s*(\d+)/g, '"Flags":"$1"'));
 }
 
 /** @throws {UsageError} For a key that is not text, which Consul does not support. */

@@ -3,16 +3,12 @@ import path from 'node:path';
 import type { Recipe, RestoreRequest, TargetServer } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
-import { DISCARD } from '../../../formats/archives/entry.ts';
-import { readGzip, readUncompressed } from '../../../formats/archives/gzip.ts';
-import { readTar } from '../../../formats/archives/tar.ts';
 import { type BoltPair, streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { showList } from '../../../model/measure-words.ts';
-import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition } from '../../../raft/core/types.ts';
-import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
+import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { PROGRAM_NAMES } from '../disk/program.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
@@ -21,11 +17,13 @@ import { encodeVaultConfiguration, encodeVaultPosition } from '../disk/vault-sta
 import type { HashicorpKind } from '../live/api.ts';
 import { CONSUL_HEADER, NOMAD_HEADER } from '../snapshot/state-content.ts';
 import { StorageEntryReader } from '../snapshot/vault-entries.ts';
-import { rewriteBoltStore } from '../write/bolt-store.ts';
+import { writeBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, streamSnapshot } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
 import { RESTORE_ADVICE } from './restore-advice.ts';
+import type { ReplayedLog } from '../../../disk/replay.ts';
+import { readState } from '../snapshot/read-state.ts';
 
 const ARCHIVES: Readonly<Record<string, HashicorpKind>> = {
   'consul-archive': 'consul',
@@ -39,6 +37,7 @@ interface Job {
   /** The one server of the restored cluster. */
   readonly server: RaftServer;
   readonly position: LogPosition;
+  readonly log: ReplayedLog | undefined;
   readonly now: Date;
   /** The directory for the server's files, relative to the restored one. */
   readonly below: string;
@@ -47,8 +46,8 @@ interface Job {
 }
 
 /**
- * Each directory holds the state with one server as its configuration, an empty log in the snapshot's term, and the
- * server's id. The server elects itself when it starts.
+ * Each directory holds the state with one server as its configuration, a log with the replayed entries if there
+ * are any, and the server's id. The server elects itself when it starts.
  * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): without a log, the snapshot's configuration applies
  */
 const BUILDERS: Readonly<Record<HashicorpKind, (job: Job, into: string) => Promise<void>>> = {
@@ -82,6 +81,7 @@ export function hashicorpRecipe(
     snapshot,
     server,
     position: { term, index },
+    log: request.log,
     now: request.now,
     // A data_dir in Nomad's server block names that directory itself.
     below: product === 'nomad' && request.server?.settings.has('server.data-dir') !== true ? 'server' : '',
@@ -135,22 +135,6 @@ function soleAddress(product: HashicorpKind, server: TargetServer | undefined): 
   );
 }
 
-async function readState(from: string, write: (chunk: Buffer) => void, progress: Progress | undefined): Promise<void> {
-  const isArchive = !isDirectory(from);
-  using source = FileSource.open(isArchive ? from : path.join(from, 'state.bin'), path.basename(from));
-  const isPacked = isArchive && source.read(0, 1)[0] === 0x1f;
-  const { chunks, position } = isPacked ? readGzip(source) : readUncompressed(source);
-  const state = {
-    write(chunk: Buffer): void {
-      write(isPacked ? chunk : Buffer.from(chunk));
-      progress?.(position(), source.size, source.name);
-    },
-    end(): void {},
-  };
-  if (isArchive) await readTar(chunks, source.name, position, ({ name }) => (name === 'state.bin' ? state : DISCARD));
-  else for await (const chunk of chunks) state.write(chunk);
-}
-
 async function buildWithFileSnapshot(job: Job, into: string): Promise<void> {
   const directory = path.join(into, 'raft', 'snapshots', snapshotId(job.position, job.now.getTime()));
   await streamSnapshot(directory, job.position, [job.server], job.readState);
@@ -180,14 +164,13 @@ async function buildVault(job: Job, into: string): Promise<void> {
   writeLogAndId(job, into);
 }
 
-function writeLogAndId({ position, server }: Job, into: string): void {
-  const empty = { keepTo: 0, coveredTo: 0, append: null, currentTerm: position.term };
-  rewriteBoltStore(null, path.join(into, 'raft', 'raft.db'), 'raft.db', empty);
+function writeLogAndId({ position, server, log }: Job, into: string): void {
+  writeBoltStore(path.join(into, 'raft', 'raft.db'), (log?.last ?? position).term, log?.entries() ?? []);
   writeText(path.join(into, 'node-id'), server.id, 0o600);
 }
 
 /** Reads the directory back, as the server would. */
-function checkRestored(directory: string, product: HashicorpKind, { server, position }: Job): CheckLine[] {
+function checkRestored(directory: string, product: HashicorpKind, { server, position, log }: Job): CheckLine[] {
   const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
   const [snapshot] = report.snapshots;
@@ -198,6 +181,9 @@ function checkRestored(directory: string, product: HashicorpKind, { server, posi
   return [
     checkLine('health', report.health === 'ok' && wrong.length === 0, health),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
+    ...(log === undefined
+      ? []
+      : [checkLine('log', report.lastEntry.index === log.last.index, `log up to entry ${report.lastEntry.index}`)]),
     product === 'vault'
       ? checkLine(
           'state',

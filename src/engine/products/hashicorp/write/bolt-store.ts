@@ -1,6 +1,15 @@
-import { type BucketEdit, rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
+import {
+  type BoltPair,
+  type BucketEdit,
+  rewriteBolt,
+  withKey,
+  writeFreshBolt,
+} from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { boltCounter } from '../disk/stable-store.ts';
+import type { ReplicatedEntry } from '../../../model/reading.ts';
+import { LOG_TYPE } from '../disk/raft-log.ts';
+import { encodeMsgpackLog } from './msgpack-bytes.ts';
 
 const LOGS = 'logs';
 const CONF = 'conf';
@@ -36,6 +45,26 @@ export function rewriteBoltStore(from: string | null, into: string, name: string
     [LOGS]: logEdit(edits),
     [CONF]: { edit: (items) => (term === null ? items : withKey(items, CURRENT_TERM, boltCounter(term))) },
   });
+}
+
+/**
+ * Writes the log of a restored server. Commands keep their indexes, because later ones compare against them. Other
+ * entries become empty, so that the configuration of the restored snapshot stays in force.
+ */
+export function writeBoltStore(file: string, currentTerm: Term, entries: Iterable<ReplicatedEntry>): void {
+  function* logs(): Generator<BoltPair> {
+    for (const { index, term, kind, data, extensions = null } of entries) {
+      const content =
+        kind === 'command'
+          ? { type: LOG_TYPE.command, data, extensions }
+          : { type: LOG_TYPE.noop, data: Buffer.alloc(0) };
+      yield [boltCounter(index), encodeMsgpackLog({ index, term, ...content }, 'absent', 0)];
+    }
+  }
+  writeFreshBolt(file, [
+    { name: CONF, items: [[Buffer.from(CURRENT_TERM), boltCounter(currentTerm)]] },
+    { name: LOGS, items: logs() },
+  ]);
 }
 
 function logEdit({ keepTo, coveredTo, append, rewrite }: BoltStoreEdits): BucketEdit {

@@ -37,7 +37,7 @@ export function encodeMsgpackLog(log: NewLog, form: AppendedAtForm, unixMs: numb
     raw('Data'),
     raw(log.data),
     raw('Extensions'),
-    NIL,
+    log.extensions == null ? NIL : raw(log.extensions),
     raw('Index'),
     uint(log.index),
     raw('Term'),

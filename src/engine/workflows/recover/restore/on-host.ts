@@ -1,5 +1,4 @@
 import path from 'node:path';
-import type { RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import { finishInterruptedChange, type HostData, installData } from '../../../hosts/data.ts';
 import { unfinishedJournal } from '../../../hosts/data/change.ts';
@@ -14,7 +13,7 @@ import { scratchDirectory } from '../../../places/unpack-room.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { findServer, type HostServer } from '../../hosts/find-server.ts';
 import { operatorName } from '../plan/operator.ts';
-import { notEmpty, type RestoreReport, restoreSnapshot } from './restore.ts';
+import { notEmpty, type RestoreOrder, type RestoreReport, restoreSnapshot } from './restore.ts';
 
 const CHANGE = 'restore-';
 const LOOK = String.raw`printf '%s\0' "$PWD" "$(stat -L -c '%U %u' -- "$1" 2>/dev/null)"; if [ -e "$1" ] && [ ! -d "$1" ]; then printf 'file\0'; else printf '\0'; fi`;
@@ -24,7 +23,7 @@ const LOOK = String.raw`printf '%s\0' "$PWD" "$(stat -L -c '%U %u' -- "$1" 2>/de
  * this machine, and then installed completely or not at all.
  * @throws {RefusedError} Like `restoreSnapshot`, and `hosts-locked`.
  */
-export async function restoreOnHost(request: Omit<RestoreRequest, 'into'>, into: HostPath): Promise<RestoreReport> {
+export async function restoreOnHost(request: Omit<RestoreOrder, 'into'>, into: HostPath): Promise<RestoreReport> {
   const host = hostOf(into);
   const lock = request.act ? await lockHosts([host], `${operatorName()}, snapshot restore`) : null;
   try {

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Recipe, Regrowth, RestoredMember, RestoreFacts, RestoreRequest } from '../../../disk/restore-recipe.ts';
 import { isWholeCopy } from '../../../disk/snapshots/check-list.ts';
-import { CheckFailedError, RefusedError, UsageError } from '../../../errors.ts';
+import { CheckFailedError, RefusedError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { commandText } from '../../../model/command.ts';
 import type { Finding } from '../../../model/finding.ts';
@@ -9,13 +9,8 @@ import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { kubernetesFindings } from '../../../model/kubernetes.ts';
 import { type ManualStep, retireSteps } from '../../../model/old-members.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { openInsideArchive } from '../../../places/archive.ts';
-import { scratchRoom } from '../../../places/unpack-room.ts';
 import { STORES } from '../../../products/index.ts';
 import { type FileOps, REAL_FILES } from '../../../system/file-ops.ts';
-import { isDirectory } from '../../../system/file-source.ts';
-import { verifySnapshotPath } from '../../snapshot/index.ts';
-import { openPlainSnapshot, type PlainSnapshot } from '../../snapshot/unpack.ts';
 import { DataLock } from '../../../raft/adapters/data-lock.ts';
 import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
 import {
@@ -29,6 +24,8 @@ import {
 } from '../../../system/settle.ts';
 import { listTree } from '../../../system/tree.ts';
 import { followLink } from '../apply/work-area.ts';
+import type { Replay, Replayed, ReplayReport } from '../../replay/plan.ts';
+import { openSnapshot, verifyOne } from '../../snapshot/one-snapshot.ts';
 
 /** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
 const SUFFIX = '.restore';
@@ -173,6 +170,15 @@ export interface RestoreReport extends RestoreFacts {
   /** What to do on every other host of the old cluster before it is started. */
   otherHosts: ManualStep[];
   regrowth: Regrowth;
+  /** Set if a log is applied to the snapshot. `state` is its result, if a server has already applied it. */
+  replay?: ReplayReport & { state: SnapshotFileReport['state'] };
+}
+
+export interface RestoreOrder extends RestoreRequest {
+  /** Set if the caller has verified the file already. */
+  readonly verified?: SnapshotFileReport;
+  /** Takes the place of `file`. */
+  readonly replay?: Replay | undefined;
 }
 
 /** What the operator must not miss about a restore. */
@@ -184,23 +190,40 @@ export function restoreFindings({ kubernetes, alarms }: RestoreReport): Finding[
 export const UNVERIFIED = 'unverified-snapshot';
 
 /**
- * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost, so
- * `recover plan` keeps more if a member's data directory still exists.
- * @param request With `verified`, the caller has verified the file already.
+ * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost,
+ * unless they are replayed.
  * @param target Where to build it, if it is moved to `request.into` afterwards.
  * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `no-restore`, `not-empty`.
  * @throws {UsageError} If a required id or address is missing.
  */
 export async function restoreSnapshot(
-  request: RestoreRequest & { readonly verified?: SnapshotFileReport },
+  request: RestoreOrder,
   ops: FileOps = REAL_FILES,
   target = request.into,
 ): Promise<RestoreReport> {
   if (!request.act) refuseTaken(target, ops);
   else cleanUpInterruptedRestore(target, ops);
-  const snapshot = request.verified ?? (await verifyForRestore(request));
-  using plain = await openSnapshot(request.file, snapshot);
-  const recipe = await findRecipe(snapshot, request, plain.path);
+  const { replay } = request;
+  if (replay === undefined) {
+    const snapshot = request.verified ?? (await verifyForRestore(request));
+    using plain = await openSnapshot(request.file, snapshot);
+    return await restoreFrom({ file: plain.path, snapshot }, request, ops, target);
+  }
+  const snapshot = requireChecksum(replay.base.snapshot, request.overrides);
+  // A wrong id or address is found before the log is applied.
+  const preview = await restoreFrom(replay.base, { ...request, act: false }, ops, target);
+  const report = request.act ? await replay.withResult((result) => restoreFrom(result, request, ops, target)) : preview;
+  const state = report.snapshot === snapshot ? null : report.snapshot.state;
+  return { ...report, snapshot, replay: { ...replay.report, state } };
+}
+
+async function restoreFrom(
+  { file, snapshot, log }: Replayed,
+  request: RestoreRequest,
+  ops: FileOps,
+  target: string,
+): Promise<RestoreReport> {
+  const recipe = await findRecipe(snapshot, { ...request, log: log ?? request.log }, file);
   const report = {
     snapshot,
     into: request.into,
@@ -231,29 +254,6 @@ export async function restoreSnapshot(
   return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
 
-/** Makes the snapshot readable. It unpacks a packed file or the archive that the path leads through, and finds the only snapshot in a directory. */
-async function openSnapshot(
-  file: string,
-  snapshot: SnapshotFileReport,
-): Promise<Pick<PlainSnapshot, 'path'> & Disposable> {
-  const inside = await openInsideArchive(file);
-  try {
-    const given = inside?.path ?? file;
-    const found = isDirectory(given) ? path.join(given, path.relative(file, snapshot.path)) : given;
-    const plain = isDirectory(found) ? null : await openPlainSnapshot(found);
-    return {
-      path: plain?.path ?? found,
-      [Symbol.dispose]() {
-        plain?.[Symbol.dispose]();
-        inside?.[Symbol.dispose]();
-      },
-    };
-  } catch (error) {
-    inside?.[Symbol.dispose]();
-    throw error;
-  }
-}
-
 /** @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`. */
 export async function verifyForRestore({
   file,
@@ -261,25 +261,20 @@ export async function verifyForRestore({
   progress,
   keys,
 }: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys'>): Promise<SnapshotFileReport> {
-  const { reports, findings } = await verifySnapshotPath(file, {
+  const { report } = await verifyOne(file, {
     depth: 'restore',
-    makeRoom: scratchRoom,
     ...(keys && { keys }),
     ...(progress === undefined ? {} : { progress }),
   });
-  const [report] = reports;
-  if (report === undefined || reports.length > 1)
-    throw new UsageError(
-      `${file} holds ${reports.length} snapshots`,
-      `Name one file: ${commandText('snapshot list')} shows them`,
-    );
-  if (report.verdict === 'bad')
-    throw new RefusedError(
-      'bad-snapshot',
-      `${file} is damaged: ` +
-        `${findings.find((finding) => finding.severity === 'error')?.message ?? 'see snapshot verify'}`,
-      `List its faults: ${commandText('snapshot verify', [file])}`,
-    );
+  return requireChecksum(report, overrides, file);
+}
+
+/** @throws {RefusedError} `unverified-snapshot`. */
+export function requireChecksum(
+  report: SnapshotFileReport,
+  overrides: readonly string[],
+  file = report.path,
+): SnapshotFileReport {
   if (report.verdict === 'unverifiable' && !overrides.includes(UNVERIFIED)) {
     const why = report.checks.find((check) => check.ok === null)?.detail ?? 'it carries no checksum';
     throw new RefusedError(

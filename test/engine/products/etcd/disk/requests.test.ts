@@ -6,16 +6,7 @@ import { bytesField, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 const SECRET = 'hunter2-secret';
 
 function decode(data: Buffer): DecodedEntry {
-  return decodeEtcdEntry({
-    type: 'entry',
-    index: 1,
-    term: 1,
-    kind: 'command',
-    file: '',
-    byteOffset: 0,
-    bytes: data.length,
-    data,
-  });
+  return decodeEtcdEntry({ kind: 'command', data });
 }
 
 function shown(entry: DecodedEntry): string {

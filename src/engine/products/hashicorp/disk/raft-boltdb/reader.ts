@@ -21,7 +21,7 @@ import type { LogPosition } from '../../../../raft/core/types.ts';
 const LOGS_BUCKET = 'logs';
 
 /** The log of a raft-boltdb file: bucket `logs`, key u64 big-endian index, value msgpack `raft.Log`. */
-class BoltLog implements LogStore {
+export class BoltLog implements LogStore {
   constructor(
     private readonly root: string,
     readonly newestFile: string,

@@ -134,6 +134,7 @@ export interface KeyValue {
   modRevision: number;
   version: number;
   value: Uint8Array;
+  lease: string;
 }
 
 export interface RangeRequest {
@@ -190,6 +191,7 @@ export interface Compare {
 export interface RequestOp {
   range: RangeRequest | undefined;
   put: PutRequest | undefined;
+  deleteRange: DeleteRangeRequest | undefined;
 }
 
 export interface ResponseOp {
@@ -1436,7 +1438,14 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
 };
 
 function createBaseKeyValue(): KeyValue {
-  return { key: new Uint8Array(0), createRevision: 0, modRevision: 0, version: 0, value: new Uint8Array(0) };
+  return {
+    key: new Uint8Array(0),
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+    value: new Uint8Array(0),
+    lease: "0",
+  };
 }
 
 export const KeyValue: MessageFns<KeyValue> = {
@@ -1455,6 +1464,9 @@ export const KeyValue: MessageFns<KeyValue> = {
     }
     if (message.value.length !== 0) {
       writer.uint32(42).bytes(message.value);
+    }
+    if (message.lease !== "0") {
+      writer.uint32(48).int64(message.lease);
     }
     return writer;
   },
@@ -1510,6 +1522,14 @@ export const KeyValue: MessageFns<KeyValue> = {
             }
 
             message.value = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.lease = reader.int64().toString();
             continue;
           }
         }
@@ -2076,7 +2096,7 @@ export const Compare: MessageFns<Compare> = {
 };
 
 function createBaseRequestOp(): RequestOp {
-  return { range: undefined, put: undefined };
+  return { range: undefined, put: undefined, deleteRange: undefined };
 }
 
 export const RequestOp: MessageFns<RequestOp> = {
@@ -2086,6 +2106,9 @@ export const RequestOp: MessageFns<RequestOp> = {
     }
     if (message.put !== undefined) {
       PutRequest.encode(message.put, writer.uint32(18).fork()).join();
+    }
+    if (message.deleteRange !== undefined) {
+      DeleteRangeRequest.encode(message.deleteRange, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -2117,6 +2140,14 @@ export const RequestOp: MessageFns<RequestOp> = {
             }
 
             message.put = PutRequest.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.deleteRange = DeleteRangeRequest.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -1,0 +1,111 @@
+import { Args, Flags } from '@oclif/core';
+import { UsageError } from '../../engine/errors.ts';
+import type { ReadOptions } from '../../engine/model/reading.ts';
+import type { ReplayOptions } from '../../engine/workflows/replay/plan.ts';
+import { flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
+import { encryptionFlags, keysFrom } from '../flags/encryption.ts';
+
+const repository = flagsIn('REPOSITORY');
+const replay = flagsIn('REPLAY');
+
+export const repoFlag = repository.text('<repository>', 'Backup repository: a directory, or s3://bucket/prefix');
+
+export const repoReadFlags = {
+  repo: repoFlag,
+  identity: repository.text('<file>', 'File with the private age key, if the repository is encrypted'),
+};
+
+export const repoWriteFlags = {
+  repo: repoFlag,
+  recipient: repository.texts(
+    '<age1...>',
+    'Encrypt to this public age key; may be repeated (default: as the last snapshot)',
+  ),
+  scratch: repository.text(
+    '<dir>',
+    'Where a snapshot is verified before it is stored (default: the temporary directory)',
+  ),
+};
+
+export const serverFlags = {
+  binary: replay.text('<file>', 'etcd: program that applies the log (default: ETCD_BINARY, then PATH)'),
+  scratch: replay.text('<dir>', 'Where to keep temporary copies (default: the directory for temporary files)'),
+};
+
+export const targetFlags = {
+  until: Flags.integer({
+    helpGroup: 'REPLAY',
+    helpValue: '<index>',
+    min: 0,
+    exclusive: ['before'],
+    summary: 'Last entry to apply',
+  }),
+  before: replay.text(
+    '<time>',
+    'Apply only the entries that were written before this time, such as 2026-03-14T09:30:00Z',
+  ),
+  'in-doubt': replay.choice(['keep', 'drop'], 'What to do with last entries that are not known to be committed'),
+};
+
+export const replayFlag = Flags.string({
+  helpGroup: 'REPLAY',
+  helpValue: '<place>',
+  multiple: true,
+  summary: 'Apply the logs of these data directories or archives to the snapshot',
+});
+
+export const sourceArg = Args.string({
+  required: true,
+  description: 'Snapshot file, data directory or archive: path or [user@]host:path',
+});
+
+export const sourceFlags = { 'wal-dir': walDirFlag, ...encryptionFlags };
+
+export const selectionFlags = {
+  prefix: textFlag('<prefix>', 'Only the keys that begin with this'),
+  namespace: textFlag('<name>', 'Kubernetes: only this namespace and the objects in it'),
+};
+
+export function readOptions(
+  flags: Values<typeof sourceFlags>,
+  progress: NonNullable<ReadOptions['progress']>,
+): ReadOptions {
+  return { progress, ...keysFrom(flags), ...(flags['wal-dir'] !== undefined && { walDir: flags['wal-dir'] }) };
+}
+
+export function replayOptions(flags: Values<typeof targetFlags & typeof serverFlags>): ReplayOptions {
+  const { until, before, binary, scratch } = flags;
+  return {
+    until,
+    beforeMs: before === undefined ? undefined : parseTime(before),
+    inDoubt: flags['in-doubt'],
+    binary,
+    scratch,
+  };
+}
+
+/** Takes RFC 3339, and times as this tool prints them. The zone is required, because a guess could be hours off. */
+function parseTime(text: string): number {
+  const [, date, time, zone] =
+    /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i.exec(text) ?? [];
+  const ms = Date.parse(`${date}T${time}${zone?.replace(/UTC/i, 'Z')}`);
+  if (!Number.isNaN(ms) && new Date(`${date}T00:00Z`).toISOString().startsWith(date ?? '')) return ms;
+  throw new UsageError(
+    `--before ${text} is not a time with a zone`,
+    'Write 2026-03-14T09:30:00Z or 2026-03-14T10:30:00+01:00',
+  );
+}
+
+export function requireRepo({ repo }: { repo?: string | undefined }): string {
+  if (repo === undefined)
+    throw new UsageError('no repository given', 'Add --repo <directory>, or --repo s3://bucket/prefix');
+  return repo;
+}
+
+/** @throws {UsageError} Unless exactly one of the two is given. */
+export function requireFileOrRepo(hasFile: boolean, { repo }: { repo?: string | undefined }): void {
+  if (hasFile === (repo === undefined)) return;
+  throw hasFile
+    ? new UsageError('a path and --repo cannot be combined', 'Give one of them')
+    : new UsageError('no snapshot given', 'Name a path, or a repository with --repo');
+}

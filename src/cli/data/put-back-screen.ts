@@ -1,0 +1,60 @@
+import { counted } from '../../engine/model/measure-words.ts';
+import type { PutBackAction, UndoAction } from '../../engine/workflows/keys/put-back.ts';
+import { capitals, head, listing, paragraphs, rest, shortList } from '../render/screen.ts';
+import type { Lines, Style } from '../render/style.ts';
+
+const SHOWN_KEYS = 20;
+
+export interface PutBackData {
+  state: 'preview' | 'restored' | 'undone' | 'unchanged';
+  clusterId: string | null;
+  /** Null if nothing was written. */
+  journal: string | null;
+  keys: {
+    key: string;
+    action: PutBackAction | UndoAction;
+    /** Where the value comes from, and the entry and revision that wrote it. Absent in an undo. */
+    source?: string;
+    index?: number | null;
+    revision?: number | null;
+  }[];
+}
+
+/** In the order in which they are shown. */
+const MEANINGS: Readonly<Record<PutBackAction | UndoAction, string>> = {
+  create: 'missing from the cluster',
+  overwrite: 'with another value in the cluster',
+  delete: 'created by the restore',
+  revert: 'overwritten by the restore',
+  changed: 'skipped: written again since the restore',
+  conflict: 'skipped: the cluster has another value (see --overwrite)',
+  leased: 'skipped: bound to a lease or session (see --include)',
+  unproven: 'skipped: the last write is only in the log, and may have failed (see --include)',
+  'deleted-earlier': 'skipped: already deleted before the others (see --include)',
+  'being-deleted': 'skipped: the sources hold no version from before the deletion began',
+  present: 'already in the cluster',
+  undone: 'already as before the restore',
+};
+const CHANGES = ['create', 'overwrite', 'delete', 'revert'];
+
+export function countChanges({ keys }: Pick<PutBackData, 'keys'>): number {
+  return keys.filter(({ action }) => CHANGES.includes(action)).length;
+}
+
+export function* putBackLines(data: PutBackData, style: Style): Lines {
+  const { state, keys, clusterId, journal } = data;
+  const summary = `${countChanges(data)} of ${counted(keys.length, 'key')}${state === 'preview' ? ' would change' : ' changed'}`;
+  yield* head(style, capitals(state), summary, clusterId === null ? '' : `cluster ${clusterId}`);
+  for (const [action, meaning] of Object.entries(MEANINGS)) {
+    const own = keys.filter((each) => each.action === action);
+    if (own.length === 0) continue;
+    yield* paragraphs(style, [[action, `${counted(own.length, 'key')} ${meaning}`]]);
+    if (!style.verbose && (action === 'present' || action === 'undone')) continue;
+    const rows = shortList(style, own, SHOWN_KEYS).map(({ key, source = '', index }) => [
+      `  ${key}`,
+      style.dim(index == null ? source : `${source}, entry ${index}`),
+    ]);
+    yield* [...listing(style, rows), ...rest(style, own.length - SHOWN_KEYS)];
+  }
+  yield* paragraphs(style, [['journal', journal]]);
+}

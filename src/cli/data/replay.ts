@@ -1,0 +1,91 @@
+import { UsageError } from '../../engine/errors.ts';
+import { counted } from '../../engine/model/measure-words.ts';
+import type { Progress } from '../../engine/model/reading.ts';
+import { STORES } from '../../engine/products/index.ts';
+import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
+import type { RestoreReport } from '../../engine/workflows/recover/restore/restore.ts';
+import { describeRange, planReplay, type Replay } from '../../engine/workflows/replay/plan.ts';
+import { openSnapshotSource, openSources } from '../../engine/workflows/replay/sources.ts';
+import type { Values } from '../flags/common.ts';
+import type { Redaction } from '../frame/escape.ts';
+import { decodedFields, describeEntry } from '../render/log.ts';
+import { paragraphs, table } from '../render/screen.ts';
+import type { Lines, Style } from '../render/style.ts';
+import {
+  readOptions,
+  replayOptions,
+  type repoReadFlags,
+  type serverFlags,
+  type sourceFlags,
+  type targetFlags,
+} from './flags.ts';
+
+type ReplayFlagValues = Values<typeof repoReadFlags & typeof serverFlags & typeof sourceFlags & typeof targetFlags> & {
+  replay?: string[] | undefined;
+};
+
+/** Opens the snapshot or the repository and the logs that the flags name. Returns undefined if there is no log. */
+export async function planFromFlags(
+  file: string | undefined,
+  flags: ReplayFlagValues,
+  { progress, overrides }: { progress: Progress; overrides: readonly string[] },
+): Promise<Replay | undefined> {
+  const options = { ...replayOptions(flags), ...readOptions(flags, progress), identity: flags.identity, overrides };
+  if (flags.repo === undefined && flags.replay === undefined) {
+    if ((flags.until ?? flags.before) === undefined) return undefined;
+    throw new UsageError(
+      '--until and --before need a log',
+      'Name a data directory with --replay, or a repository with --repo',
+    );
+  }
+  const { members, snapshots, findings } = await openSources(flags.replay ?? [], options);
+  if (snapshots[0] !== undefined)
+    throw new UsageError(
+      `--replay ${snapshots[0].report.path} is a snapshot, which has no log`,
+      'Name a data directory, or an archive of one',
+    );
+  const backup =
+    flags.repo === undefined
+      ? { snapshot: await openSnapshotSource(file ?? '', options), findings: [] }
+      : await (await import('./repository.ts')).fetchFrom(flags.repo, options);
+  const replay = await planReplay({ ...backup, members }, options);
+  return { ...replay, findings: [...findings, ...backup.findings, ...replay.findings] };
+}
+
+export type EdgeRow = Awaited<ReturnType<typeof readEdgeRows>>[number];
+
+/** The entries on both sides of the point where the replay stops. */
+export async function readEdgeRows(replay: Replay, redaction: Redaction) {
+  const { base, product, report, machine } = replay;
+  const store =
+    STORES.find(({ snapshots }) => snapshots?.formats[base.snapshot.format] !== undefined)?.name ?? product.name;
+  const decode = await decoderFor({ store, software: { name: product.name, version: null }, machine });
+  return replay.readEdge().map((entry) => {
+    const { index, term, appendedAt = null } = entry;
+    const decoded = decode({ ...entry, type: 'entry', file: '', byteOffset: 0, bytes: entry.data.length });
+    return { index, term, isKept: index <= report.to, appendedAt, ...decodedFields(decoded, redaction) };
+  });
+}
+
+export function* replayLines(
+  replay: NonNullable<RestoreReport['replay']>,
+  edge: readonly EdgeRow[],
+  style: Style,
+): Lines {
+  const { entries, sources, inDoubt, dropped, state } = replay;
+  const applier = replay.isAppliedBeforehand ? '' : '; the server applies them when it starts';
+  yield* paragraphs(style, [
+    ['replay', entries === 0 ? 'no entries follow the snapshot' : `${counted(entries, 'entry', 'entries')}${applier}`],
+    ['', sources.map((source) => `${describeRange(source)} from ${source.label}`)],
+    ['in doubt', inDoubt && `${describeRange(inDoubt)}: kept, although no source shows the commit (see --in-doubt)`],
+    ['dropped', dropped && describeRange(dropped)],
+    ['result', state && `${state.keys} keys at revision ${state.revision}, hash ${state.hash}`],
+  ]);
+  if (edge.length === 0) return;
+  yield* table(style, edge, [
+    { header: '', cell: ({ isKept }) => (isKept ? style.good('kept') : style.caution('dropped')) },
+    { header: 'ENTRY', cell: ({ index }) => index },
+    { header: 'TIME', cell: ({ appendedAt }) => appendedAt, when: edge.some(({ appendedAt }) => appendedAt !== null) },
+    { header: 'WHAT', cell: (row) => describeEntry(row, style) },
+  ]);
+}

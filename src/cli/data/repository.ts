@@ -1,0 +1,124 @@
+// What the snapshot commands do and show for a repository.
+import { EXIT } from '../../engine/errors.ts';
+import { command, placeholder } from '../../engine/model/command.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
+import { counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
+import {
+  type Catalog,
+  openRepository,
+  readExistingCatalog,
+  type SnapshotRecord,
+} from '../../engine/workflows/repository/catalog.ts';
+import { fetchBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
+import { type RepositoryVerification, verifyRepository } from '../../engine/workflows/repository/verify.ts';
+import type { Answer } from '../frame/base-command.ts';
+import { findingLines, head, paragraphs, shortTable, table } from '../render/screen.ts';
+import type { Lines, Style } from '../render/style.ts';
+
+/** Every entry in it can be restored. A snapshot without a log is a range of one moment. */
+interface RestorableRange {
+  from: string;
+  to: string;
+  firstIndex: number;
+  lastIndex: number;
+  clusterId: string | null;
+}
+
+export interface RepositoryData {
+  repository: string;
+  /** The newest first. */
+  ranges: RestorableRange[];
+  snapshots: SnapshotRecord[];
+  verified?: Omit<RepositoryVerification, 'findings'>;
+}
+
+export async function fetchFrom(location: string, options: FetchOptions): Promise<FetchedBackup> {
+  return fetchBackup(await openRepository(location), options);
+}
+
+export async function listRepository(repo: string): Promise<Answer<RepositoryData>> {
+  const catalog = await readExistingCatalog(await openRepository(repo));
+  const data = describeCatalog(repo, catalog);
+  const { findings } = catalog;
+  return {
+    data,
+    findings,
+    next: [command('snapshot verify', [], { repo })],
+    screen: (style) => repositoryLines(findings.length === 0 ? 'BACKUPS' : 'DAMAGED', data, findings, style),
+  };
+}
+
+export async function checkRepository(
+  repo: string,
+  options: FetchOptions,
+  maxAgeMs = Infinity,
+): Promise<Answer<RepositoryData>> {
+  const store = await openRepository(repo);
+  const catalog = await readExistingCatalog(store);
+  const ageMs = Date.now() - Math.max(...catalog.backups.map(({ lastMs }) => lastMs));
+  const { findings: damage, ...verified } = await verifyRepository(store, catalog, options);
+  const findings = [...catalog.findings.filter(({ file }) => !damage.some((each) => each.file === file)), ...damage];
+  const verdict = findings.length > 0 ? 'BAD' : verified.undecrypted > 0 ? 'UNVERIFIABLE' : 'VERIFIED';
+  if (ageMs > maxAgeMs)
+    findings.push(
+      finding('snapshot-too-old', 'warn', `the newest state that can be restored is ${showDuration(ageMs)} old`),
+    );
+  const data = { ...describeCatalog(repo, catalog), verified };
+  const identity = options.identity ?? (verified.undecrypted > 0 ? placeholder('file') : undefined);
+  return {
+    data,
+    findings,
+    exits: [
+      ...(ageMs > maxAgeMs ? [EXIT['objective-missed']] : []),
+      ...(verified.undecrypted > 0 ? [EXIT.unverifiable] : []),
+    ],
+    next: verdict === 'BAD' ? [] : [command('snapshot rehearse', [], { repo, identity })],
+    screen: (style) => repositoryLines(verdict, data, findings, style),
+  };
+}
+
+function describeCatalog(repository: string, { backups, findings }: Catalog): RepositoryData {
+  // The snapshots of one history end at the same entry, and the oldest one comes last.
+  const ranges = new Map<string, RestorableRange>();
+  for (const { record, history, lastIndex, lastMs } of backups) {
+    if (findings.some(({ file }) => file === record.object)) continue;
+    const { takenAt: from, index: firstIndex, clusterId } = record;
+    ranges.set(`${history ?? record.object} ${lastIndex}`, {
+      from,
+      to: new Date(lastMs).toISOString(),
+      firstIndex,
+      lastIndex,
+      clusterId,
+    });
+  }
+  return { repository, ranges: [...ranges.values()], snapshots: backups.map(({ record }) => record) };
+}
+
+function* repositoryLines(verdict: string, data: RepositoryData, findings: readonly Finding[], style: Style): Lines {
+  const { repository, ranges, snapshots, verified } = data;
+  yield* head(style, verdict, repository, `${snapshots[0]?.product}  ${counted(snapshots.length, 'snapshot')}`);
+  yield* table(style, ranges, [
+    { header: 'RESTORABLE FROM', cell: ({ from }) => showTime(from, 'up') },
+    { header: 'TO', cell: ({ from, to }) => (from === to ? 'only that moment' : showTime(to, 'up')) },
+    { header: 'ENTRIES', cell: ({ firstIndex, lastIndex }) => [...new Set([firstIndex, lastIndex])].join('-') },
+    { header: 'CLUSTER', cell: ({ clusterId }) => clusterId, drop: 1 },
+  ]);
+  yield '';
+  yield* shortTable(style, snapshots, [
+    { header: 'SNAPSHOT TAKEN', cell: ({ takenAt }) => showTime(takenAt, 'up') },
+    { header: 'ENTRY', cell: ({ index }) => index },
+    { header: 'SIZE', cell: ({ bytes }) => showSize(bytes), align: 'right' },
+    { header: 'OBJECT', cell: ({ object }) => object, drop: 1 },
+  ]);
+  if (verified !== undefined)
+    yield* paragraphs(style, [
+      ['read', `${counted(verified.snapshots, 'snapshot')} and ${counted(verified.segments, 'log segment')}`],
+      [
+        'encrypted',
+        verified.undecrypted === 0
+          ? null
+          : `Only the checksums of ${counted(verified.undecrypted, 'object')} were checked. To check their content, add --identity`,
+      ],
+    ]);
+  yield* findingLines(findings, style);
+}

@@ -1,0 +1,95 @@
+import { Flags } from '@oclif/core';
+import { readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
+import { historyLines, type HistoryRow, keyText, redactObject } from '../../cli/data/key-screens.ts';
+import { countFlag, givenFlags } from '../../cli/flags/common.ts';
+import { jsonValue } from '../../cli/flags/kv.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { findingLines, head } from '../../cli/render/screen.ts';
+import { UsageError } from '../../engine/errors.ts';
+import { command, placeholder } from '../../engine/model/command.ts';
+import { counted } from '../../engine/model/measure-words.ts';
+import { readHistory } from '../../engine/workflows/keys/history.ts';
+import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import { boundTimes, readMarks } from '../../engine/workflows/replay/times.ts';
+
+interface HistoryData {
+  product: string;
+  changes: Iterable<HistoryRow>;
+}
+
+export default class InspectHistory extends BaseCommand<HistoryData> {
+  static override summary = 'Show what happened to a key or a prefix';
+  static override description = `Combines any number of snapshots and data directories of one etcd, Consul or embedded
+cluster. Each change is shown with its entry, its time or the bounds on it, its user, and its source.
+
+A log also holds requests that failed. They are marked as having no effect, or as possibly failed if the sources do not
+show what came of them. Values are hidden unless you add --redact none.`;
+  static override examples = [
+    '<%= config.bin %> inspect history /var/lib/etcd --prefix /config/',
+    '<%= config.bin %> inspect history night.db n1.tgz n2.tgz --namespace team-3 --tail 50',
+  ];
+  static override strict = false;
+  static override args = { source: sourceArg };
+  static override flags = {
+    ...selectionFlags,
+    key: Flags.string({ helpValue: '<key>', exclusive: ['prefix'], summary: 'Only this key' }),
+    tail: countFlag(1, 'Show only the last n changes'),
+    ...sourceFlags,
+  };
+
+  protected async execute(): Promise<Answer<HistoryData>> {
+    const { argv, flags } = await this.parse(InspectHistory);
+    const { redact } = this.globals;
+    if ((flags.prefix ?? flags.key ?? flags.namespace) === undefined)
+      throw new UsageError('no keys are selected', 'Add --prefix, --key or --namespace');
+    const sources = await openKeySources(argv as string[], readOptions(flags, this.progress));
+    const history = await readHistory(sources, selectKeys(flags, sources));
+    const shown = history.changes.slice(-(flags.tail ?? Infinity));
+    const marks = readMarks(sources.stream, sources.snapshots, sources.replayRules, 0);
+    const times = boundTimes(
+      marks,
+      shown.map(({ position }) => position),
+    );
+    function* rows(): Generator<HistoryRow> {
+      for (const { key, index, position, revision, content, user, outcome, source, end } of shown) {
+        const value = content?.value?.read();
+        const { after = null, before = null } = times.get(position) ?? {};
+        yield {
+          index,
+          revision,
+          time: { after: index === null ? null : after, before },
+          op: content !== null ? 'put' : end === undefined ? 'delete' : 'delete-range',
+          key: keyText(key, redact),
+          bytes: value?.length ?? null,
+          lease: content?.lease ?? null,
+          user,
+          outcome,
+          source,
+          object: redactObject((value && sources.rules.objects?.describe(key, value)) ?? null, redact),
+          ...(value && redact === 'none' && jsonValue(value)),
+        };
+      }
+    }
+    const findings = [...sources.findings, ...history.findings];
+    const given = givenFlags({ ...selectionFlags, ...sourceFlags }, { ...flags, prefix: flags.prefix ?? flags.key });
+    const hasDeletes = shown.some(({ content, outcome }) => content === null && outcome !== 'no-effect');
+    return {
+      data: { product: sources.product.name, changes: { [Symbol.iterator]: rows } },
+      findings,
+      rows,
+      next: hasDeletes
+        ? [command('kv restore', [], { ...given, source: argv as string[], endpoint: placeholder('host:port') })]
+        : [],
+      *screen(style) {
+        yield* head(style, 'HISTORY', counted(history.changes.length, 'change'), sources.product.name);
+        if (shown.length > 0)
+          yield* historyLines(
+            rows(),
+            shown.some(({ user }) => user !== null),
+            style,
+          );
+        yield* findingLines(findings, style);
+      },
+    };
+  }
+}

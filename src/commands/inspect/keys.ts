@@ -1,0 +1,94 @@
+import { Flags } from '@oclif/core';
+import { readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
+import { type KeysData, keysLines, keyText, redactObject } from '../../cli/data/key-screens.ts';
+import { countFlag } from '../../cli/flags/common.ts';
+import { jsonValue } from '../../cli/flags/kv.ts';
+import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { escapeBytes } from '../../cli/frame/escape.ts';
+import { findingLines } from '../../cli/render/screen.ts';
+import { CheckFailedError } from '../../engine/errors.ts';
+import { command } from '../../engine/model/command.ts';
+import { decodeValue } from '../../engine/workflows/inspect/decoders.ts';
+import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import { listKeys } from '../../engine/workflows/keys/listing.ts';
+import type { KeyGroup } from '../../engine/workflows/keys/usage.ts';
+
+export default class InspectKeys extends BaseCommand<KeysData> {
+  static override summary = 'List the keys in a snapshot or data directory';
+  static override description = `Works for etcd, Consul and the embedded engine, without a server. After the keys, it
+shows what fills the database, with live data apart from history. Kubernetes objects are grouped by resource and by
+namespace.
+
+Values are hidden unless you add --redact none. --value prints the exact bytes of one value into a pipe or a file, and
+exits 3 if the key does not exist.`;
+  static override examples = [
+    '<%= config.bin %> inspect keys backup.db --prefix /config/',
+    '<%= config.bin %> inspect keys /var/lib/etcd --limit 0',
+    "<%= config.bin %> inspect keys backup.db --value /registry/secrets/shop/db --decode 'auger decode'",
+  ];
+  static override args = { source: sourceArg };
+  static override flags = {
+    ...selectionFlags,
+    limit: Flags.integer({
+      min: 0,
+      default: 1000,
+      helpValue: '<n>',
+      summary: 'Number of keys to list; the totals count all',
+    }),
+    depth: countFlag(1, 'Group by this many parts of a key after the prefix (default 1)'),
+    value: Flags.string({
+      helpValue: '<key>',
+      exclusive: ['prefix', 'namespace'],
+      summary: 'Print the value of this key',
+    }),
+    decode: Flags.string({
+      helpValue: '<command>',
+      dependsOn: ['value'],
+      summary: 'Pass the value through this program',
+    }),
+    ...sourceFlags,
+  };
+
+  protected async execute(): Promise<Answer<KeysData>> {
+    const { args, flags } = await this.parse(InspectKeys);
+    const { redact } = this.globals;
+    const isOneValue = flags.value !== undefined;
+    const sources = await openKeySources([args.source], { ...readOptions(flags, this.progress), skipsContent: true });
+    const listing = await listKeys(sources, selectKeys({ ...flags, key: flags.value }, sources), {
+      limit: isOneValue ? 1 : flags.limit,
+      depth: flags.depth,
+      withValues: isOneValue || redact === 'none',
+    });
+    const { decode } = flags;
+    const keys = listing.keys.map((row) =>
+      decode && row.value ? { ...row, value: decodeValue(decode, row.value) } : row,
+    );
+    const { total, prefixes, resources, namespaces } = listing.usage;
+    const named = (group: KeyGroup): KeyGroup => ({ ...group, name: keyText(group.name, redact) });
+    const data: KeysData = {
+      product: sources.product.name,
+      index: listing.index,
+      total,
+      keys: keys.map(({ key, value, object, ...row }) => ({
+        key: keyText(key, redact),
+        ...row,
+        object: redactObject(object, redact),
+        ...(value && jsonValue(value)),
+      })),
+      prefixes: prefixes.map(named),
+      resources,
+      namespaces: namespaces.map(named),
+    };
+    const findings = [...sources.findings, ...listing.findings];
+    const answer = { data, findings, rows: () => data.keys };
+    if (!isOneValue)
+      return { ...answer, screen: (style) => [...keysLines(data, style), ...findingLines(findings, style)] };
+    const bytes = keys[0]?.value;
+    if (bytes === undefined)
+      throw new CheckFailedError(`${args.source} has no key ${flags.value}`, 'It may have been deleted', {
+        next: [command('inspect history', [args.source], { key: flags.value })],
+      });
+    const lines = decode === undefined ? [escapeBytes(bytes)] : bytes.toString('utf8').trimEnd().split('\n');
+    return { ...answer, bytes, screen: (style) => [...lines, ...findingLines(findings, style)] };
+  }
+}

@@ -1,0 +1,153 @@
+import { Flags, type Interfaces } from '@oclif/core';
+import { liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
+import { readOptions, selectionFlags, serverFlags, sourceFlags } from '../../cli/data/flags.ts';
+import { keyText } from '../../cli/data/key-screens.ts';
+import { countChanges, type PutBackData, putBackLines } from '../../cli/data/put-back-screen.ts';
+import { countFlag, givenFlags, REPEATABLE, textFlag } from '../../cli/flags/common.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { findingLines } from '../../cli/render/screen.ts';
+import { InspectorError, PartialError, UsageError } from '../../engine/errors.ts';
+import { command, type Command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import type { Finding } from '../../engine/model/finding.ts';
+import { findCandidates } from '../../engine/workflows/keys/candidates.ts';
+import { PutBackJournal } from '../../engine/workflows/keys/journal.ts';
+import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import {
+  checkTarget,
+  openTarget,
+  planPutBack,
+  putBack,
+  type Target,
+  undoPutBack,
+} from '../../engine/workflows/keys/put-back.ts';
+
+type RestoreFlags = Interfaces.InferredFlags<typeof KvRestore.flags>;
+
+export default class KvRestore extends ChangeCommand<PutBackData> {
+  static override summary = 'Put deleted keys back into a running cluster';
+  static override description = `Finds the last value of each key in snapshots and data directories, and creates the keys
+that the cluster lacks. Works for etcd, Consul and the embedded engine. Without --execute, it only previews the change.
+
+Keys that exist with another value, and keys with a lease, are listed and skipped. A key that somebody writes at the
+same time is never overwritten. Kubernetes objects come back as they were before their deletion began, owners first.
+
+Every write is recorded in a journal, which --undo takes back. Exits 3 if the sources hold none of the selected keys.`;
+  static override examples = [
+    '<%= config.bin %> kv restore --prefix /config/ --source now.db --endpoint 10.0.0.11:2379',
+    '<%= config.bin %> kv restore --namespace team-3 --source night.db cp-1:/var/lib/etcd --host cp-1 --execute',
+    '<%= config.bin %> kv restore --undo kv-restore-20260314T093000.ndjson --endpoint 10.0.0.11:2379 --execute',
+  ];
+  static override flags = {
+    ...selectionFlags,
+    source: Flags.string({
+      multiple: true,
+      helpValue: '<place>',
+      summary: 'Snapshots, data directories or archives of the cluster',
+    }),
+    until: countFlag(
+      1,
+      'Put back the keys that existed after this entry, with the values that they had then',
+      '<index>',
+    ),
+    overwrite: Flags.boolean({ summary: 'Also replace keys that exist with another value; needs --confirm' }),
+    include: Flags.string({
+      ...REPEATABLE,
+      options: ['deleted-earlier', 'unproven', 'leased'],
+      summary: 'Do not skip keys of this kind; may be repeated',
+    }),
+    journal: textFlag('<file>', 'Where to record the writes (default: ./kv-restore-<time>.ndjson)'),
+    undo: Flags.string({
+      helpValue: '<file>',
+      exclusive: ['source', 'prefix', 'namespace', 'until', 'journal'],
+      summary: 'Take back the writes in this journal',
+    }),
+    ...serverFlags,
+    ...sourceFlags,
+    ...changeFlags,
+    ...liveFlags,
+  };
+
+  protected async execute(): Promise<Answer<PutBackData>> {
+    const { flags } = await this.parse(KvRestore);
+    this.checkOverrides([]);
+    if (flags.undo === undefined && (flags.source === undefined || (flags.prefix ?? flags.namespace) === undefined))
+      throw new UsageError(
+        'the keys and their source are required',
+        'Add --prefix or --namespace, and --source <snapshot or data directory>',
+      );
+    return withCluster(flags, async (opened) => {
+      const target = await openTarget(opened.cluster, this.progress);
+      const given = givenFlags(KvRestore.flags, { ...flags, execute: false, confirm: undefined });
+      const preview = command('kv restore', [], given);
+      return flags.undo === undefined
+        ? this.restore(flags, opened, target, preview)
+        : this.undo(flags.undo, flags, target, preview);
+    });
+  }
+
+  private async restore(
+    flags: RestoreFlags,
+    opened: OpenedCluster,
+    target: Target,
+    preview: ToolCommand<'kv restore'>,
+  ) {
+    const sources = await openKeySources(flags.source ?? [], readOptions(flags, this.progress));
+    const warnings = [...sources.findings, ...checkTarget(sources, target)];
+    const found = await findCandidates(sources, selectKeys(flags, sources), flags);
+    const plan = await planPutBack(sources, found.candidates, target, {
+      overwrite: flags.overwrite,
+      include: flags.include ?? [],
+    });
+    const findings = [...warnings, ...found.findings, ...plan.findings];
+    const report = (state: PutBackData['state'], journal: string | null = null): PutBackData => ({
+      state,
+      clusterId: target.clusterId,
+      journal,
+      keys: plan.keys.map(({ action, candidate: { change } }) => {
+        const { key, source, index, revision } = change;
+        return { key: keyText(key, this.globals.redact), action, source, index, revision };
+      }),
+    });
+    const clusterId = target.clusterId ?? target.product;
+    const again = withFlags(preview, executeFlags(clusterId, flags.overwrite));
+    const planned = answer(report('preview'), findings, [again]);
+    if (countChanges(planned.data) === 0) return answer(report('unchanged'), findings, []);
+    this.clearProgress();
+    const severe = flags.overwrite ? 'keys that exist are overwritten' : null;
+    const request = { ...flags, clusterId, isLab: opened.isLab, severe, preview: planned.screen };
+    if ((await consentTo(request)) === 'preview') return planned;
+
+    const file = flags.journal ?? `kv-restore-${new Date().toISOString().replaceAll(/[-:.]/g, '')}.ndjson`;
+    const journal = new PutBackJournal(file, target);
+    const resume = withFlags(again, { journal: file });
+    this.changing(resume);
+    await putBack(plan.keys, target, journal).catch((error: unknown) => {
+      if (journal.isEmpty || !(error instanceof InspectorError)) throw error;
+      throw new PartialError(`not all keys were put back: ${error.message}`, error.hint, {
+        cause: error,
+        next: [resume],
+      });
+    });
+    return answer(report('restored', file), findings, [
+      command('kv restore', [], { undo: file, ...opened.connection }),
+    ]);
+  }
+
+  private async undo(file: string, { execute }: RestoreFlags, target: Target, preview: ToolCommand<'kv restore'>) {
+    const again = withFlags(preview, { execute: true });
+    if (execute) this.changing(again);
+    const results = await undoPutBack(new PutBackJournal(file, target), target, execute);
+    const keys = results.map(({ key, action }) => ({ key: keyText(key, this.globals.redact), action }));
+    const state = countChanges({ keys }) === 0 ? 'unchanged' : execute ? 'undone' : 'preview';
+    return answer({ state, clusterId: target.clusterId, journal: file, keys }, [], state === 'preview' ? [again] : []);
+  }
+}
+
+function answer(data: PutBackData, findings: readonly Finding[], next: readonly Command[]) {
+  const screen: Answer<PutBackData>['screen'] = (style) => [
+    ...putBackLines(data, style),
+    ...findingLines(findings, style),
+  ];
+  return { data, findings, next, screen };
+}

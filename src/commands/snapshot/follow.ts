@@ -1,0 +1,108 @@
+import { Args, Flags } from '@oclif/core';
+import { liveFlags, openCluster } from '../../cli/cluster/live-command.ts';
+import { repoWriteFlags, requireRepo } from '../../cli/data/flags.ts';
+import { durationFlag, textFlag } from '../../cli/flags/common.ts';
+import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
+import { UsageError } from '../../engine/errors.ts';
+import { showSize, showTime } from '../../engine/model/measure-words.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { openRepository } from '../../engine/workflows/repository/catalog.ts';
+import { Follower, type FollowEvent } from '../../engine/workflows/repository/follow.ts';
+import type { HistoryStart } from '../../engine/workflows/repository/shipper.ts';
+
+const SHORTEST_INTERVAL_MS = 50;
+
+const REASONS: Readonly<Record<HistoryStart, string>> = {
+  first: 'there was no log to continue',
+  gap: 'entries are missing from the member or from the repository',
+  restored: 'the cluster no longer continues the stored log',
+  'upgraded-or-recovered': 'the cluster was upgraded or recovered',
+  'new-keys': 'the encryption keys have changed',
+};
+
+export default class SnapshotFollow extends StreamCommand<null> {
+  static override summary = "Ship a member's log to a backup repository continuously";
+  static override description = `Runs on the host of a member until it is stopped, and only reads its data directory. It
+begins with a snapshot, and then stores the committed entries. After a restart it continues where the repository ends,
+also on another member. It takes a new snapshot at a gap, and after the cluster was restored.
+
+Name the endpoints of all members, so that it notices when its own falls behind. One shipper writes to a repository at
+a time. Run one on each member with --standby, and another takes over when a host is lost.
+
+With --json, or when the output is a pipe, it prints one line of JSON for each event. --verbose adds each upload.`;
+  static override examples = [
+    '<%= config.bin %> snapshot follow /var/lib/etcd --repo /backups/etcd --endpoint 127.0.0.1:2379',
+    '<%= config.bin %> snapshot follow /var/lib/etcd --repo s3://backups/etcd --recipient age1... --standby --profile production',
+  ];
+  static override args = {
+    dir: Args.string({ required: true, description: 'Data directory of a member on this machine' }),
+  };
+  static override flags = {
+    'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
+    interval: durationFlag({ summary: 'Time between two uploads (default 1s)' }),
+    standby: Flags.boolean({ summary: 'Wait while another shipper is running, and take over when it fails' }),
+    metrics: textFlag('<host:port>', 'Serve Prometheus metrics at this address'),
+    ...repoWriteFlags,
+    ...liveFlags,
+  };
+
+  protected async execute(): Promise<Answer<null>> {
+    const { args, flags } = await this.parse(SnapshotFollow);
+    const overrides = [...this.checkOverrides(OVERRIDES['snapshot follow'])];
+    const { interval: intervalMs, standby: isStandby, recipient: recipients, scratch, metrics } = flags;
+    if ((intervalMs ?? Infinity) < SHORTEST_INTERVAL_MS)
+      throw new UsageError('--interval is too short', `Give at least ${SHORTEST_INTERVAL_MS}ms`);
+    const store = await openRepository(requireRepo(flags));
+    const options = {
+      directory: args.dir,
+      walDir: flags['wal-dir'],
+      intervalMs,
+      isStandby,
+      recipients,
+      scratch,
+      overrides,
+    };
+    const { stopped, globals } = this;
+    this.stopAtTimeout();
+
+    async function* events(): AsyncGenerator<FollowEvent & { time: string }> {
+      const opened = await openCluster(flags, { looks: true });
+      const status = await opened.openStatusReader();
+      let stopMetrics: (() => void) | undefined;
+      try {
+        const follower = await Follower.open(store, { ...opened, ask: status.ask }, options);
+        if (metrics !== undefined)
+          stopMetrics = await (
+            await import('../../engine/workflows/repository/metrics.ts')
+          ).serveMetrics(metrics, follower, store.location);
+        for await (const event of follower.run(stopped))
+          if (globals.verbose || event.event !== 'shipped') yield { time: new Date().toISOString(), ...event };
+      } finally {
+        stopMetrics?.();
+        status.close();
+        await opened.close();
+      }
+    }
+    async function* frames(): AsyncGenerator<string[]> {
+      for await (const event of events()) yield [`${showTime(event.time)}  ${describeEvent(event)}`];
+    }
+    return { data: null, screen: () => [], live: { mode: 'append', rows: events, frames } };
+  }
+}
+
+function describeEvent(event: FollowEvent): string {
+  switch (event.event) {
+    case 'snapshot':
+      return `Stored a snapshot at entry ${event.index}, because ${REASONS[event.reason]}. Shipping the log after it.`;
+    case 'resumed':
+      return `Continuing the log after entry ${event.index}.`;
+    case 'shipped':
+      return `Shipped entries ${event.from}-${event.index}, ${showSize(event.bytes)}.`;
+    case 'caught-up':
+      return `The backup is up to date, at entry ${event.index}.`;
+    case 'standby':
+      return `Waiting, because ${event.message}.`;
+    case 'problem':
+      return `WARNING  ${event.message}. ${event.hint}.`;
+  }
+}

@@ -1,0 +1,81 @@
+import { repoFlag, requireRepo } from '../../cli/data/flags.ts';
+import { countFlag, durationFlag } from '../../cli/flags/common.ts';
+import type { Answer } from '../../cli/frame/base-command.ts';
+import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
+import { capitals, findingLines, head, table } from '../../cli/render/screen.ts';
+import { UsageError } from '../../engine/errors.ts';
+import { command } from '../../engine/model/command.ts';
+import { counted, showSize, showTime } from '../../engine/model/measure-words.ts';
+import { openRepository } from '../../engine/workflows/repository/catalog.ts';
+import { type KeepReason, prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
+
+type PruneData = Omit<PruneReport, 'findings'> & { state: 'preview' | 'done'; repository: string };
+
+const REASONS: Readonly<Record<KeepReason, string>> = {
+  count: 'keep (--keep)',
+  age: 'keep (--keep-within)',
+  'newest-restore': 'keep: the newest restore needs it',
+  shipper: 'keep: the running shipper continues it',
+  damaged: 'keep: damaged, and not counted',
+};
+
+export default class SnapshotPrune extends ChangeCommand<PruneData> {
+  static override summary = 'Remove old backups from a repository';
+  static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that only
+they need. It never removes what the newest good restore needs, and counts a snapshot only after it has checked its
+checksum. It needs no private key, and can run beside snapshot follow.
+
+Without --execute, this command only previews the change.`;
+  static override examples = [
+    '<%= config.bin %> snapshot prune --repo /backups/etcd --keep 3 --keep-within 7d --execute',
+  ];
+  static override flags = {
+    repo: repoFlag,
+    keep: countFlag(1, 'Keep this many of the newest intact snapshots'),
+    'keep-within': durationFlag({ summary: 'Keep what is needed to restore any moment of this period, such as 7d' }),
+    execute: changeFlags.execute,
+  };
+
+  protected async execute(): Promise<Answer<PruneData>> {
+    const { flags } = await this.parse(SnapshotPrune);
+    const { keep, 'keep-within': keepWithinMs, execute: act } = flags;
+    const repo = requireRepo(flags);
+    if ((keep ?? keepWithinMs) === undefined)
+      throw new UsageError('you did not say what to keep', 'Add --keep <n> or --keep-within <duration>');
+    const period =
+      keepWithinMs === undefined
+        ? undefined
+        : keepWithinMs % 3_600_000 === 0
+          ? `${keepWithinMs / 3_600_000}h`
+          : `${keepWithinMs / 1000}s`;
+    const again = command('snapshot prune', [], { repo, keep, 'keep-within': period, execute: true });
+    if (act) this.changing(again);
+    const { findings, ...report } = await prune(await openRepository(repo), {
+      keep,
+      keepWithinMs,
+      act,
+      progress: this.progress,
+    });
+    const { objects, bytes } = report.removed;
+    const state = act ? 'done' : 'preview';
+    return {
+      data: { state, repository: repo, ...report },
+      findings,
+      next: act || objects === 0 ? [] : [again],
+      screen: (style) => [
+        ...head(
+          style,
+          capitals(state),
+          `${counted(objects, 'object')} ${act ? 'removed' : 'to remove'}, ${showSize(bytes)}`,
+          repo,
+        ),
+        ...table(style, report.snapshots, [
+          { header: 'SNAPSHOT TAKEN', cell: ({ takenAt }) => showTime(takenAt, 'up') },
+          { header: 'ENTRY', cell: ({ index }) => index },
+          { header: '', cell: ({ keptFor }) => (keptFor === null ? style.caution('remove') : REASONS[keptFor]) },
+        ]),
+        ...findingLines(findings, style),
+      ],
+    };
+  }
+}

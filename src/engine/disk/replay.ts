@@ -1,0 +1,59 @@
+import type { Finding } from '../model/finding.ts';
+import type { ReadOptions, ReplicatedEntry } from '../model/reading.ts';
+import type { SnapshotFileReport } from '../model/snapshot-file.ts';
+import type { LogIndex, LogPosition } from '../raft/core/types.ts';
+import type { Sameness } from './snapshots/origin.ts';
+
+/** The entries that directly follow a snapshot, without a gap. */
+export interface ReplayedLog {
+  readonly last: LogPosition;
+  /** Reads them again on each call. */
+  entries(): Iterable<ReplicatedEntry>;
+}
+
+export interface ReplayJob {
+  /** The unpacked snapshot. Null stands for the empty state of a new cluster. */
+  readonly base: { readonly file: string; readonly report: SnapshotFileReport } | null;
+  readonly log: ReplayedLog;
+  /** An empty directory, which the caller removes. */
+  readonly scratch: string;
+  /** The value of `--binary`. */
+  readonly binary: string | undefined;
+  /** Keeps the old versions of keys, where that cannot change the outcome of an entry. */
+  readonly keepsHistory?: boolean;
+}
+
+/** The log of a running member. */
+export interface LogTail {
+  /** Whether the store has no checksums, so that a read that overlaps a write can go unnoticed. */
+  readonly isUnchecked: boolean;
+  /** Yields the entries from `from` on, committed or not, and ends at the first one that cannot be read. */
+  entries(from: LogIndex): Iterable<ReplicatedEntry>;
+  /** The last applied entry according to the files, for a server that does not report its term. */
+  readApplied?(): LogPosition | null;
+}
+
+/** How a product's log is applied to a snapshot, and how it is followed. */
+export interface ReplayRules {
+  /** Whether one call of a client can be several entries. */
+  readonly splitsCalls: boolean;
+  /** When an entry was written, in milliseconds, if it shows that. */
+  readTime(entry: ReplicatedEntry): number | null;
+  /** Whether a backup needs a new snapshot after this entry, because a replay cannot be relied on to cross it. */
+  needsSnapshot(entry: ReplicatedEntry): boolean;
+  /** Compares the content of a snapshot with the entries that led to it. Null if the product offers no way to. */
+  readonly compareWithLog: ((file: string, entries: Iterable<ReplicatedEntry>) => Sameness) | null;
+  /** Returns warnings about the job. @throws {RefusedError} If it cannot be done. */
+  review(job: Omit<ReplayJob, 'scratch'>, overrides: readonly string[]): Promise<Finding[]>;
+  /**
+   * Lets a scratch server apply the log, and returns the path of a snapshot of the result. If this is null, the entries
+   * become the log of the restored member, whose server applies them when it starts.
+   */
+  readonly apply: ((job: ReplayJob) => Promise<string>) | null;
+  openTail(directory: string, options: ReadOptions): LogTail;
+}
+
+/** The leader's clock, for the stores that record it. */
+export function readAppendTime({ appendedAt }: ReplicatedEntry): number | null {
+  return appendedAt === undefined ? null : Date.parse(appendedAt);
+}

@@ -1,0 +1,59 @@
+import type { Section } from './section.ts';
+
+export const REPLAYING = {
+  title: 'Replaying a log, and putting keys back',
+  rules: {
+    'other-history': {
+      cause: 'The sources belong to different clusters, or to one cluster before and after a restore.',
+      remedy: 'Leave out the source that the message names, or use a snapshot from after the restore.',
+    },
+    'log-gap': {
+      cause: 'An entry between the snapshot and the target is missing or damaged in every source.',
+      remedy: 'Add the data of another member, use a later snapshot, or stop before the gap with `--until`.',
+    },
+    'snapshot-too-late': {
+      cause: 'The snapshot already holds entries after the target.',
+      remedy: 'Use an earlier snapshot.',
+    },
+    'no-times': {
+      cause: 'Nothing in the sources shows which entries were written before the time in `--before`.',
+      remedy: 'Find the entry with `inspect history`, and give the one before it with `--until`.',
+    },
+    'no-server': {
+      cause: "etcd's log is applied by an etcd of the minor version that wrote it, and none was found.",
+      remedy: 'Name one with `--binary` or `ETCD_BINARY`.',
+    },
+    'version-changed': {
+      cause: 'The cluster was upgraded to another minor version between the snapshot and the target.',
+      remedy: 'Use a snapshot from after the upgrade, or stop before it with `--until`.',
+    },
+    'forced-recovery': {
+      cause: 'The log crosses a forced recovery. If that raised the revision, later transactions would replay wrongly.',
+      remedy: 'Use a snapshot from after the recovery, or stop before it with `--until`.',
+      overrideNote: 'if the revision was not raised',
+    },
+  },
+} as const satisfies Section;
+
+export const REPOSITORY = {
+  title: 'The backup repository',
+  rules: {
+    'other-cluster': {
+      cause: 'The repository, or the journal of `kv restore`, belongs to another cluster.',
+      remedy: 'Check the endpoint. Give each cluster a repository of its own.',
+      overrideNote: 'if this cluster has replaced the old one',
+    },
+    'shipper-running': {
+      cause: 'Another `snapshot follow` is writing to the repository.',
+      remedy: 'Stop it, or add `--standby` to take over when it fails.',
+    },
+    'wrong-key': {
+      cause: 'The backup is encrypted, and no identity that opens it was given.',
+      remedy: 'Name the file with the private key in `--identity`.',
+    },
+    'no-good-backup': {
+      cause: 'No snapshot in the repository is intact, so `snapshot prune` deletes nothing.',
+      remedy: 'Take a new one with `snapshot save --repo`.',
+    },
+  },
+} as const satisfies Section;

@@ -1,0 +1,183 @@
+import os from 'node:os';
+import type { Key, KeyRules, StoredObject } from '../../disk/keys.ts';
+import { RefusedError } from '../../errors.ts';
+import { withScratch } from '../../live/servers/child-server.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import type { LogIndex } from '../../raft/core/types.ts';
+import type { ReplayOptions } from '../replay/plan.ts';
+import { beginsEmpty, type History, readHistory } from './history.ts';
+import type { KeySources, Selection } from './key-sources.ts';
+import type { KeyChange } from './ledger.ts';
+
+/** The version of a key that would be put back. Moments count the entries and revisions that changed selected keys. */
+export interface Candidate {
+  readonly change: KeyChange;
+  readonly object: StoredObject | null;
+  /** When the key was created, as far as the sources show. */
+  readonly createdAt: number;
+  /** When its deletion began, and when it was gone. Null if the sources do not show that. */
+  doomedAt: number | null;
+  deletedAt: number | null;
+}
+
+export type CandidateOptions = Pick<ReplayOptions, 'until' | 'binary' | 'scratch'>;
+
+/**
+ * Finds the last version of each selected key, or with `until` the keys that existed at that entry. If a value is only in
+ * the log, the product's server is asked to apply the log, because only that shows which requests succeeded.
+ */
+export async function findCandidates(sources: KeySources, selection: Selection, options: CandidateOptions) {
+  const { until } = options;
+  refuseUnknownEntry(sources, until);
+  let history = await readHistory(sources, selection);
+  const isDoubtful = history.changes.some(
+    ({ outcome, position }) => (outcome === 'applied' || outcome === 'unproven') && position <= (until ?? Infinity),
+  );
+  const findings: Finding[] = [];
+  try {
+    if (isDoubtful) history = (await readReplayedHistory(sources, selection, options)) ?? history;
+  } catch (error) {
+    if (!(error instanceof RefusedError) || error.rule === 'other-history') throw error;
+    const message = `values from the log could not be confirmed by a server: ${error.reason}`;
+    findings.push(finding('not-replayed', 'warn', message, { fix: error.hint }));
+  }
+  const candidates = chooseVersions(history, sources.rules, until);
+  if (candidates.length === 0) {
+    const fix = 'Check the prefix with inspect keys, or add a snapshot from before the delete';
+    findings.push(finding('no-keys', 'error', 'the sources hold no value of any selected key', { fix }));
+  }
+  return { candidates, findings: [...history.findings, ...findings] };
+}
+
+function refuseUnknownEntry({ stream, states }: KeySources, until: LogIndex | undefined): void {
+  if (until === undefined || (stream.pieceAt(until) ?? stream.pieceAt(until + 1)) !== undefined) return;
+  if (states.some(({ index }) => index === until)) return;
+  throw new RefusedError(
+    'log-gap',
+    `no source shows the keys at entry ${until}`,
+    'Add the data directory of a member with --source, or leave out --until',
+  );
+}
+
+/** Returns null if no snapshot or empty cluster leads to the entries. */
+async function readReplayedHistory(sources: KeySources, selection: Selection, options: CandidateOptions) {
+  const { stream, replayRules, rules } = sources;
+  const { apply } = replayRules;
+  const index = options.until ?? stream.pieces.at(-1)?.last ?? 0;
+  const reachable = sources.snapshots
+    .filter(({ report }) => (report.index ?? 0) < index && stream.reachFrom(report.index ?? 0) >= index)
+    .sort((a, b) => (a.report.index ?? 0) - (b.report.index ?? 0));
+  const base = beginsEmpty(sources) && stream.reachFrom(0) >= index ? null : reachable[0];
+  if (apply === null || base === undefined) return null;
+  const entries = () => stream.entries({ from: (base?.report.index ?? 0) + 1, to: index });
+  const job = {
+    base,
+    log: { last: { index, term: stream.pieceAt(index)?.term ?? 0 }, entries },
+    binary: options.binary,
+  };
+  await replayRules.review(job, []);
+  return withScratch(options.scratch ?? os.tmpdir(), 'replay', async (scratch) => {
+    const file = await apply({ ...job, scratch, keepsHistory: true });
+    const replayed = { ...rules.openSnapshot(file, index, {}), label: 'replayed log', isOptional: false };
+    // The replayed state holds every version, so it places them better than a compacted one does.
+    const states = [...sources.states.filter((state) => state.index <= (base?.report.index ?? 0)), replayed];
+    const later = sources.states.filter((state) => state.index >= index);
+    return readHistory({ ...sources, states: [...states, ...later] }, selection);
+  });
+}
+
+function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex | undefined): Candidate[] {
+  const candidates = new Map<Key, Candidate>();
+  let moment = 0;
+  for (const [at, change] of changes.entries()) {
+    const { key, content, outcome, position } = change;
+    if (!isSameMoment(change, changes[at - 1])) moment++;
+    if (outcome === 'no-effect' || change.end !== undefined || position > (until ?? Infinity)) continue;
+    const earlier = candidates.get(key);
+    const living = earlier?.deletedAt === null ? earlier : undefined;
+    const object = (content?.value && rules.objects?.describe(key, content.value.read())) ?? null;
+    if (content === null && earlier !== undefined) earlier.deletedAt = moment;
+    // An object is marked before it is deleted, and with that mark it would be deleted again.
+    else if (object?.deletedAt != null && living !== undefined) living.doomedAt ??= moment;
+    else if (content !== null)
+      candidates.set(key, { change, object, createdAt: living?.createdAt ?? moment, doomedAt: null, deletedAt: null });
+  }
+  return [...candidates.values()].filter(({ deletedAt }) => until === undefined || deletedAt === null);
+}
+
+function isSameMoment(change: KeyChange, other: KeyChange | undefined): boolean {
+  if (other?.position !== change.position || other.index !== change.index) return false;
+  return change.index !== null || other.revision === change.revision;
+}
+
+/**
+ * Finds the keys that were already gone when their whole folder or namespace was deleted. They were not part of that
+ * accident, and somebody probably meant to delete them.
+ * @param absent The candidates that the cluster does not have now.
+ */
+export function findDeletedEarlier(
+  all: readonly Candidate[],
+  absent: ReadonlySet<Candidate>,
+  rules: KeyRules,
+): Set<Candidate> {
+  const lasting = all.filter(({ change }) => change.content?.lease === null);
+  const AFTER_SOURCES = Number.MAX_SAFE_INTEGER;
+  const endOf = (each: Candidate): number => each.deletedAt ?? (absent.has(each) ? AFTER_SOURCES : Infinity);
+  const together = new Map<number, Key[]>();
+  const namespaces = new Map<string | null, number>();
+  for (const candidate of lasting.filter((each) => endOf(each) < Infinity)) {
+    const keys = together.get(endOf(candidate)) ?? [];
+    keys.push(candidate.change.key);
+    together.set(endOf(candidate), keys);
+    const place = rules.objects?.locate(candidate.change.key);
+    const beganAt =
+      candidate.doomedAt ?? (candidate.deletedAt === null && candidate.object?.deletedAt === null ? AFTER_SOURCES : 0);
+    if (place?.role === 'namespace') namespaces.set(place.namespace, beganAt);
+  }
+  const earlier = new Set(
+    lasting.filter(
+      (each) => endOf(each) < (namespaces.get(rules.objects?.locate(each.change.key)?.namespace ?? null) ?? 0),
+    ),
+  );
+  for (const [moment, keys] of together) {
+    if (keys.length < 2) continue;
+    const folder = keys.reduce(commonFolder);
+    const inside = lasting.filter(({ change }) => change.key.startsWith(folder));
+    if (inside.some((each) => each.createdAt < moment && endOf(each) > moment)) continue;
+    // Kubernetes deletes a namespace object by object, so for its keys only the rule above applies.
+    for (const each of inside) if (endOf(each) < moment && each.object === null) earlier.add(each);
+  }
+  return earlier;
+}
+
+function commonFolder(a: Key, b: Key): Key {
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length++;
+  return a.slice(0, a.slice(0, length).lastIndexOf('/') + 1);
+}
+
+/** Namespaces and definitions come first, and each owner is directly followed by its dependants. */
+export function orderCandidates(candidates: readonly Candidate[], rules: KeyRules): Candidate[] {
+  const rank = ({ change }: Candidate): number =>
+    ['namespace', 'definition', 'object'].indexOf(rules.objects?.locate(change.key)?.role ?? 'object');
+  const sorted = candidates.toSorted((a, b) => rank(a) - rank(b) || (a.change.key < b.change.key ? -1 : 1));
+  const dependants = new Map(sorted.map(({ object }) => [object?.uid, [] as Candidate[]]));
+  const missingOwners = new Map<Candidate, number>();
+  for (const candidate of sorted) {
+    const owners = (candidate.object?.owners ?? []).filter((uid) => dependants.has(uid));
+    missingOwners.set(candidate, owners.length);
+    for (const uid of owners) dependants.get(uid)?.push(candidate);
+  }
+  const ordered = new Set<Candidate>();
+  const add = (candidate: Candidate): void => {
+    if (ordered.has(candidate) || missingOwners.get(candidate) !== 0) return;
+    ordered.add(candidate);
+    for (const dependant of dependants.get(candidate.object?.uid) ?? []) {
+      missingOwners.set(dependant, (missingOwners.get(dependant) ?? 0) - 1);
+      add(dependant);
+    }
+  };
+  sorted.forEach(add);
+  // Objects that own each other have no order.
+  return [...new Set([...ordered, ...sorted])];
+}

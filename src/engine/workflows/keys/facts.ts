@@ -1,0 +1,94 @@
+// The two kinds of facts about keys: the versions that states hold, and the requests that the log holds.
+import type { Key, KeyCondition, KeyOperation, KeyRow } from '../../disk/keys.ts';
+import { UsageError } from '../../errors.ts';
+import type { LogIndex } from '../../raft/core/types.ts';
+import { type KeySources, overlaps, type Selection } from './key-sources.ts';
+import type { KeptValue, ValueStore } from './values.ts';
+
+/** Each takes about a kilobyte of memory until the command ends. */
+const MAX_FACTS = 1_000_000;
+
+export interface Content {
+  /** Null if the sources do not show it. */
+  readonly value: KeptValue | null;
+  readonly lease: string | null;
+  readonly flags?: string | undefined;
+}
+
+export interface Version {
+  readonly key: Key;
+  readonly revision: number;
+  /** Null for a deletion. */
+  readonly content: Content | null;
+  readonly source: string;
+  /** The entry that wrote it, if that is known. */
+  index: LogIndex | null;
+  /** It was written by this entry or an earlier one. */
+  position: LogIndex;
+}
+
+type WithKeptValue<Each> = Each extends unknown ? Omit<Each, 'value'> & { readonly value?: KeptValue } : never;
+export type Operation = WithKeptValue<KeyOperation> & { readonly isOnSuccess: boolean };
+
+/** The part of a log entry that concerns the selected keys. */
+export interface Request {
+  readonly index: LogIndex;
+  readonly user: string | null;
+  readonly conditions: readonly KeyCondition[];
+  readonly operations: readonly Operation[];
+  readonly mayFail: boolean;
+  /** The highest revision that a client had named by then. */
+  readonly seenRevision: number;
+}
+
+export function toVersion(row: KeyRow, source: string, position: LogIndex, values: ValueStore): Version {
+  const stored = row.content();
+  const content = stored && { value: values.keep(stored.value), lease: stored.lease, flags: stored.flags };
+  return { key: row.key, revision: row.revision, content, source, index: null, position };
+}
+
+export function readRequests(sources: KeySources, selection: Selection, from: LogIndex, values: ValueStore): Request[] {
+  const { rules, states, stream } = sources;
+  const decode = rules.decodeRequests(states.length === 0 ? null : states.some(({ mayReject }) => mayReject));
+  const select = (operations: readonly KeyOperation[], isOnSuccess: boolean): Operation[] =>
+    operations
+      .filter((operation) => isSelected(operation, selection))
+      .map((operation) => {
+        const value = 'value' in operation ? operation.value : undefined;
+        return { ...operation, ...(value && { value: values.keep(value) }), isOnSuccess } as Operation;
+      });
+  const requests: Request[] = [];
+  let seenRevision = 0;
+  for (const entry of stream.entries({ from })) {
+    const request = decode(entry);
+    if (request === null) continue;
+    for (const each of request.conditions)
+      if (each && 'revision' in each) seenRevision = Math.max(seenRevision, each.revision);
+    const operations = [...select(request.onSuccess, true), ...select(request.onFailure, false)];
+    if (operations.length === 0) continue;
+    const conditions = request.conditions.map((each) =>
+      each && 'value' in each ? { ...each, value: Buffer.from(each.value) } : each,
+    );
+    const { user, mayFail } = request;
+    refuseTooMany(requests.push({ index: entry.index, user, conditions, operations, mayFail, seenRevision }));
+  }
+  return requests;
+}
+
+function isSelected(operation: KeyOperation, selection: Selection): boolean {
+  if (operation.kind === 'end-lease') return true;
+  const end = operation.kind === 'delete' ? operation.end : undefined;
+  return end === undefined ? selection.has(operation.key) : overlaps(selection, operation.key, end);
+}
+
+/** Whether an operation concerns a key that has this lease. */
+export function touches(operation: Operation, key: Key, lease: string | null): boolean {
+  if (operation.kind === 'end-lease') return operation.lease === lease;
+  const end = operation.kind === 'delete' ? operation.end : undefined;
+  return end === undefined ? operation.key === key : operation.key <= key && key < end;
+}
+
+export function refuseTooMany(count: number): void {
+  if (count > MAX_FACTS)
+    throw new UsageError(`these keys have more than ${MAX_FACTS} changes`, 'Select fewer keys, with a longer --prefix');
+}

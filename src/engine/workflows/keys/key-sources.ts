@@ -1,0 +1,107 @@
+import { AFTER_ALL_KEYS, type Key, type KeyRules, type StoredKeys, toKey } from '../../disk/keys.ts';
+import type { ReplayRules } from '../../disk/replay.ts';
+import { CorruptDataError, UnreadableError, UsageError } from '../../errors.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import type { Product } from '../../products/product.ts';
+import { assessMember } from '../inspect/verdict.ts';
+import { mergeSources } from '../replay/proof.ts';
+import { identifyProduct, openSources, type SourceOptions, type Sources } from '../replay/sources.ts';
+import type { EntryStream } from '../replay/stream.ts';
+
+/** The keys of one source at one entry. */
+export interface KeyState extends StoredKeys {
+  /** Such as "snapshot night.db" or "state of n1". */
+  readonly label: string;
+  /** A member's state can be done without, because its log may hold the same. */
+  readonly isOptional: boolean;
+}
+
+export interface KeySources extends Sources {
+  readonly product: Product;
+  readonly rules: KeyRules;
+  readonly replayRules: ReplayRules;
+  /** The oldest first. */
+  readonly states: readonly KeyState[];
+  readonly stream: EntryStream;
+}
+
+/** @throws {UsageError} If the product has no plain keys. @throws {RefusedError} `other-history`, `bad-snapshot`. */
+export async function openKeySources(words: readonly string[], options: SourceOptions): Promise<KeySources> {
+  const sources = await openSources(words, options);
+  const product = identifyProduct(sources);
+  const rules = await product.data.loadKeyRules?.();
+  if (rules === undefined)
+    throw new UsageError(
+      `${product.title} has no plain keys that could be read without its server`,
+      'inspect log shows its entries, and snapshot restore --replay builds a copy at an earlier one',
+    );
+  const replayRules = await product.data.loadReplayRules();
+  const { stream, findings: unproven } = mergeSources(sources, replayRules);
+  const findings = [...sources.findings, ...unproven];
+  const states = sources.snapshots.map(({ file, report }): KeyState => ({
+    ...rules.openSnapshot(file, report.index ?? 0, options),
+    label: `snapshot ${report.path}`,
+    isOptional: false,
+  }));
+  for (const { directory, reading } of sources.members) {
+    const { report } = reading;
+    const label = `state of ${report.label}`;
+    if (assessMember(report, reading.findings).isStateLost) continue;
+    try {
+      states.push(
+        ...rules.openMember(directory, report, options).map((keys) => ({ ...keys, label, isOptional: true })),
+      );
+    } catch (error) {
+      findings.push(skipState({ label, isOptional: true }, error));
+    }
+  }
+  return {
+    ...sources,
+    product,
+    rules,
+    replayRules,
+    stream,
+    findings,
+    states: states.sort((a, b) => a.index - b.index),
+  };
+}
+
+/** Returns the warning for a damaged state that can be done without, and throws any other error again. */
+export function skipState({ label, isOptional }: Pick<KeyState, 'label' | 'isOptional'>, error: unknown): Finding {
+  if (!isOptional || !(error instanceof CorruptDataError || error instanceof UnreadableError)) throw error;
+  const fix = 'If its server is running, add a file from snapshot save';
+  return finding('source-damaged', 'warn', `the ${label} is not used: ${error.message}`, { fix });
+}
+
+/** The keys that a command is about. */
+export interface Selection {
+  /** All of them begin with it. */
+  readonly prefix: Key;
+  has(key: Key): boolean;
+}
+
+export interface KeyFilter {
+  readonly prefix?: string | undefined;
+  readonly key?: string | undefined;
+  readonly namespace?: string | undefined;
+}
+
+export function selectKeys(
+  { prefix = '', key: only, namespace }: KeyFilter,
+  { rules, product }: KeySources,
+): Selection {
+  if (namespace !== undefined && rules.objects === null)
+    throw new UsageError(`--namespace is for Kubernetes, and this is data of ${product.title}`, 'Use --prefix');
+  const start = toKey(only ?? prefix);
+  return {
+    prefix: start,
+    has: (key) =>
+      (only === undefined ? key.startsWith(start) : key === start) &&
+      (namespace === undefined || rules.objects?.locate(key)?.namespace === namespace),
+  };
+}
+
+/** Whether a range of keys can include selected ones. */
+export function overlaps({ prefix }: Selection, from: Key, end: Key): boolean {
+  return from < prefix + AFTER_ALL_KEYS && end > prefix;
+}

@@ -1,0 +1,136 @@
+import type { Key, KeyRow, KeyRules, StoredObject } from '../../disk/keys.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { counted } from '../../model/measure-words.ts';
+import type { LogIndex } from '../../raft/core/types.ts';
+import { readRequests, touches, toVersion, type Version } from './facts.ts';
+import { followKeys, warnOfGaps } from './history.ts';
+import type { KeySources, Selection } from './key-sources.ts';
+import { type KeyUsage, UsageCounter } from './usage.ts';
+import { ValueStore } from './values.ts';
+
+export interface ListedKey {
+  readonly key: Key;
+  /** Null if only the log holds this version, and does not show its revision. */
+  readonly revision: number | null;
+  readonly bytes: number;
+  readonly lease: string | null;
+  readonly source: string;
+  readonly object: StoredObject | null;
+  /** Only with `withValues`. */
+  readonly value?: Buffer;
+}
+
+export interface KeyListing {
+  /** The last entry that the listing reflects. */
+  readonly index: LogIndex;
+  /** The first keys in byte order. */
+  readonly keys: readonly ListedKey[];
+  readonly usage: KeyUsage;
+  readonly findings: readonly Finding[];
+}
+
+export interface ListingOptions {
+  readonly limit: number;
+  /** How many parts of a key after the prefix make a group. */
+  readonly depth: number | undefined;
+  readonly withValues: boolean;
+}
+
+/**
+ * Lists the keys of the newest state, as the log after it has changed them. Only the keys that this part of the log
+ * touches are kept in memory.
+ */
+export async function listKeys(
+  sources: KeySources,
+  selection: Selection,
+  options: ListingOptions,
+): Promise<KeyListing> {
+  const state = sources.states.at(-1);
+  const values = new ValueStore();
+  const requests = readRequests(sources, selection, (state?.index ?? 0) + 1, values);
+  const operations = requests.flatMap((request) => request.operations);
+  const named = new Set(
+    [...operations, ...requests.flatMap(({ conditions }) => conditions)].flatMap((each) =>
+      each && 'key' in each ? [each.key] : [],
+    ),
+  );
+  const ranges = operations.filter((operation) => 'end' in operation);
+  const leases = new Set(operations.flatMap((operation) => (operation.kind === 'end-lease' ? [operation.lease] : [])));
+  const isTouched = (row: KeyRow): boolean =>
+    named.has(row.key) ||
+    ranges.some((range) => touches(range, row.key, null)) ||
+    (leases.size > 0 && leases.has(row.content()?.lease ?? ''));
+
+  const usage = new UsageCounter(sources.rules, selection.prefix, options.depth);
+  const first = new FirstKeys(sources.rules, options);
+  const live = new Map<Key, Version>();
+  await state?.read(selection.prefix, (row) => {
+    if (!selection.has(row.key)) return;
+    if (row.isLive && requests.length > 0 && isTouched(row))
+      return void live.set(row.key, toVersion(row, state.label, state.index, values));
+    usage.add(row);
+    if (row.isLive) first.add(row, state.label);
+  });
+
+  const states = state === undefined ? [] : [{ state, versions: [...live.values()], live }];
+  const { newest } = followKeys(sources, { selection, states, requests, values });
+  for (const { key, revision, content, source, outcome } of newest) {
+    if (content?.value == null) continue;
+    const { value, lease } = content;
+    const row = {
+      key,
+      revision,
+      bytes: key.length + value.bytes,
+      isLive: true,
+      content: () => ({ value: value.read(), lease }),
+    };
+    usage.add(row);
+    first.add(row, outcome === 'unproven' ? `${source}, unproven` : source);
+  }
+  const doubtful = newest.filter(({ outcome, content }) => outcome === 'unproven' || content?.value === null).length;
+  const message = `the last request for ${counted(doubtful, 'key')} is only in the log, and may have failed`;
+  return {
+    index: Math.max(state?.index ?? 0, sources.stream.pieces.at(-1)?.last ?? 0),
+    keys: first.finish(),
+    usage: usage.finish(),
+    findings: [
+      ...warnOfGaps(sources, state?.index),
+      ...(doubtful === 0 ? [] : [finding('keys-unproven', 'warn', message, { fix: 'inspect history shows them' })]),
+    ],
+  };
+}
+
+/** Keeps the lowest keys of an unsorted stream. */
+class FirstKeys {
+  private readonly keys: ListedKey[] = [];
+  private highest: Key | null = null;
+
+  constructor(
+    private readonly rules: KeyRules,
+    private readonly options: ListingOptions,
+  ) {}
+
+  add(row: Pick<KeyRow, 'key' | 'content'> & Pick<ListedKey, 'revision'>, source: string): void {
+    const { key, revision } = row;
+    const { limit, withValues } = this.options;
+    const content = limit === 0 || (this.highest !== null && key > this.highest) ? null : row.content();
+    if (content === null) return;
+    const { value, lease } = content;
+    const object = this.rules.objects?.describe(key, value) ?? null;
+    this.keys.push({
+      key,
+      revision,
+      bytes: value.length,
+      lease,
+      source,
+      object,
+      ...(withValues && { value: Buffer.from(value) }),
+    });
+    if (this.keys.length >= 2 * limit) this.highest = this.finish().at(-1)?.key ?? null;
+  }
+
+  finish(): ListedKey[] {
+    this.keys.sort((a, b) => (a.key < b.key ? -1 : 1)).splice(this.options.limit);
+    return this.keys;
+  }
+}

@@ -1,0 +1,214 @@
+import { type Key, keyToBytes } from '../../disk/keys.ts';
+import type { KvAccess, LiveCluster } from '../../live/cluster.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { counted, showList } from '../../model/measure-words.ts';
+import type { Progress } from '../../model/reading.ts';
+import { inParallel } from '../../system/parallel.ts';
+import { type Candidate, findDeletedEarlier, orderCandidates } from './candidates.ts';
+import type { Intent, JournalCluster, PutBackJournal } from './journal.ts';
+import type { KeySources } from './key-sources.ts';
+import { digestValue, type KeptValue, ValueStore } from './values.ts';
+import { UsageError } from '../../errors.ts';
+import { isDenied } from '../../live/failures.ts';
+
+/** By default, etcd takes 128 operations and 1.5 MiB in one transaction. */
+const BATCH_KEYS = 100;
+const BATCH_BYTES = 1 << 20;
+const CALL_MS = 15_000;
+const READS_AT_ONCE = 16;
+
+/** Only `create` and `overwrite` change the cluster. docs/getting-data-back.md explains the others. */
+export type PutBackAction =
+  | 'create'
+  | 'overwrite'
+  | 'present'
+  | 'conflict'
+  | 'leased'
+  | 'deleted-earlier'
+  | 'being-deleted'
+  | 'unproven';
+
+export interface PlannedKey {
+  readonly candidate: Candidate;
+  action: PutBackAction;
+  /** What an overwrite replaces. */
+  readonly replaced?: { readonly revision: number; readonly value: KeptValue; readonly flags: string | undefined };
+}
+
+export interface PutBackChoices {
+  readonly overwrite: boolean;
+  readonly include: readonly string[];
+}
+
+/** The running cluster that gets the keys. */
+export interface Target extends JournalCluster {
+  readonly kv: KvAccess;
+  /** Empty if the operator's credentials may not read them. */
+  readonly memberIds: readonly string[];
+  readonly progress?: Progress;
+}
+
+export async function openTarget(cluster: LiveCluster, progress: Progress): Promise<Target> {
+  const kv = cluster.kv();
+  const list = await cluster.memberList({ timeoutMs: CALL_MS }).catch((error: unknown) => {
+    if (isDenied(error)) return null;
+    throw error;
+  });
+  const memberIds = list?.members.map(({ id }) => id) ?? [];
+  return { kv, product: cluster.kind, clusterId: list?.clusterId ?? null, memberIds, progress };
+}
+
+/** Warns if the sources are of another cluster, as they are after a restore. @throws {UsageError} For another product. */
+export function checkTarget({ product, snapshots, members }: KeySources, target: Target): Finding[] {
+  if (product.name !== target.product)
+    throw new UsageError(
+      `the sources hold data of ${product.title}, and the cluster is ${target.product}`,
+      'Check the endpoint',
+    );
+  const origins = [
+    ...snapshots.map(({ report, origin }) => ({ ...report, clusterId: origin.clusterId ?? null })),
+    ...members.map(({ reading }) => reading.report),
+  ];
+  const stranger = origins.find(({ clusterId, confState }) =>
+    clusterId === null
+      ? confState?.voters.some((id) => target.memberIds.includes(id)) === false
+      : clusterId !== target.clusterId,
+  );
+  if (stranger === undefined || target.clusterId === null) return [];
+  const fix = 'That is expected if the cluster was restored since. Otherwise check the endpoint';
+  return [finding('other-cluster', 'warn', `${stranger.path} is of another cluster than ${target.clusterId}`, { fix })];
+}
+
+function isWritten({ action }: Pick<PlannedKey, 'action'>): boolean {
+  return action === 'create' || action === 'overwrite';
+}
+
+/** Compares the candidates with the running cluster, and changes nothing. */
+export async function planPutBack(
+  { rules }: KeySources,
+  candidates: readonly Candidate[],
+  target: Target,
+  { overwrite, include }: PutBackChoices,
+): Promise<{ keys: PlannedKey[]; findings: Finding[] }> {
+  const values = new ValueStore();
+  const absent = new Set<Candidate>();
+  const terminating: string[] = [];
+  async function planKey(candidate: Candidate): Promise<PlannedKey> {
+    const { key, content, outcome } = candidate.change;
+    const { found, flags, isLeased } = await readKey(target, key);
+    if (found === null) absent.add(candidate);
+    else if (rules.objects?.locate(key)?.role === 'namespace') {
+      const { deletedAt = null, name = null } = rules.objects.describe(key, found.value) ?? {};
+      if (deletedAt !== null) terminating.push(name ?? key);
+    }
+    const planned = (action: PutBackAction): PlannedKey => ({ candidate, action });
+    if (found !== null && digestValue(found.value) === content?.value?.digest && flags === content.flags)
+      return planned('present');
+    if (isLeased === true || (content?.lease !== null && !include.includes('leased'))) return planned('leased');
+    if (found !== null && !overwrite) return planned('conflict');
+    if (candidate.object?.deletedAt != null) return planned('being-deleted');
+    if (content?.value == null || (outcome === 'unproven' && !include.includes('unproven'))) return planned('unproven');
+    if (found === null) return planned('create');
+    return { ...planned('overwrite'), replaced: { revision: found.revision, value: values.keep(found.value), flags } };
+  }
+  const keys: PlannedKey[] = [];
+  for await (const planned of inParallel(orderCandidates(candidates, rules), READS_AT_ONCE, planKey)) {
+    keys.push(planned);
+    target.progress?.(0, 0, `${keys.length} of ${candidates.length} keys compared`);
+  }
+  const earlier = include.includes('deleted-earlier') ? new Set() : findDeletedEarlier(candidates, absent, rules);
+  for (const planned of keys)
+    if (isWritten(planned) && earlier.has(planned.candidate)) planned.action = 'deleted-earlier';
+  return { keys, findings: warnOfControllers(keys, terminating) };
+}
+
+function readKey({ kv }: Target, key: Key): ReturnType<KvAccess['get']> {
+  return kv.get(keyToBytes(key), { level: { kind: 'linearizable' }, timeoutMs: CALL_MS });
+}
+
+/** The reasons for which Kubernetes may delete an object again. */
+function warnOfControllers(keys: readonly PlannedKey[], terminating: readonly string[]): Finding[] {
+  const objects = keys.filter(isWritten).flatMap(({ candidate }) => candidate.object ?? []);
+  const kept = keys.filter((each) => isWritten(each) || each.action === 'present' || each.action === 'conflict');
+  const uids = new Set(kept.map(({ candidate }) => candidate.object?.uid));
+  const encrypted = objects.filter(({ isEncrypted }) => isEncrypted).length;
+  const orphans = objects.filter(({ owners }) => owners.length > 0 && !owners.some((uid) => uids.has(uid))).length;
+  const warn = (isDue: boolean, rule: string, message: string, fix: string): Finding[] =>
+    isDue ? [finding(rule, 'warn', message, { fix })] : [];
+  return [
+    ...warn(
+      terminating.length > 0,
+      'namespace-terminating',
+      `the namespace ${showList(terminating)} is still being deleted, and so is anything that is put into it`,
+      'Wait until it is gone, and run this again',
+    ),
+    ...warn(
+      encrypted > 0,
+      'objects-encrypted',
+      `the owners and deletion marks of ${counted(encrypted, 'encrypted object')} cannot be read`,
+      'Give the last entry before the deletion with --until. The API server needs the same encryption key',
+    ),
+    ...warn(
+      orphans > 0,
+      'owners-not-selected',
+      `the owners of ${counted(orphans, 'object')} are not among these keys, and Kubernetes deletes an object whose owners are gone`,
+      'Put the owners back first, or select everything with --namespace',
+    ),
+  ];
+}
+
+/** Writes the planned keys. One that has changed since the plan becomes a conflict. */
+export async function putBack(keys: readonly PlannedKey[], target: Target, journal: PutBackJournal): Promise<void> {
+  const due = keys.filter(isWritten);
+  const sizeOf = ({ candidate: { change } }: PlannedKey): number =>
+    2 * change.key.length + (change.content?.value?.bytes ?? 0);
+  for (let done = 0; done < due.length;) {
+    let bytes = 0;
+    const batch = due
+      .slice(done, done + BATCH_KEYS)
+      .filter((each, at) => (bytes += sizeOf(each)) <= BATCH_BYTES || at === 0);
+    journal.begin(batch.map(toIntent));
+    const changes = batch.map(({ candidate: { change }, replaced }) => ({
+      key: keyToBytes(change.key),
+      revision: replaced?.revision ?? 0,
+      value: (change.content?.value as KeptValue).read(),
+      flags: change.content?.flags,
+    }));
+    const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS });
+    journal.end(revisions);
+    for (const [at, planned] of batch.entries()) if (revisions[at] === null) planned.action = 'conflict';
+    done += batch.length;
+    target.progress?.(0, 0, `${done} of ${due.length} keys written`);
+  }
+}
+
+function toIntent({ candidate: { change }, replaced }: PlannedKey): Intent {
+  return {
+    key: change.key,
+    digest: change.content?.value?.digest ?? '',
+    replaced:
+      replaced === undefined ? null : { value: replaced.value.read().toString('base64'), flags: replaced.flags },
+  };
+}
+
+/** `changed` keys were written by somebody else since they were put back, and are left as they are. */
+export type UndoAction = 'delete' | 'revert' | 'undone' | 'changed';
+
+/** Takes back the writes of a journal, the last one first. Without `act`, it only reports what it would do. */
+export async function undoPutBack(journal: PutBackJournal, target: Target, act: boolean) {
+  const results: { key: Key; action: UndoAction }[] = [];
+  for (const { key, digest, replaced, revision } of journal.writes().toReversed()) {
+    const { found } = await readKey(target, key);
+    const value = replaced && Buffer.from(replaced.value, 'base64');
+    // If the run was interrupted before it had the answer, only the value shows whose write it is.
+    let isOurs =
+      found !== null && digestValue(found.value) === digest && (revision ?? found.revision) === found.revision;
+    if (isOurs && act) {
+      const change = { key: keyToBytes(key), revision: found?.revision ?? 0, value, flags: replaced?.flags };
+      isOurs = (await target.kv.changeIf([change], { timeoutMs: CALL_MS }))[0] !== null;
+    }
+    const isAsBefore = found === null || value === null ? found === value : value.equals(found.value);
+    results.push({ key, action: isOurs ? (value === null ? 'delete' : 'revert') : isAsBefore ? 'undone' : 'changed' });
+  }
+  return results;
+}

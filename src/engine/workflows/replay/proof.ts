@@ -1,0 +1,72 @@
+import type { ReplayRules } from '../../disk/replay.ts';
+import { RefusedError } from '../../errors.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import type { LogPosition } from '../../raft/core/types.ts';
+import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
+import { type SnapshotSource, type Sources, toLogSource } from './sources.ts';
+import { EntryStream, type LogSource } from './stream.ts';
+
+/** How many entries before a snapshot are compared with its content. */
+const COMPARED_ENTRIES = 10_000;
+
+export interface ProvenStream {
+  readonly stream: EntryStream;
+  /** A warning for each snapshot that could not be shown to belong to the logs. */
+  readonly findings: readonly Finding[];
+}
+
+/**
+ * Merges the logs of the sources, and checks that they and the snapshots are of one history.
+ * @param shipped The log that a repository holds for the snapshot. It was checked against the cluster when it was stored.
+ * @throws {RefusedError} `other-history`.
+ */
+export function mergeSources(
+  { snapshots, members }: Pick<Sources, 'snapshots' | 'members'>,
+  rules: ReplayRules,
+  shipped?: LogSource,
+): ProvenStream {
+  refuseStrangers(members);
+  const known = snapshots.flatMap(({ report: { term, index } }): LogPosition[] =>
+    term === null || index === null ? [] : [{ term, index }],
+  );
+  const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)).length > 0);
+  const stream = new EntryStream([...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)], 1, known);
+  const findings = snapshots.flatMap((snapshot, at) => {
+    if (isOfLog(snapshot, stream, rules) || proven[at] === true || members.length === 0) return [];
+    const message = `nothing contradicts that ${snapshot.report.path} and the log are of one history, but it is not proven`;
+    const fix = 'Make sure that the cluster was not restored or set up again after the snapshot was taken';
+    return [finding('history-unproven', 'warn', message, { fix })];
+  });
+  return { stream, findings };
+}
+
+export function otherHistory(reason: string): RefusedError {
+  return new RefusedError('other-history', reason, 'Name only sources of one cluster, from after its last restore');
+}
+
+function refuseStrangers(members: readonly ComparedMember[]): void {
+  const [first, ...others] = members.map(({ reading }) => reading.report).filter(({ clusterId }) => clusterId !== null);
+  const stranger = others.find(({ clusterId }) => clusterId !== first?.clusterId);
+  if (stranger !== undefined)
+    throw otherHistory(
+      `${first?.path} is of cluster ${first?.clusterId}, and ${stranger.path} of ${stranger.clusterId}`,
+    );
+}
+
+function isOfMember({ report, origin }: SnapshotSource, member: ComparedMember): boolean {
+  const compared = compareOrigin(report, origin, member);
+  if (compared.sameness === 'other') throw otherHistory(`${report.path}: ${compared.why}`);
+  return compared.sameness === 'same';
+}
+
+function isOfLog({ file, report }: SnapshotSource, stream: EntryStream, { compareWithLog }: ReplayRules): boolean {
+  const index = report.index ?? 0;
+  const piece = stream.pieceAt(index);
+  if (piece === undefined) return false;
+  if (report.term !== null && piece.term !== report.term)
+    throw otherHistory(`entry ${index} has term ${piece.term} in the log, and term ${report.term} in ${report.path}`);
+  const from = Math.max(stream.reachBack(index), index - COMPARED_ENTRIES);
+  const sameness = compareWithLog?.(file, stream.entries({ from, to: index })) ?? null;
+  if (sameness === 'other') throw otherHistory(`${report.path} does not hold what the log wrote before entry ${index}`);
+  return sameness === 'same';
+}

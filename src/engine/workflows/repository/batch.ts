@@ -1,0 +1,69 @@
+import type { LogTail, ReplayRules } from '../../disk/replay.ts';
+import type { ReplicatedEntry } from '../../model/reading.ts';
+import type { LogIndex, LogPosition, Term } from '../../raft/core/types.ts';
+import { decodeEntries, encodeEntry, SEGMENT_BYTES, type Tip, toTip } from './segment.ts';
+
+/** The end of what a repository holds. A snapshot has no digest, and may have no term. */
+export interface Cursor {
+  readonly index: LogIndex;
+  readonly term: Term | null;
+  readonly digest: string | null;
+}
+
+export interface Batch {
+  readonly content: Buffer;
+  readonly tip: Tip;
+  /** Whether its last entry ends the history. */
+  readonly needsSnapshot: boolean;
+}
+
+/**
+ * - `waiting`: the member has no further committed entry yet.
+ * - `gap`: it no longer has the entry at the cursor, or the one after it.
+ * - `diverged`: it has committed another entry at the cursor.
+ */
+export type NoBatch = 'waiting' | 'gap' | 'diverged';
+
+/**
+ * Reads the next committed entries from a member's log.
+ * @param commit An index that any member has reported as applied, and its term at that time. It must have been read
+ * before the log. An entry of that term up to that index is committed, and so is everything before it in the same log.
+ * An entry of an earlier term may be one that this member has yet to replace.
+ */
+export function readBatch(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: ReplayRules): Batch | NoBatch {
+  const batch = readOnce(tail, cursor, commit, rules);
+  if (typeof batch === 'string' || !tail.isUnchecked) return batch;
+  const again = readOnce(tail, cursor, commit, rules);
+  return typeof again !== 'string' && again.content.subarray(0, batch.content.length).equals(batch.content)
+    ? batch
+    : 'waiting';
+}
+
+function readOnce(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: ReplayRules): Batch | NoBatch {
+  const encoded: Buffer[] = [];
+  let [bytes, next, isProven, isDiverged, needsSnapshot] = [0, cursor.index, false, false, false];
+  for (const entry of tail.entries(cursor.index)) {
+    // A log may begin directly after a snapshot.
+    if (next === cursor.index && cursor.digest === null && entry.index === next + 1) next++;
+    if (entry.index !== next && (!isProven || encoded.length === 0)) return 'gap';
+    const isFull = needsSnapshot || bytes >= SEGMENT_BYTES;
+    if (entry.index !== next || entry.index > commit.index || entry.term > commit.term || (isFull && isProven)) break;
+    next++;
+    isProven ||= entry.term === commit.term;
+    if (entry.index === cursor.index) isDiverged = !isAtCursor(entry, cursor);
+    else if (!isFull) {
+      encoded.push(encodeEntry(entry));
+      bytes += entry.data.length;
+      needsSnapshot = rules.needsSnapshot(entry);
+    }
+  }
+  if (isProven && isDiverged) return 'diverged';
+  const [last] = decodeEntries(encoded.at(-1) ?? Buffer.alloc(0));
+  return isProven && last !== undefined
+    ? { content: Buffer.concat(encoded), tip: toTip(last), needsSnapshot }
+    : 'waiting';
+}
+
+export function isAtCursor(entry: ReplicatedEntry, { term, digest }: Cursor): boolean {
+  return entry.term === (term ?? entry.term) && (digest === null || toTip(entry).digest === digest);
+}

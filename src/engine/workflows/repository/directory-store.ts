@@ -1,0 +1,82 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { InspectorError, UnreachableError } from '../../errors.ts';
+import { makeDirectories } from '../../system/durable.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
+import { syncDirectory } from '../../system/new-file.ts';
+import { orElse } from '../../system/or-else.ts';
+import { permissionError } from '../../system/permission.ts';
+import type { Chunks, ListedObject, ObjectStore } from './object-store.ts';
+
+/** Objects are written in this folder, and then renamed. */
+export const UNFINISHED = 'unfinished';
+
+/** A repository in a directory, which only its owner may read. */
+export class DirectoryStore implements ObjectStore {
+  constructor(readonly location: string) {}
+
+  async *list(folder: string, after = ''): AsyncGenerator<ListedObject> {
+    const directory = this.pathTo(folder);
+    const names = (await this.unlessMissing(directory, fs.promises.readdir(directory))) ?? [];
+    for (const name of names.map((own) => `${folder}/${own}`).sort()) {
+      if (name <= after && !after.startsWith(`${name}/`)) continue;
+      const stat = fs.statSync(this.pathTo(name), { throwIfNoEntry: false });
+      if (stat?.isDirectory() === true) yield* this.list(name, after);
+      else if (stat?.isFile() === true) yield { name, bytes: stat.size };
+    }
+  }
+
+  async get(name: string): Promise<AsyncIterable<Uint8Array> | null> {
+    const file = this.pathTo(name);
+    return (await this.unlessMissing(file, fs.promises.open(file)))?.createReadStream() ?? null;
+  }
+
+  async put(name: string, content: Chunks): Promise<void> {
+    const [file, aside] = [this.pathTo(name), this.pathTo(`${UNFINISHED}/${Date.now()}-${crypto.randomUUID()}`)];
+    try {
+      makeDirectories(REAL_FILES, path.dirname(aside), 0o700);
+      await fs.promises.writeFile(aside, content, { flag: 'wx', mode: 0o600, flush: true });
+      makeDirectories(REAL_FILES, path.dirname(file), 0o700);
+      fs.renameSync(aside, file);
+      syncDirectory(path.dirname(file));
+    } catch (error) {
+      orElse(() => fs.rmSync(aside), undefined);
+      throw this.failure(file, error);
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    const file = this.pathTo(name);
+    await this.unlessMissing(file, fs.promises.unlink(file));
+    // Only an empty folder can be removed. The folders at the top stay.
+    for (let folder = path.dirname(name); folder.includes('/'); folder = path.dirname(folder))
+      orElse(() => fs.rmdirSync(this.pathTo(folder)), undefined);
+  }
+
+  private pathTo(name: string): string {
+    return path.resolve(this.location, name);
+  }
+
+  private unlessMissing<T>(file: string, call: Promise<T>): Promise<T | null> {
+    return call.catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+      throw this.failure(file, error);
+    });
+  }
+
+  private failure(file: string, cause: unknown): unknown {
+    const { code, syscall } = cause as NodeJS.ErrnoException;
+    if (cause instanceof InspectorError || syscall === undefined) return cause;
+    if (code === 'EACCES') return permissionError(file, cause);
+    return code === 'ENOSPC' || code === 'EDQUOT'
+      ? new UnreachableError(`the repository ${this.location} is full`, 'Make room, for example with snapshot prune', {
+          cause,
+        })
+      : new UnreachableError(
+          `${file} cannot be used (${code})`,
+          'Check that the repository is a directory, and is mounted',
+          { cause },
+        );
+  }
+}

@@ -1,0 +1,35 @@
+export interface ListedObject {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+/**
+ * Where a repository keeps its objects. Names have slashes between their parts. A store that is full or cannot be
+ * reached throws an `UnreachableError`.
+ */
+export interface ObjectStore {
+  /** As the operator named it. */
+  readonly location: string;
+  /** Yields the objects below a folder in the order of their names, beginning after the name `after`. */
+  list(folder: string, after?: string): AsyncIterable<ListedObject>;
+  /** Returns null if there is no such object. */
+  get(name: string): Promise<AsyncIterable<Uint8Array> | null>;
+  /** The object appears completely or not at all, and is durable when this resolves. */
+  put(name: string, content: Chunks): Promise<void>;
+  remove(name: string): Promise<void>;
+}
+
+/** Returns null if the object is missing. Of one that is too large, it returns only the beginning. */
+export async function readObject(store: ObjectStore, name: string, maxBytes: number): Promise<Buffer | null> {
+  const chunks = await store.get(name);
+  if (chunks === null) return null;
+  const held: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    held.push(chunk);
+    if ((bytes += chunk.length) > maxBytes) break;
+  }
+  return Buffer.concat(held);
+}
