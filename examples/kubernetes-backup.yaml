@@ -1,4 +1,4 @@
-# A nightly snapshot of the etcd of a kubeadm control plane, kept on its host.
+# A nightly snapshot of the etcd of a kubeadm control plane, kept in a repository on its host.
 # Build the image yourself: Node, and `npm install -g ./raft-inspector-<version>.tgz` with the file that `npm pack` makes (docs/install.md).
 apiVersion: batch/v1
 kind: CronJob
@@ -24,14 +24,8 @@ spec:
               args:
                 - |
                   set -eu
-                  umask 077
-                  cd /backup
-                  rm -f new.snap # of a run that failed
-                  raft-inspector snapshot save -o new.snap
-                  raft-inspector snapshot verify new.snap
-                  mv new.snap "$(date -u +%Y-%m-%dT%H%M%SZ).snap"
-                  # The newest 14, all of them verified.
-                  ls -r ????-??-??T??????Z.snap | tail -n +15 | xargs -r rm --
+                  raft-inspector snapshot save --repo /backup
+                  raft-inspector snapshot prune --repo /backup --keep 14 --execute
               env:
                 - { name: ETCDCTL_ENDPOINTS, value: 'https://127.0.0.1:2379' }
                 - { name: ETCDCTL_CACERT, value: /pki/ca.crt }

@@ -119,6 +119,16 @@ const runs = [
     files: ['test/live/server-drills.test.ts', 'test/live/vault-staging-drill.test.ts'],
     env: { RAFT_INSPECTOR_LONG: '1' },
   },
+  {
+    title: 'replay: 100 random workloads on etcd',
+    files: ['test/live/data/replay-etcd.test.ts'],
+    env: { RAFT_INSPECTOR_REPLAY_SEEDS: '1-100' },
+  },
+  {
+    title: 'getting data back: ten workloads on each product, killed shippers, Kubernetes, and the drills',
+    files: ['products', 'repository', 'kubernetes', 'drill'].map((name) => `test/live/data/${name}.test.ts`),
+    env: { RAFT_INSPECTOR_LONG: '1', RAFT_INSPECTOR_JUDGE_TIME: '1', RAFT_INSPECTOR_REPLAY_SEEDS: '1-10' },
+  },
   { title: 'alerts: each fired by its fault', files: ['test/live/alerts.test.ts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'hosts: the tests on the bed, with their campaigns', files: ['--hosts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'live, 60 rounds', files: ['test/live/etcd.test.ts'], env: { RAFT_INSPECTOR_LIVE_ROUNDS: '60' } },

@@ -9,8 +9,10 @@ export class RunningCli {
   stdout = '';
   stderr = '';
 
-  constructor(args: readonly string[]) {
-    this.child = spawn(...withoutNetwork(process.execPath, [BIN, ...args]), { env: { ...process.env, NO_COLOR: '1' } });
+  constructor(args: readonly string[], env: Record<string, string> = {}) {
+    this.child = spawn(...withoutNetwork(process.execPath, [BIN, ...args]), {
+      env: { ...process.env, NO_COLOR: '1', ...env },
+    });
     this.child.stdin.end();
     this.child.stdout.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
     this.child.stderr.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));

@@ -59,7 +59,7 @@ export class ControlPlane {
     return plane;
   }
 
-  async start(): Promise<void> {
+  async start(controllers = ['deployment']): Promise<void> {
     this.spawn('kube-apiserver', {
       'bind-address': '127.0.0.1',
       'advertise-address': '127.0.0.1',
@@ -82,7 +82,7 @@ export class ControlPlane {
       kubeconfig: this.file('kubeconfig'),
       'secure-port': 0,
       'leader-elect': false,
-      controllers: 'deployment-controller',
+      controllers: controllers.map((name) => `${name}-controller`).join(),
     });
   }
 
@@ -114,7 +114,7 @@ export class ControlPlane {
         throw new Error(`not in time: ${what}\n${fs.readFileSync(this.file('kubernetes.log'), 'utf8').slice(-2000)}`);
   }
 
-  private request(method: string, url: string, body?: object): Promise<string> {
+  request(method: string, url: string, body?: object): Promise<string> {
     const headers = { authorization: `Bearer ${this.token}`, 'content-type': 'application/json' };
     const options = { host: '127.0.0.1', port: this.port, path: url, method, headers, agent: false };
     return new Promise((resolve, reject) => {

@@ -7,17 +7,19 @@ import { PROGRAM } from '../../engine/model/command.ts';
 const ROOT_HELP = `Read, rescue, operate and drill Raft clusters.
 
   Lost the majority  recover run           back to full strength, over ssh
+  Lost some data     inspect history       kv restore         snapshot restore
   Look at data       inspect member <dir>  inspect log <dir>  inspect timeline
   Every day          member list --watch   member add         leader stepdown
   Something is off   doctor                doctor host        doctor join
-  Backups            snapshot save         snapshot verify    snapshot restore
+  Backups            snapshot save         snapshot verify    snapshot follow
   Before an upgrade  upgrade plan          upgrade run        upgrade status
   Every quarter      drill run             drill report       drill history
   Practice cluster   lab up                kv put             lab partition
   Your shell         autocomplete          version
 
 Inspecting never changes anything. Changes to data, members and leaders are
-previewed unless you add --execute; kv, lab and node act immediately.
+previewed unless you add --execute; kv put, delete and cas, lab and node act
+immediately.
 
   Topics   inspect recover snapshot member leader upgrade kv lab node drill
            runbook doctor bench
@@ -48,11 +50,11 @@ Only run, apply, undo, fence and bootstrap change data, and only with --execute 
   },
   inspect: {
     intro: 'Read Raft data on disk. These commands take no lock, create no files there, and work while a server runs.',
-    order: 'member log membership timeline fsck',
+    order: 'member log keys history membership timeline fsck',
   },
   snapshot: {
     intro: 'Take snapshots and backups, inspect and verify them, prove them on a real server, and restore them.',
-    order: 'list inspect verify rehearse save restore',
+    order: 'list inspect verify rehearse save follow prune restore',
   },
   member: {
     intro: `Show and change the members of a running cluster. Changes are previewed unless you add --execute. They are
@@ -66,9 +68,9 @@ rolling restart.`,
     order: 'plan run status abort enable',
   },
   kv: {
-    intro:
-      'Read and write keys of etcd, Consul or the embedded engine. Writes take effect immediately, without --execute.',
-    order: 'put get cas delete watch',
+    intro: `Read and write keys of etcd, Consul or the embedded engine, and put deleted keys back. put, cas and delete take
+effect immediately, without --execute.`,
+    order: 'put get cas delete watch restore',
   },
   lab: {
     intro: 'Start, break and repair a practice cluster of real member processes on this machine.',

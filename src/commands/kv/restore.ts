@@ -94,7 +94,11 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
   ) {
     const sources = await openKeySources(flags.source ?? [], readOptions(flags, this.progress));
     const warnings = [...sources.findings, ...checkTarget(sources, target)];
-    const found = await findCandidates(sources, selectKeys(flags, sources), flags);
+    const found = await findCandidates(
+      sources,
+      selectKeys({ prefix: flags.prefix, namespace: flags.namespace }, sources),
+      flags,
+    );
     const plan = await planPutBack(sources, found.candidates, target, {
       overwrite: flags.overwrite,
       include: flags.include ?? [],

@@ -16,7 +16,7 @@ const REASONS: Readonly<Record<HistoryStart, string>> = {
   first: 'there was no log to continue',
   gap: 'entries are missing from the member or from the repository',
   restored: 'the cluster no longer continues the stored log',
-  'upgraded-or-recovered': 'the cluster was upgraded or recovered',
+  'upgraded-or-recovered': 'the cluster was upgraded, recovered or given new unseal keys',
   'new-keys': 'the encryption keys have changed',
 };
 

@@ -27,6 +27,10 @@ export const REPLAYING = {
       cause: 'The cluster was upgraded to another minor version between the snapshot and the target.',
       remedy: 'Use a snapshot from after the upgrade, or stop before it with `--until`.',
     },
+    'unseal-keys-changed': {
+      cause: "Vault's unseal keys were changed between the snapshot and the target.",
+      remedy: 'Use a snapshot from after the change, or stop before it with `--until`.',
+    },
     'forced-recovery': {
       cause: 'The log crosses a forced recovery. If that raised the revision, later transactions would replay wrongly.',
       remedy: 'Use a snapshot from after the recovery, or stop before it with `--until`.',

@@ -1,13 +1,13 @@
 import { type LogTail, readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
-import { finding } from '../../../model/finding.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { ReplicatedEntry } from '../../../model/reading.ts';
 import { findLayout } from '../disk/layout.ts';
 import { BoltLog } from '../disk/raft-boltdb/reader.ts';
 import { openWalFrom } from '../disk/raft-wal/reader.ts';
+import { UNSEAL_KEYS } from '../disk/vault-file.ts';
+import { decodeVaultWrites } from '../disk/vault-operations.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
-
-const FIRST_UNSEAL =
-  'Vault applies the log after it is unsealed, so the first unseal needs the keys from the time of the snapshot';
 
 export function replayRules(kind: HashicorpKind): ReplayRules {
   return {
@@ -15,12 +15,25 @@ export function replayRules(kind: HashicorpKind): ReplayRules {
     splitsCalls: kind === 'vault',
     readTime: readAppendTime,
     // A restore and a recovery with peers.json both leave a gap in the log, which already ends its history.
-    needsSnapshot: () => false,
+    needsSnapshot: (entry) => kind === 'vault' && changesUnsealKeys(entry),
     compareWithLog: null,
-    review: async () => (kind === 'vault' ? [finding('first-unseal', 'info', FIRST_UNSEAL)] : []),
+    async review({ log }) {
+      for (const entry of kind === 'vault' ? log.entries() : [])
+        if (changesUnsealKeys(entry))
+          throw new RefusedError(
+            'unseal-keys-changed',
+            `the unseal keys were changed at entry ${entry.index}, and Vault needs them before it applies its log`,
+            `Use a later snapshot, or stop before it with --until ${entry.index - 1} and unseal with the former keys`,
+          );
+      return [];
+    },
     apply: null,
     openTail,
   };
+}
+
+function changesUnsealKeys({ kind, data }: ReplicatedEntry): boolean {
+  return kind === 'command' && (decodeVaultWrites(data) ?? []).some(({ key }) => UNSEAL_KEYS.includes(key));
 }
 
 /** The files are found and opened again for each read, because the server may have replaced them. */

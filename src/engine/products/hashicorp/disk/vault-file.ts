@@ -110,7 +110,7 @@ function readContent(
   if (differing.length > 0) return lost(file, contradicted(file, differing), replay, sound.appliedIndex);
   if (snapshot === null && replay.behind.commands > 0)
     return lost(file, emptiness(file, 'holds no data'), replay, null);
-  const lag = snapshot && vaultLag(snapshot, replay);
+  const lag = snapshot && vaultLag(snapshot, replay, parts.stable.lastVoteTerm !== null);
   if (lag?.isFault && replay.whyIncomplete === null) return lost(file, older(file, lag), replay, applied);
   const isNeeded = replay.zeroed !== null && replay.zeroed.index > applied;
   return {
@@ -253,7 +253,7 @@ function lost(file: string, loss: Loss, replay: VaultReplay, appliedIndex: numbe
  * Vault reads these from vault.db to unseal, before it applies any entry. A rekey replaces them. `core/master` is not one
  * of them: it is written with every change of the keyring, and Vault unseals with an older one.
  */
-const UNSEAL_KEYS = ['core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
+export const UNSEAL_KEYS = ['core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
 /** A server that becomes active applies its whole log, and then writes at least this many entries. */
 const COMMANDS_OF_AN_ACTIVE_SERVER = 8;
 /** Far more commands than Vault ever has pending (physical.DefaultParallelOperations is 128). */
@@ -272,11 +272,13 @@ export interface VaultLag {
  * Returns null if the lag is normal for a server that was stopped under load. The log has no commit index, so an older
  * copy of vault.db can be told from a follower that was catching up only if the server is the only voter.
  */
-function vaultLag(applied: FileSnapshot, { behind, writes, last }: VaultReplay): VaultLag | null {
+function vaultLag(applied: FileSnapshot, { behind, writes, last }: VaultReplay, hasVoted: boolean): VaultLag | null {
   const distance = `it has applied entry ${applied.index}, and the log goes on to ${last?.index}`;
   if (UNSEAL_KEYS.some((key) => (writes.get(key)?.index ?? 0) > applied.index))
     return { isFault: true, what: `does not have the newest unseal keys: ${distance}` };
   const isAlone = applied.servers?.length === 1 && !behind.hasConfiguration;
+  // An only voter that has never voted has never run. It was restored with a log, which it has yet to apply.
+  if (isAlone && !hasVoted) return null;
   const hasServedSince = behind.lastTerm > applied.term && behind.inLastTerm >= COMMANDS_OF_AN_ACTIVE_SERVER;
   if (isAlone && (hasServedSince || behind.commands > MAX_WAITING_COMMANDS))
     return { isFault: true, what: `is an older copy than the log: ${distance}` };

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { ensureBuilt, ROOT, runCli, runJson } from '../helpers/cli.ts';
+import { programMissing, skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+
+describe('a backup repository', () => {
+  let cwd: string;
+  before(ensureBuilt);
+  beforeEach(() => (cwd = temporaryDirectory('raft-inspector-repository-')));
+  afterEach(() => fs.rmSync(cwd, { recursive: true }));
+
+  it('of format 1 restores the keys of its snapshot and of its log', () => {
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1.tar.gz')], { cwd });
+    assert.equal(runCli(['snapshot', 'verify', '--repo', 'repo'], { cwd }).code, 0);
+    assert.equal(runCli(['snapshot', 'restore', '--repo', 'repo', '--into', 'new', '--execute'], { cwd }).code, 0);
+    const { keys } = runJson<{ keys: { key: string }[] }>(['inspect', 'keys', 'new'], { cwd }).envelope.data;
+    assert.deepEqual(
+      keys.map(({ key }) => key),
+      ['in-log', 'in-snapshot'],
+    );
+  });
+
+  it('raises an alert when all its shippers are behind or gone, and not for a standby', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const series = {
+      'raft_backup_lag_seconds{repository="well",instance="active"}': '1x10',
+      'raft_backup_lag_seconds{repository="well",instance="standby"}': '0+60x10',
+      'raft_backup_lag_seconds{repository="behind"}': '0+60x10',
+      'raft_backup_active{repository="well"}': '1x10',
+      'raft_backup_active{repository="gone"}': '1 1 stale',
+    };
+    const firing = [
+      '{alertname="RaftBackupBehind",repository="behind"}',
+      '{alertname="RaftBackupShipperMissing",repository="gone"}',
+    ];
+    const expr = 'count by (alertname, repository) (ALERTS{alertstate="firing"})';
+    const test = {
+      interval: '1m',
+      input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+      promql_expr_test: [{ expr, eval_time: '8m', exp_samples: firing.map((labels) => ({ labels, value: 1 })) }],
+    };
+    const rules = path.join(ROOT, 'deploy/prometheus/backup-alerts.yml');
+    fs.writeFileSync(path.join(cwd, 'test.yml'), JSON.stringify({ rule_files: [rules], tests: [test] }));
+    const ran = spawnSync('promtool', ['test', 'rules', 'test.yml'], { cwd, encoding: 'utf8' });
+    assert.equal(ran.status, 0, ran.stdout + ran.stderr);
+  });
+});

@@ -1,0 +1,107 @@
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { ensureBuilt, runCli } from '../../helpers/cli.ts';
+import { etcdBinaries, etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
+import { etcdctl } from '../../helpers/etcd-server.ts';
+import { EtcdTrio } from '../../helpers/etcd-trio.ts';
+import { isLong } from '../../helpers/it-when-long.ts';
+import { ControlPlane, kubernetesMissing } from '../../helpers/kubernetes.ts';
+import { pause } from '../../helpers/pause.ts';
+import { skipWithout } from '../../helpers/skip-without.ts';
+import { ETCD, tool } from './stores.ts';
+
+const WATCHED_SECONDS = isLong ? 60 : 10;
+const SHOP = '/api/v1/namespaces/shop';
+const APPS = '/apis/apps/v1/namespaces/shop';
+const WIDGETS = '/apis/example.com/v1/namespaces/shop/widgets';
+const CONTROLLERS = ['deployment', 'replicaset', 'namespace', 'garbage-collector', 'serviceaccount'];
+
+describe('live: a deleted Kubernetes namespace', function () {
+  this.timeout(480_000);
+  let etcd: EtcdTrio;
+  let plane: ControlPlane;
+
+  const get = async (url: string) => JSON.parse(await plane.request('GET', url));
+  const create = (url: string, name: string, rest = {}) => plane.request('POST', url, { metadata: { name }, ...rest });
+
+  async function listObjects(): Promise<string[]> {
+    const urls = [
+      `${APPS}/deployments`,
+      `${APPS}/replicasets`,
+      `${SHOP}/pods`,
+      `${SHOP}/secrets`,
+      `${SHOP}/serviceaccounts`,
+      WIDGETS,
+    ];
+    const objects = [await get(SHOP), ...(await Promise.all(urls.map(get))).flatMap(({ items }) => items)];
+    return objects.map(({ metadata: { name, uid, deletionTimestamp }, data }) =>
+      JSON.stringify({ name, uid, deletionTimestamp, data }),
+    );
+  }
+
+  function deploy(name: string): Promise<string> {
+    const labels = { app: name };
+    const template = { metadata: { labels }, spec: { containers: [{ name, image: 'example.invalid/none' }] } };
+    return create(`${APPS}/deployments`, name, { spec: { replicas: 2, selector: { matchLabels: labels }, template } });
+  }
+
+  before(async function () {
+    skipWithout(this, kubernetesMissing() ?? etcdBinariesMissing());
+    ensureBuilt();
+    etcd = await EtcdTrio.startSecured('3.5', { names: ['n1'] });
+    plane = await ControlPlane.on(etcd);
+    await plane.start(CONTROLLERS);
+  });
+  after(async () => {
+    await plane?.stop();
+    await etcd?.end();
+  });
+
+  it(`comes back after a compaction, with its UIDs, and is still there ${WATCHED_SECONDS} s later`, async () => {
+    const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } }];
+    await create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', 'widgets.example.com', {
+      spec: { group: 'example.com', scope: 'Namespaced', names: { plural: 'widgets', kind: 'Widget' }, versions },
+    });
+    await create('/api/v1/namespaces', 'shop');
+    await deploy('web');
+    for (const name of ['db', 'retired']) await create(`${SHOP}/secrets`, name, { stringData: { password: 'old' } });
+    const night = path.join(etcd.root, 'night.db');
+    tool(['snapshot', 'save', '-o', night, ...etcd.words]);
+
+    await deploy('api');
+    await plane.request('PUT', `${SHOP}/secrets/db`, { metadata: { name: 'db' }, stringData: { password: 'new' } });
+    await plane.request('DELETE', `${SHOP}/secrets/retired`);
+    const widget = { apiVersion: 'example.com/v1', kind: 'Widget' };
+    await plane.until('a widget', () => create(WIDGETS, 'blue', widget).then(Boolean));
+    await plane.until('four pods', async () => (await get(`${SHOP}/pods`)).items.length === 4);
+    const objects = await listObjects();
+    assert.equal(objects.length, 12);
+
+    await plane.request('DELETE', SHOP);
+    await plane.until(
+      'the namespace is gone',
+      async () => !(await plane.request('GET', '/api/v1/namespaces')).includes('"shop"'),
+    );
+    const ctl = (...words: string[]) =>
+      etcdctl(etcd.endpoints, [...etcd.words.slice(2), ...words], etcdBinaries('3.5'));
+    ctl('compact', '--physical', String(JSON.parse(ctl('put', 'mark', 'x', '-w', 'json')).header.revision));
+
+    const { resources } = tool(['inspect', 'keys', night, '--namespace', 'shop']).data;
+    assert.ok(resources.some(({ name }: { name: string }) => name === 'secrets'));
+    const words = [
+      'kv',
+      'restore',
+      '--namespace',
+      'shop',
+      '--source',
+      night,
+      path.join(etcd.root, 'n1'),
+      '--binary',
+      ETCD,
+    ];
+    const ran = runCli([...words, ...etcd.words, '--execute'], { cwd: etcd.root });
+    assert.equal(ran.code, 0, ran.stdout + ran.stderr);
+    await pause(WATCHED_SECONDS * 1000);
+    assert.deepEqual(await listObjects(), objects);
+  });
+});

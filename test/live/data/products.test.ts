@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { chance } from '../../crash/recorded.ts';
+import { ensureBuilt, runCli } from '../../helpers/cli.ts';
+import { until } from '../../helpers/lab.ts';
+import { pause } from '../../helpers/pause.ts';
+import { skipWithout } from '../../helpers/skip-without.ts';
+import { RunningShipper } from './shipper.ts';
+import { type Keys, startStore, type Store, tool } from './stores.ts';
+
+const [FIRST = 1, LAST = FIRST] = (process.env['RAFT_INSPECTOR_REPLAY_SEEDS'] ?? '1').split('-').map(Number);
+
+for (let seed = FIRST; seed <= LAST; seed++)
+  for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
+    describe(`live: getting data of ${product} back, seed ${seed}`, function () {
+      this.timeout(240_000);
+      const random = chance(seed);
+      const below = (limit: number): number => Math.floor(random() * limit);
+      const at = (name: string): string => path.join(store.root, name);
+      let store: Store;
+      let shipper: RunningShipper;
+      let saved: Keys;
+      let middle: { keys: Keys; index: number; time: string };
+
+      async function work(steps: number): Promise<void> {
+        for (let step = 0; step < steps; step++) {
+          const [key, value, kind] = [`app/k${below(15)}`, `secret-${random()}`, below(5)];
+          await (kind === 0
+            ? store.delete(key)
+            : kind < 3
+              ? store.put(key, value)
+              : store.swap(key, value, kind === 3));
+        }
+      }
+
+      before(async function () {
+        ensureBuilt();
+        const started = await startStore(product);
+        if ('missing' in started) return skipWithout(this, started.missing);
+        store = started;
+        await work(20);
+        saved = await store.readAll();
+        tool(['snapshot', 'save', '-o', at('night.snap'), ...store.words]);
+        shipper = new RunningShipper(store, at('repo'));
+        await shipper.event('snapshot');
+        await work(5 + below(30));
+        await store.restart();
+        await until('a leader', () =>
+          store.put('app/restarted', 'yes').then(
+            () => true,
+            () => false,
+          ),
+        );
+        await work(5 + below(30));
+        await shipper.catchUp();
+        middle = { keys: await store.readAll(), index: await store.appliedIndex(), time: new Date().toISOString() };
+        await pause(100);
+        await work(30);
+      });
+      after(async () => {
+        await shipper?.end();
+        await store?.end();
+      });
+
+      if (product !== 'nomad' && product !== 'vault') {
+        it('lists the keys of a snapshot, and shows a value only when asked', () => {
+          const listing = tool(['inspect', 'keys', at('night.snap'), '--prefix', 'app/']);
+          assert.deepEqual(
+            listing.data.keys.map(({ key }: Keys) => key),
+            Object.keys(saved).sort(),
+          );
+          assert.doesNotMatch(JSON.stringify(listing), /secret-/);
+          const [key, value] = Object.entries(saved)[0]!;
+          assert.equal(runCli(['inspect', 'keys', at('night.snap'), '--value', key]).stdout, value);
+        });
+
+        it('shows a wrong delete, puts the keys back around a newer write, and undoes that', async () => {
+          const [keys, index] = [await store.readAll(), await store.appliedIndex()];
+          const [rewritten = '', changed = ''] = Object.keys(keys);
+          for (const key of Object.keys(keys)) await store.delete(key);
+          await store.put(rewritten, 'newer');
+          await shipper.catchUp();
+          const sources = [at('night.snap'), store.directories[0]!];
+          const history = tool(['inspect', 'history', ...sources, '--key', changed]);
+          const last = history.data.changes.at(-1);
+          assert.deepEqual([last.op, last.index > index], ['delete', true]);
+          assert.doesNotMatch(JSON.stringify(history), /secret-/);
+
+          const words = [
+            'kv',
+            'restore',
+            '--prefix',
+            'app/',
+            '--source',
+            ...sources,
+            '--until',
+            String(index),
+            ...store.words,
+          ];
+          const preview = tool([...words, '--journal', at('journal')]);
+          assert.equal(preview.data.keys.find(({ key }: Keys) => key === rewritten).action, 'conflict');
+          assert.deepEqual(await store.readAll(), { [rewritten]: 'newer' });
+          const done = tool(preview.next[0]!.split(' ').slice(1));
+          assert.deepEqual(await store.readAll(), { ...keys, [rewritten]: 'newer' });
+          assert.equal(fs.statSync(at('journal')).mode & 0o077, 0);
+
+          await store.put(changed, 'since');
+          tool([...done.next[0]!.split(' ').slice(1), '--execute']);
+          const undone = { [rewritten]: 'newer', [changed]: 'since' };
+          assert.deepEqual(await store.readAll(), undone);
+
+          const overwrite = [...words, '--overwrite', '--journal', at('second'), '--execute'];
+          tool(overwrite, 2);
+          tool([...overwrite, '--confirm', preview.data.clusterId]);
+          assert.deepEqual(await store.readAll(), keys);
+          tool(['kv', 'restore', '--undo', at('second'), ...store.words, '--execute']);
+          assert.deepEqual(await store.readAll(), undone);
+        });
+      }
+
+      it('restores every key: the newest and those of a time from the repository, those of an entry from a disk', async () => {
+        await work(20);
+        const newest = await store.readAll();
+        await shipper.catchUp();
+        await Promise.all([shipper.end(), store.kill()]);
+        fs.renameSync(store.directories[0]!, at('disk'));
+        assert.deepEqual(await store.readRestored(['--repo', at('repo')]), newest);
+        const replay = [at('night.snap'), '--replay', at('disk'), '--until', String(middle.index)];
+        assert.deepEqual(await store.readRestored(replay), middle.keys);
+        assert.deepEqual(await store.readRestored(['--repo', at('repo'), '--before', middle.time]), middle.keys);
+        tool(['snapshot', 'verify', '--repo', at('repo')]);
+      });
+    });

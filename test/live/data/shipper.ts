@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { openRepository, readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { RunningCli } from '../../helpers/cli-process.ts';
+import { until } from '../../helpers/lab.ts';
+import type { Keys, Store } from './stores.ts';
+
+/** A `snapshot follow` that runs beside the test, and ends by itself if the test forgets it. */
+export class RunningShipper extends RunningCli {
+  constructor(
+    private readonly store: Store,
+    private readonly repo: string,
+    private readonly options: { member?: number; words?: string[]; env?: Keys } = {},
+  ) {
+    const { member = 0, words = [], env } = options;
+    const flags = ['--repo', repo, '--interval', '200ms', '--timeout', '10m', '--verbose', '--json'];
+    super(['snapshot', 'follow', store.directories[member]!, ...flags, ...store.words, ...words], env);
+  }
+
+  /** Waits for the first event of one of these kinds. */
+  event(...kinds: string[]): Promise<any> {
+    return this.until(kinds.join(' or '), async () => this.rows<any>().find(({ event }) => kinds.includes(event)));
+  }
+
+  /** Waits until the repository holds everything that the cluster has applied by now. */
+  async catchUp(): Promise<void> {
+    const [index, objects] = [await this.store.appliedIndex(), await openRepository(this.repo, this.options.env)];
+    await this.until(`entry ${index}`, async () => ((await readCatalog(objects)).backups[0]?.lastIndex ?? 0) >= index);
+  }
+
+  async end(): Promise<void> {
+    this.kill();
+    await this.ended;
+  }
+
+  private async until<T>(what: string, find: () => Promise<T>): Promise<T> {
+    await until(what, async () => this.child.exitCode !== null || find(), 60_000).catch(() => null);
+    return (await find()) || assert.fail(`no ${what}: ${this.stdout.slice(-1500)} ${this.stderr}`);
+  }
+}
