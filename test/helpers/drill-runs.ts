@@ -14,7 +14,7 @@ import { temporaryDirectory } from './temporary-directory.ts';
 const PATIENT: Record<string, number> =
   process.env['RAFT_INSPECTOR_JUDGE_TIME'] === '1'
     ? {}
-    : { rtoMs: 600_000, electionMs: 60_000, failureRatePercent: 100, replicaLag: 1_000_000 };
+    : { rtoMs: 600_000, rpoMs: 600_000, electionMs: 60_000, failureRatePercent: 100, replicaLag: 1_000_000 };
 /** What is judged here holds at any speed: a busy machine makes no run void. */
 const LOAD = { rate: 200, minRate: 1, clients: 32, timeoutMs: 3000 };
 
@@ -122,11 +122,10 @@ export function checkQuorumLoss(
   );
 }
 
-function print({ drillId, seed, verdict, rtoMs, electionMs, rpo, durationMs, checks }: DrillRecord): void {
+function print({ drillId, seed, verdict, rtoMs, rpoMs, electionMs, rpo, durationMs, checks }: DrillRecord): void {
   const times = `RTO ${rtoMs ?? '-'} ms  election ${electionMs ?? '-'} ms  ${(durationMs / 1000).toFixed(0)} s`;
+  const loss = `lost ${rpo.lost} of ${rpo.acknowledged}${rpoMs === undefined ? '' : `  RPO ${rpoMs} ms`}`;
   const load = os.loadavg()[0]?.toFixed(1);
-  console.error(
-    `      ${drillId}  seed ${seed}  ${verdict}  ${times}  lost ${rpo.lost} of ${rpo.acknowledged}  load average ${load}`,
-  );
+  console.error(`      ${drillId}  seed ${seed}  ${verdict}  ${times}  ${loss}  load average ${load}`);
   for (const { name, detail } of checks.filter(({ ok }) => ok === false)) console.error(`        ${name}: ${detail}`);
 }

@@ -24,7 +24,7 @@ const SHOWN_RUNS = 8;
 /** The characters of a trend, from lowest to highest. */
 const LEVELS = ['_', '.', '-', '=', '+', '*', '#'];
 const RECOVERY_PHASES = ['stop traffic', 'identify', 'rebuild', 'check'];
-const MEASURES = ['rtoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent'] as const;
+const MEASURES = ['rtoMs', 'rpoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent'] as const;
 
 type Measure = (typeof MEASURES)[number];
 
@@ -88,14 +88,14 @@ export function describeRegression({ measure, measured, median, percent }: histo
 }
 
 function measuredValue({ rpo, ...record }: DrillRecord, name: Measure): number | null {
-  return name === 'rpoLost' ? rpo.lost : name === 'rpoDuplicated' ? rpo.duplicated : record[name];
+  return name === 'rpoLost' ? rpo.lost : name === 'rpoDuplicated' ? rpo.duplicated : (record[name] ?? null);
 }
 
 function measureNote({ rpo, objectives, checks: made }: DrillRecord, name: Measure): string {
   if (name === 'rpoLost') return `of ${rpo.acknowledged} acknowledged${rpo.lost === 0 ? ', all read back' : ''}`;
   if (name === 'rpoDuplicated') return made.find((check) => check.name === IN_DOUBT_CHECK)?.detail ?? '';
-  const rto = objectives.find((objective) => objective.name === 'rtoMs');
-  return rto === undefined || name !== 'rtoMs' || rto.measured === null ? '' : `${rto.from} -> ${rto.to}`;
+  const span = objectives.find((objective) => objective.name === name);
+  return (name === 'rtoMs' || name === 'rpoMs') && span?.measured != null ? `${span.from} -> ${span.to}` : '';
 }
 
 /** Two bars that span the run. They show when service was down, and when no further member could have been lost. */

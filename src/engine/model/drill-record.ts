@@ -8,7 +8,7 @@ const stretch = { fromMs: time, toMs: time };
 
 /** A limit of a drill, and how the run did against it. Milliseconds or counts, as the name says. */
 const objective = z.object({
-  name: z.enum(['rtoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent', 'replicaLag']),
+  name: z.enum(['rtoMs', 'rpoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent', 'replicaLag']),
   limit: z.number(),
   /** Null: it could not be measured, and the objective is missed. */
   measured: z.number().nullable(),
@@ -111,6 +111,8 @@ export const drillRecordSchema = z.object({
   seed: z.string(),
   verdict: z.enum(['pass', 'fail', 'could-not-run']),
   rtoMs: z.number().nullable(),
+  /** The time from the oldest acknowledged write that was lost to the disaster, if the drill measured it. */
+  rpoMs: z.number().optional(),
   /** Null: the run broke off before the writes were counted. */
   rpo: z.object({ acknowledged: count, lost: count.nullable(), duplicated: count.nullable() }),
   objectives: z.array(objective),

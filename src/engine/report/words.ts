@@ -21,6 +21,7 @@ const OBJECTIVES: Readonly<
   Record<DrillObjective['name'], { title: string; unit: 'ms' | '%' | 'count'; missed: (value: string) => string }>
 > = {
   rtoMs: { title: 'RTO', unit: 'ms', missed: (value) => `The service was down for ${value}` },
+  rpoMs: { title: 'RPO time', unit: 'ms', missed: (value) => `The writes of the last ${value} were lost` },
   rpoLost: { title: 'RPO lost', unit: 'count', missed: (value) => `Acknowledged writes lost: ${value}` },
   rpoDuplicated: { title: 'RPO doubled', unit: 'count', missed: (value) => `Writes applied twice: ${value}` },
   electionMs: { title: 'Election', unit: 'ms', missed: (value) => `Electing a new leader took ${value}` },

@@ -40,6 +40,7 @@ const loadSchema = z.strictObject({
 
 const objectivesSchema = z.strictObject({
   rtoMs: z.int().min(1).optional(),
+  rpoMs: z.int().min(0).optional(),
   rpoLost: z.int().min(0).optional(),
   rpoDuplicated: z.int().min(0).optional(),
   electionMs: z.int().min(1).optional(),
@@ -97,6 +98,14 @@ export const drillSchema = z.strictObject({
   objectives: objectivesSchema.optional(),
   /** The operator's own data directory or archive to start from. It is copied and never modified. */
   backup: z.string().min(1).max(4096).optional(),
+  /** A directory or `s3://bucket/prefix`. The drill uses a new prefix below it, and removes that at the end. */
+  repo: z
+    .string()
+    .max(4096)
+    .regex(/^(?:s3:\/\/[^/]|(?![^/]*:).)/, 'expected a directory on this machine, or s3://bucket/prefix')
+    .optional(),
+  /** Whether the repository is encrypted, with a key that exists only during the drill. */
+  encrypt: z.boolean().optional(),
   service: text.nullable().default(null),
   environment: text.nullable().default(null),
   controls: z.array(text).max(64).default([]),

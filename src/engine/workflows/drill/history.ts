@@ -90,6 +90,7 @@ export function compareDrills(a: DrillRecord, b: DrillRecord): DrillComparison {
     isComparable,
     measures: [
       measure('rtoMs', (record) => record.rtoMs, NOISE_MS),
+      ...((a.rpoMs ?? b.rpoMs) === undefined ? [] : [measure('rpoMs', (record) => record.rpoMs ?? null, NOISE_MS)]),
       measure('rpoLost', (record) => record.rpo.lost, 0),
       measure('rpoDuplicated', (record) => record.rpo.duplicated, 0),
       measure('electionMs', (record) => record.electionMs, NOISE_MS),

@@ -16,6 +16,7 @@ import { counted, showDuration, showSize, showTime } from '../../model/measure-w
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
   rtoMs: RTO_TITLE,
+  rpoMs: RPO_TITLE,
   rpoLost: 'Lost writes (RPO)',
   replicaLag: 'Entries behind at the end',
 };
@@ -73,7 +74,7 @@ function describeSize({ nodes, cluster, backup }: DrillRecord): string {
 }
 
 /** Spells out the two figures that a recovery plan promises. */
-function describeMeasures({ verdict, rtoMs, rpo, objectives, timeline }: DrillRecord): ReportPage['facts'] {
+function describeMeasures({ verdict, rtoMs, rpoMs, rpo, objectives, timeline }: DrillRecord): ReportPage['facts'] {
   if (verdict === 'could-not-run') return [];
   const limit = (name: DrillObjective['name']): string | null => {
     const found = objectives.find((objective) => objective.name === name);
@@ -88,13 +89,16 @@ function describeMeasures({ verdict, rtoMs, rpo, objectives, timeline }: DrillRe
     rpo.lost === null
       ? 'Not measured.'
       : `${rpo.lost === 0 ? 'None' : rpo.lost} of ${counted(rpo.acknowledged, 'acknowledged write')} ${rpo.lost > 1 ? 'were' : 'was'} lost.`;
+  const span = rpoMs ? ` The loss covers the last ${objectiveValue('rpoMs', rpoMs)} before the disaster.` : '';
+  const point = 'recovery point objective (RPO)';
+  const allowed = limit('rpoMs') === null ? against('rpoLost', point, ' lost writes') : against('rpoMs', point);
   const began =
     rtoMs === null
       ? ''
       : `The first fault was at ${showTime(Date.parse(timeline.zeroAt) + (timeline.ticks.find(({ kind }) => kind === 'fault')?.atMs ?? 0))}. `;
   return [
     { name: RTO_TITLE, value: `${began}${time} ${against('rtoMs', 'recovery time objective (RTO)')}` },
-    { name: RPO_TITLE, value: `${loss} ${against('rpoLost', 'recovery point objective (RPO)', ' lost writes')}` },
+    { name: RPO_TITLE, value: `${loss}${span} ${allowed}` },
   ];
 }
 
@@ -136,7 +140,10 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
   return [
     tile('rtoMs', (run) => run.rtoMs),
     tile('rpoLost', (run) => run.rpo.lost),
-    tile('electionMs', (run) => run.electionMs),
+    // A drill that measures the loss in time has no election.
+    record.objectives.some(({ name }) => name === 'rpoMs')
+      ? tile('rpoMs', (run) => run.rpoMs ?? null)
+      : tile('electionMs', (run) => run.electionMs),
     tile('replicaLag', (run) => run.replicaLag),
   ];
 }

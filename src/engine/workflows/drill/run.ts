@@ -143,6 +143,13 @@ function filledIn(file: DrillFile, scenario: Scenario): Filled {
     refuse('faults', 'the scenario faults needs a list of faults', `See: ${commandText('drill init', ['faults'])}`);
   if (file.backup !== undefined && scenario.takesBackup !== true)
     refuse('backup', `${name} does not start from a backup`, 'Use scenario: backup-only');
+  if (scenario.takesRepository !== true) {
+    const hint = 'Use scenario: continuous-backup';
+    for (const field of ['repo', 'encrypt'] as const)
+      if (file[field] !== undefined) refuse(field, `${name} does not use a backup repository`, hint);
+    if (file.objectives?.rpoMs !== undefined)
+      throw new FieldError(['objectives', 'rpoMs'], `${name} does not measure the loss in time`, hint);
+  }
   refuseEngine(scenario, file.engine);
   // The servers of a drill are not cut off from the network, and the drill has none of the backup's credentials.
   if (file.backup !== undefined && startsRealServers(file.engine))
@@ -238,6 +245,7 @@ export function judgeObjectives(
 ): DrillObjective[] {
   const words: Record<DrillObjective['name'], readonly [from: string, to: string]> = {
     rtoMs: points.rto,
+    rpoMs: ['oldest lost write', 'every disk gone'],
     rpoLost: ['every acknowledged write', 'read back at the end'],
     rpoDuplicated: ['every write', 'counted in the final state'],
     electionMs: points.election,
@@ -252,7 +260,7 @@ export function judgeObjectives(
     if (limit === undefined) return [];
     const value = measured[name];
     const [from, to] = words[name];
-    const clock = name.startsWith('rpo') ? 'none: counted' : CLOCK;
+    const clock = name === 'rpoLost' || name === 'rpoDuplicated' ? 'none: counted' : CLOCK;
     return [{ name, limit, measured: value, ok: value !== null && value <= limit, from, to, clock }];
   });
 }
@@ -370,6 +378,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
   const { rto, election, leaderLoss } = result ?? {};
   const measured: Measured = {
     rtoMs: rto?.ms == null ? null : Math.round(rto.ms),
+    rpoMs: result?.rpoMs ?? null,
     rpoLost: found?.lost.length ?? null,
     rpoDuplicated: numbersWrites(stage.kind) ? (found?.duplicated.length ?? null) : null,
     electionMs: election?.ms ?? null,
@@ -395,6 +404,7 @@ export function buildRecord({ text, scenario, stage, outcome, endMs, lastFollowU
     seed: file.seed,
     ...judged,
     rtoMs: measured.rtoMs,
+    ...(measured.rpoMs !== null && { rpoMs: measured.rpoMs }),
     rpo: { acknowledged, lost: measured.rpoLost, duplicated: measured.rpoDuplicated },
     objectives,
     phases: recorder.phases.map(({ name, fromMs, toMs, ok }) => ({

@@ -11,6 +11,8 @@ import type { ServerStage } from './stage/server-stage.ts';
 export interface ScenarioResult {
   /** The time from the loss of service to the first acknowledged write. Absent if service is never lost. */
   readonly rto?: Measure;
+  /** The time from the oldest acknowledged write that is missing to the disaster. */
+  readonly rpoMs?: number;
   /**
    * The time from the loss of the leader to the first write that another leader acknowledged. Absent if the scenario
    * never loses a leader. Null if this run happened not to, in which case the limit does not apply.
@@ -52,6 +54,8 @@ export interface Scenario {
   readonly machines?: readonly MachineName[];
   /** Whether it can start from a copy of the operator's own backup. */
   readonly takesBackup?: boolean;
+  /** Whether it ships to a backup repository, and measures the loss in time. */
+  readonly takesRepository?: boolean;
   /** The members that each step stops and restarts, if the scenario does nothing else. It then runs on any cluster. */
   readonly stops?: readonly ('follower' | 'leader' | 'majority')[];
   /** Runs on the practice cluster, under load. A `CouldNotRunError` voids the run, and any other error fails it. */

@@ -43,6 +43,7 @@ export function openDrill(
       );
     // Paths in a drill file are relative to that file.
     if (file.backup !== undefined) file.backup = path.resolve(path.dirname(word), file.backup);
+    if (file.repo?.startsWith('s3://') === false) file.repo = path.resolve(path.dirname(word), file.repo);
     if (seed !== undefined) file.seed = seed;
     return { file, text, name: word };
   }
@@ -119,6 +120,12 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
           '# backup: /backup/raft/n1',
         ]
       : [];
+  const repository = [
+    '# A directory or a bucket; by default, a temporary directory. The drill uses a new prefix in it, and removes that.',
+    '# repo: s3://backups/drills',
+    '# Whether to encrypt with an age key that exists only during the drill.',
+    'encrypt: false',
+  ];
   return [
     `# ${scenario.title}.`,
     isStaging
@@ -146,6 +153,7 @@ export function formatTemplate(scenario: Scenario, engine: ClusterKind, stagingC
     ...faults,
     ...recovery,
     ...backup,
+    ...(scenario.takesRepository === true ? repository : []),
     '# Commands of your own; another exit than 0 fails the drill. RAFT_INSPECTOR_LAB is the practice cluster.',
     'checks: []',
     '# A missed objective ends the run with exit 10. Times are in milliseconds.',

@@ -140,6 +140,7 @@ describe('drill file', () => {
       'log-divergence',
       'restart-storm',
       'backup-only',
+      'continuous-backup',
       'rolling-restart',
       'faults',
     ];

@@ -28,6 +28,7 @@ import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const measured: Measured = {
   rtoMs: 3800,
+  rpoMs: null,
   rpoLost: 0,
   rpoDuplicated: 0,
   electionMs: null,

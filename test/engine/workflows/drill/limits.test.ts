@@ -32,7 +32,7 @@ describe('drill: engines', () => {
   });
 
   it('all run the drills that lose the majority or every disk, by name', () => {
-    for (const name of ['quorum-loss-3', 'backup-only'])
+    for (const name of ['quorum-loss-3', 'backup-only', 'continuous-backup'])
       for (const engine of ['native', 'etcd', 'consul', 'nomad', 'vault']) {
         const { file, text } = openDrill(name, undefined, false, engine);
         assert.deepEqual([file.engine, parseDrill(text, 'drill.yaml').engine], [engine, engine]);
@@ -42,7 +42,7 @@ describe('drill: engines', () => {
   it('refuse what they cannot do, with the list of what they can', () => {
     assert.throws(
       () => refuseEngine(scenarioNamed('partition-3-2'), 'consul'),
-      /partition-3-2 does not run on consul; these drills do: quorum-loss-3, quorum-loss-5, backup-only, failover, .*majority-stop/,
+      /partition-3-2 does not run on consul; these drills do: quorum-loss-3, quorum-loss-5, backup-only, continuous-backup, failover, .*majority-stop/,
     );
     refuseEngine(scenarioNamed('partition-3-2'), 'native');
   });

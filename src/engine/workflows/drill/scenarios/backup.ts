@@ -75,7 +75,7 @@ async function fromOwnBackup(stage: LabStage): Promise<ScenarioResult> {
   };
 }
 
-async function loseEverything(stage: DrillStage): Promise<Outage> {
+export async function loseEverything(stage: DrillStage): Promise<Outage> {
   const { recorder, members } = stage;
   const lostAt = await recorder.phase('lose everything', async () => {
     const atMs = await stage.kill(members, 'SIGKILL', `kill -9 ${members.join(', ')}, and their disks removed`);
@@ -105,7 +105,7 @@ async function fromOwnSnapshot(stage: ServerStage): Promise<ScenarioResult> {
   const { snapshot } = await recorder.phase('rebuild', () => restoreAs(stage, first, saved.file));
   const lacks = await recorder.phase('check', async () => {
     await stage.startAlone(first);
-    await checkAlone(stage, first);
+    await checkAlone(stage, stage.restoredIdentity(first).address);
     return checkRestoredWrites(stage, saved, outage);
   });
   const joins = others.map((member) => ({ member }));
@@ -147,10 +147,9 @@ function restoreAs(stage: ServerStage, member: string, file: string): Promise<Re
   );
 }
 
-async function checkAlone(stage: ServerStage, member: string): Promise<void> {
+export async function checkAlone(stage: DrillStage, address: string): Promise<void> {
   await stage.leader(CALL_MS);
   const list = await memberList(stage);
-  const { address } = stage.restoredIdentity(member);
   stage.recorder.check(
     'the restored cluster is as made',
     list.members.length === 1 && memberNamed(list, address)?.id === list.leader,

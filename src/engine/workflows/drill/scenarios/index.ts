@@ -6,6 +6,7 @@ import { PRESETS, findPreset } from '../presets.ts';
 import type { Scenario } from '../scenario.ts';
 import { confChangeKill, confChangePartition } from './conf-change.ts';
 import { backupOnly } from './backup.ts';
+import { continuousBackup } from './continuous-backup.ts';
 import { staleSnapshot, tornWal } from './disks.ts';
 import { leaderKillInflight, restartStorm, rollingRestart } from './failover.ts';
 import { listedFaults, presetScenario } from './faults.ts';
@@ -29,6 +30,7 @@ export function catalogue(): Scenario[] {
     logDivergence,
     restartStorm,
     backupOnly,
+    continuousBackup,
     rollingRestart,
     ...STOPS,
     listedFaults,

@@ -76,6 +76,8 @@ export abstract class ClusterStage {
   readonly stopKind: NonNullable<DrillRecord['leaderLoss']> = 'graceful';
   /** What was broken and done, for the report of a scenario that fails before its end. */
   story: { readonly broken: string; readonly done: string } | null = null;
+  /** Each runs once when the cluster is down, to remove what a scenario made outside the scratch directory. */
+  readonly cleanups: (() => Promise<void>)[] = [];
   protected readonly sampleMs: number = 150;
   private isUp = false;
   private sampleFailure: unknown = null;
@@ -284,7 +286,7 @@ export abstract class ClusterStage {
   async down(): Promise<void> {
     this.isUp = false;
     this.traffic.close();
-    await this.destroy();
+    await this.destroy().finally(() => Promise.all(this.cleanups.splice(0).map((cleanup) => cleanup())));
   }
 
   protected checkSignal(): void {
