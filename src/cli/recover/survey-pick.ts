@@ -145,7 +145,11 @@ export async function surveyAndPick(
   const pairs = compareDisks(disks);
   const showKey = (key: string): string => (redact === 'all' && !key.startsWith('sha256:') ? hashKey(key) : key);
   const examined = examine(evidences, facts, { pairs, showKey });
-  const outcome = { ...examined, report: withBackups(examined, backups, facts) };
+  const continued =
+    backups.length === 0
+      ? []
+      : await (await import('./backups.ts')).withReplay(backups, disks, examined, { progress, ...keysFrom(flags) });
+  const outcome = { ...examined, report: withBackups(examined, continued, facts) };
   // A host that was not reached may hold the source, so it is too early to say that there is none.
   if (outcome.report.source === null && !outcome.isMixed && outcome.histories.length === 0) refuseUnreached(opened);
   const surveyed = { opened, disks, evidences, facts, outcome };

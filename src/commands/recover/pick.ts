@@ -11,7 +11,6 @@ import {
   surveyAndPick,
 } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
-import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/flags/places.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -35,6 +34,7 @@ It also reports what can be proven about data loss. If the data of a majority of
 write is missing.
 
 A snapshot file can be named too. It becomes the source if no member can be, or if it is newer than all of them.
+The entries that can be replayed on it count too, even from the logs of damaged members.
 
 Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse than --max-loss.`;
   static override examples = [
@@ -70,7 +70,7 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
     const restore =
       backup === undefined
         ? await restoreInsteadOfPlan(surveyed)
-        : [(await import('../../cli/recover/backups.ts')).restoreBackup(backup, givenFlags(encryptionFlags, flags))];
+        : [(await import('../../cli/recover/backups.ts')).restoreBackup(backup, flags)];
     // A plan is made from the members alone.
     const disks = places.filter(
       (word) => !report.backups?.some(({ path, label }) => word === path || word === `${label}=${path}`),

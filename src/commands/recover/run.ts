@@ -1,5 +1,6 @@
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { repoReadFlags } from '../../cli/data/flags.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
 import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
@@ -34,6 +35,9 @@ export default class RecoverRun extends CaseCommand<RunReport> {
 members while a majority lives, recover from the best survivor, or restore a snapshot. Without --execute, it only shows
 what it would do. On a terminal and without --host, it asks for the hosts and guides you.
 
+A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
+To replay its log, etcd has to be installed here. The logs of hosts that --replace names are left out.
+
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The copies, the journal and the
 report are kept in a case directory on this machine.
 
@@ -46,6 +50,7 @@ and 9 if there is no data to recover from.`;
     '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3',
     '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3 --execute --confirm 8c6d8b45',
     '<%= config.bin %> recover run --profile production --snapshot backup.db',
+    '<%= config.bin %> recover run --profile production --repo s3://backups/etcd --identity key.txt',
   ];
   static override flags = {
     ...hostFlags,
@@ -55,9 +60,13 @@ and 9 if there is no data to recover from.`;
     replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
     'target-members': choices.count(1, 'Number of voters at full strength (default: as many as before)'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
-    binary: choices.text('<file>', 'Server program for the rehearsal (default: ETCD_BINARY and its like, then PATH)'),
+    binary: choices.text(
+      '<file>',
+      'Server program for rehearsal and replay (default: ETCD_BINARY and its like, then PATH)',
+    ),
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
+    ...repoReadFlags,
     ...changeFlags,
     ...clusterFlags,
     ...encryptionFlags,
@@ -68,6 +77,8 @@ and 9 if there is no data to recover from.`;
   protected async execute(): Promise<Answer<RunReport>> {
     const { flags } = await this.parse(RecoverRun);
     this.checkOverrides(OVERRIDES['recover run']);
+    if (flags.snapshot !== undefined && flags.repo !== undefined)
+      throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
     const named = await openHosts({ ...flags, lab: undefined });
     if (named !== null) return this.runOn(named, flags, false);
     if (this.globals.json || !isGuidable())
@@ -118,6 +129,9 @@ and 9 if there is no data to recover from.`;
       tool: this.config.version,
       caseDir: flags.case,
       snapshot: flags.snapshot,
+      repo: flags.repo,
+      identity: flags.identity,
+      binary: flags.binary,
       keep: flags.keep,
       replace: splitCommas(flags.replace ?? []),
       targetMembers: flags['target-members'],

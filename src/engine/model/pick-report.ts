@@ -53,6 +53,20 @@ export interface RankedBackup
     Pick<SnapshotFileReport, 'path' | 'format' | 'verdict' | 'term' | 'index' | 'takenAt'>,
     Pick<RankedMember, 'label' | 'disqualified' | 'reason'> {
   revision: number | null;
+  /** Set if the logs of members continue it. */
+  replay?: BackupReplay;
+}
+
+/** The last entry that a replay reaches. */
+export interface BackupReplay {
+  term: number | null;
+  index: number;
+  /** The members that supply the entries. */
+  labels: string[];
+  /** The paths of all members whose logs were merged. */
+  places: string[];
+  /** Whether a member knows of later entries, which the replay cannot reach. */
+  endsEarly: boolean;
 }
 
 /** The answer to "which disk do we recover from" (`recover pick --json`). */

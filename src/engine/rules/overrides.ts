@@ -11,7 +11,7 @@ export const OVERRIDES = {
   'recover apply': APPLY,
   'recover rehearse': [...APPLY, 'not-isolated'],
   'recover bootstrap': [...PLAN, ...APPLY],
-  'recover run': ['certain-loss', 'quorum-present', 'others-unidentified', 'unverified-snapshot'],
+  'recover run': ['certain-loss', 'quorum-present', 'others-unidentified', 'unverified-snapshot', 'forced-recovery'],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot', 'forced-recovery'],

@@ -1,4 +1,6 @@
-import type { LossReport, PickReport, RankedBackup, RankedMember } from '../../../model/pick-report.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { inDoubtAfter } from '../../../model/member-report.ts';
+import type { BackupReplay, LossReport, PickReport, RankedBackup, RankedMember } from '../../../model/pick-report.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { STORES } from '../../../products/index.ts';
 import type { OperatorFacts } from './facts.ts';
@@ -10,11 +12,15 @@ import type { Survey } from './survey.ts';
 export interface Backup {
   readonly label: string;
   readonly report: SnapshotFileReport;
+  readonly replay?: BackupReplay;
+  /** Why later entries of the members are not replayed on it. */
+  readonly obstacle?: string;
 }
 
 /**
  * Adds backups to the result of a pick. A backup becomes the source if no member can be, or if it holds committed
- * entries that the best member lacks. It never counts for the proof, because it does not show what came after it.
+ * entries that the best member lacks, by itself or with a replay. It never counts for the proof, because it
+ * does not show what came after it.
  */
 export function withBackups(outcome: PickOutcome, backups: readonly Backup[], facts: OperatorFacts): PickReport {
   const { report } = outcome;
@@ -35,18 +41,25 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
   const isUndecided =
     member === undefined &&
     ((outcome.clusters.length > 1 && outcome.isMixed) || outcome.ranking.order.some(isCandidate));
-  const chosen = areMixed || isUndecided || (member && newest && !isNewer(newest.report, member)) ? undefined : newest;
+  const isComplete = report.nothingToRecover !== undefined || report.loss.verdict === 'none';
+  const isBetter = ({ report, replay }: Backup): boolean =>
+    member === undefined ||
+    isNewer(report, member) ||
+    (replay !== undefined && !isComplete && endsAfter(replay, member));
+  const chosen = areMixed || isUndecided || (newest && !isBetter(newest)) ? undefined : newest;
+  const obstacles = newest?.obstacle === undefined ? [] : [newest.obstacle];
 
   const reasonFor = (backup: Backup): string => {
+    if (backup === chosen && backup.replay) return `a backup, with the log of ${showList(backup.replay.labels)}`;
     if (backup === chosen) return member ? `holds committed entries that ${report.source} lacks` : 'the newest backup';
     if (chosen !== undefined) return `not newer than ${chosen.label}`;
     return member ? `a backup that is not newer than ${report.source}` : 'a candidate, but no source can be named';
   };
   const listed = judged.map((backup): RankedBackup => {
     const { path, format, verdict, term, index, state, takenAt } = backup.report;
-    const { label, disqualified } = backup;
+    const { label, disqualified, replay } = backup;
     const facts = { label, path, format, verdict, term, index, revision: state?.revision ?? null, takenAt };
-    return { ...facts, disqualified, reason: disqualified ?? reasonFor(backup) };
+    return { ...facts, disqualified, reason: disqualified ?? reasonFor(backup), ...(replay && { replay }) };
   });
   const rows = listed.map(toRow);
   const ranking = (chosen ? [...rows.slice(0, 1), ...report.ranking, ...rows.slice(1)] : [...report.ranking, ...rows])
@@ -59,7 +72,7 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
       : outcome.surveys.length > 0
         ? report.advice
         : [];
-    return { ...report, ranking, backups: listed, advice };
+    return { ...report, ranking, backups: listed, advice: [...advice, ...(isComplete ? [] : obstacles)] };
   }
   const { nothingToRecover: _, ...rest } = report;
   return {
@@ -69,10 +82,14 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
     source: chosen.label,
     decidedBy: usable.length > 1 || member ? 'last-index' : 'only-candidate',
     loss: lossOf(chosen, outcome.ranking.floor.index, facts),
-    advice: [
-      'Read the disks of the members too, even those of machines that will not boot: they usually hold more than a backup',
-      ...(member === undefined && surveys.length > 0 ? report.advice : []),
-    ],
+    advice: chosen.replay
+      ? ['Name every member that still has a log, even a damaged one: it may hold later entries', ...obstacles]
+      : [
+          ...obstacles,
+          'Read the disks of the members too, even those of machines that will not boot: ' +
+            'they usually hold more than a backup',
+          ...(member === undefined && surveys.length > 0 ? report.advice : []),
+        ],
   };
 }
 
@@ -111,11 +128,16 @@ function newestFirst({ report: a }: Backup, { report: b }: Backup): number {
 }
 
 function isNewer(backup: SnapshotFileReport, survey: Survey): boolean {
-  const { index, term, state } = backup;
+  const { state } = backup;
   const { revisionAtEnd } = survey.evidence.report;
   if (hasRevisions(backup) && state?.revision != null && revisionAtEnd !== null) {
     if (state.revision !== revisionAtEnd) return state.revision > revisionAtEnd;
   }
+  return endsAfter(backup, survey);
+}
+
+/** Whether a history that ends at this entry holds more than a member of the same cluster. */
+export function endsAfter({ index, term }: Pick<SnapshotFileReport, 'index' | 'term'>, survey: Survey): boolean {
   const { last, floor } = survey.member;
   return (
     (index ?? 0) > Math.max(highestHeldIndex(survey), last.index) || ((term ?? 0) > last.term && (index ?? 0) > floor)
@@ -126,13 +148,13 @@ function hasRevisions({ format }: SnapshotFileReport): boolean {
   return STORES.some(({ snapshots, traits }) => traits.hasRevisions && snapshots?.formats[format] !== undefined);
 }
 
-function toRow({ label, path, term, index, verdict, disqualified, reason }: RankedBackup): RankedMember {
+function toRow({ label, path, term, index, verdict, disqualified, reason, replay }: RankedBackup): RankedMember {
   return {
     rank: 0,
     label,
     path,
     role: 'unknown',
-    lastEntry: { term: term ?? 0, index: index ?? 0 },
+    lastEntry: { term: replay?.term ?? term ?? 0, index: replay?.index ?? index ?? 0 },
     currentTerm: term ?? 0,
     commitFloor: index ?? 0,
     health: verdict === 'bad' ? 'damaged' : index === null ? 'unreadable' : 'ok',
@@ -142,20 +164,31 @@ function toRow({ label, path, term, index, verdict, disqualified, reason }: Rank
 }
 
 /** @param known The highest index that the members or the operator know to be committed. */
-function lossOf({ label, report }: Backup, known: number, { seenRevision = 0 }: OperatorFacts): LossReport {
-  const index = report.index ?? 0;
-  const revision = report.state?.revision ?? Infinity;
-  const holds = `${label} holds the state up to entry ${index}${report.takenAt === null ? '' : `, as of ${report.takenAt}`}`;
-  const base = { floor: Math.max(known, index), safeTo: index, inDoubt: null };
+function lossOf({ label, report, replay }: Backup, known: number, { seenRevision = 0 }: OperatorFacts): LossReport {
+  const own = report.index ?? 0;
+  const index = replay?.index ?? own;
+  // An entry raises the revision by at most one.
+  const revision = (report.state?.revision ?? Infinity) + index - own;
+  const holds = replay
+    ? `${label} and the log of ${showList(replay.labels)} hold the state up to entry ${index}`
+    : `${label} holds the state up to entry ${index}${report.takenAt === null ? '' : `, as of ${report.takenAt}`}`;
+  const floor = Math.max(known, own);
+  const base = {
+    floor,
+    safeTo: Math.min(floor, index),
+    inDoubt: inDoubtAfter(floor, index),
+  };
   if (known <= index && seenRevision <= revision) {
-    const why = 'a backup does not show what was written after it';
+    const why = replay
+      ? 'the logs that were read may lack the last entries'
+      : 'a backup does not show what was written after it';
     const statement = `${holds}; whatever was written after that is lost.`;
     return { ...base, verdict: 'unknown', proof: 'best-effort', statement, why, missing: null };
   }
   const why =
     known > index
       ? `entry ${known} is known to be committed`
-      : `revision ${seenRevision} was seen, and it ends at ${revision}`;
+      : `revision ${seenRevision} was seen, and it ends at ${revision}${replay ? ' at most' : ''}`;
   const missing = { from: index + 1, to: known > index ? known : null };
   return { ...base, verdict: 'certain', proof: 'certain-loss', statement: `${holds}, but ${why}.`, why, missing };
 }

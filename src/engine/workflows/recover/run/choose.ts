@@ -4,7 +4,9 @@ import { asSentence, counted, showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
+import type { Replay } from '../../replay/plan.ts';
 import { NoSourceError } from '../plan/refusals.ts';
+import { chooseReplay, describeRestoreCourse, type RunBackup } from './backup.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
 import type { RunJournal } from './journal.ts';
@@ -28,11 +30,10 @@ const ASK_OTHERS_MS = 2000;
 const MAX_DEFAULTS_BYTES = 64 * 2 ** 20;
 
 /** Everything that the choice depends on. */
-export interface Facts {
+export interface Facts extends RunBackup {
   readonly survey: Survey;
   readonly runCase: RunCase;
   readonly options: RunOptions;
-  readonly snapshot: SnapshotFileReport | null;
 }
 
 /**
@@ -154,7 +155,9 @@ class Chooser {
   }
 
   private async hasDataOutside(clusters: readonly ServingCluster[]): Promise<boolean> {
-    if ((this.facts.snapshot?.state?.revision ?? 0) > 1) return true;
+    const { snapshot, fetched } = this.facts;
+    if ((snapshot?.state?.revision ?? 0) > 1 || (fetched?.shipped.commitFloor ?? 0) > (snapshot?.index ?? 0))
+      return true;
     const outside = this.hosts.filter((host) => !clusters.some(({ hosts }) => hosts.includes(host)));
     return (await this.read(outside)).some(({ evidence }) => (evidence.report.state?.revision ?? 0) > 1);
   }
@@ -247,7 +250,7 @@ class Chooser {
   /** A majority lives, so no write can be lost: the other hosts are started, or join as new members. */
   private async withCluster(cluster: ServingCluster): Promise<Course> {
     const { list, contents } = cluster;
-    const { snapshot, runCase } = this.facts;
+    const { snapshot, fetched, runCase } = this.facts;
     const isJoining = (host: SurveyedHost): boolean =>
       runCase.journal.rejoin(host.name)?.stage === 'joining' && !this.discarded.has(host);
     const inCluster = cluster.hosts.filter((host) => !this.discarded.has(host));
@@ -280,9 +283,10 @@ class Chooser {
         ),
       );
     if (snapshot !== null && this.kept === null && runCase.journal.rebuild === null) {
-      const isFurther = isAhead(snapshot, list.commitIndex, contents?.revision);
       const ids = list.members.map(({ id }) => id);
       const isStranger = isForeign(snapshot, ids);
+      const isLogFurther = !isStranger && (fetched?.shipped.commitFloor ?? 0) > list.commitIndex;
+      const isFurther = isLogFurther || isAhead(snapshot, list.commitIndex, contents?.revision);
       // A restore gives the members new ids, and repeating its command afterwards must find nothing to do.
       const isIdle = !isFurther && courses.every(({ action }) => action === 'keep');
       if (isStranger && !isIdle) return this.foreignSnapshot(snapshot, inCluster);
@@ -356,7 +360,7 @@ class Chooser {
 
     const source = pick.disks.find(({ host }) => host.name === report.source);
     if (source === undefined) {
-      if (snapshot !== null) return this.restore(snapshot, 'No host has usable data');
+      if (snapshot !== null) return this.replayAndRestore(snapshot, pick, 'No host has usable data');
       const faults = pick.disks.map(
         ({ host, fault }) => `${host.name}: ${fault ?? refused ?? 'it cannot be the source'}`,
       );
@@ -397,9 +401,18 @@ class Chooser {
     const revision = own.state?.revision == null ? null : own.state.revision + unapplied;
     if (snapshot !== null && this.kept === null && isAhead(snapshot, own.lastEntry.index, revision)) {
       if (serversOf(snapshot).length === 0) return this.foreignSnapshot(snapshot, holders);
-      return { ...this.restore(snapshot, `The snapshot is further on than ${source.host.name}`), voters: facts.voters };
+      const why = `The snapshot is further on than ${source.host.name}`;
+      return { ...(await this.replayAndRestore(snapshot, pick, why)), voters: facts.voters };
     }
-    if (snapshot !== null) this.noteUnusedSnapshot(`${source.host.name} holds at least as much`);
+    if (snapshot !== null) {
+      const mayReplay = this.kept === null && rebuild === null;
+      const { replay, refusal, risk } = mayReplay ? await chooseReplay(this.facts, pick, source.host.name) : {};
+      if (refusal !== undefined) return this.conflict(refusal);
+      const why = `The snapshot and the log hold more than ${source.host.name}`;
+      if (replay !== undefined) return { ...this.restore(snapshot, why, replay), voters: facts.voters };
+      if (risk !== undefined) this.risks.push(risk);
+      this.noteUnusedSnapshot(`${source.host.name} holds at least as much`);
+    }
     const givenUp = this.hosts.filter((host) => this.replaced.has(host) && host.hasFiles);
     if (givenUp.length > 0 && this.kept === null)
       return this.conflict(
@@ -461,32 +474,36 @@ class Chooser {
     return intact.map(({ host }) => host.name);
   }
 
-  private restore(snapshot: SnapshotFileReport, why: string): Course {
+  private async replayAndRestore(snapshot: SnapshotFileReport, pick: HostsPick, why: string): Promise<Course> {
+    const { replay, refusal } = await chooseReplay(this.facts, pick, null);
+    return refusal === undefined ? this.restore(snapshot, why, replay) : this.conflict(refusal);
+  }
+
+  private restore(snapshot: SnapshotFileReport, why: string, replay: Replay | undefined): Course {
     const [first] = this.hosts as [SurveyedHost];
-    const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
-    const holds = describeAmount(snapshot.index ?? 0, snapshot.state?.revision);
+    const floor = this.pick?.outcome.ranking.floor.index ?? 0;
+    const { summary, loss, risks } = describeRestoreCourse(why, { ...this.facts, snapshot }, replay, floor);
     return {
       ...NO_COURSE,
       situation: 'restore',
-      summary: `${why}, so the snapshot is restored.`,
+      summary,
       hosts: this.aroundSource(first.name, 'restore'),
       clusterId: this.pick?.outcome.clusterId ?? null,
       source: snapshot.path,
-      loss: {
-        verdict: 'possible',
-        lines: [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`],
-      },
-      risks: [...this.risks, ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`)],
+      replay,
+      loss,
+      risks: [...this.risks, ...risks],
     };
   }
 
   private foreignSnapshot(snapshot: SnapshotFileReport, holders: readonly SurveyedHost[]): Course {
+    const flag = this.facts.fetched === undefined ? '--snapshot' : '--repo';
     return this.conflict(
       new RefusedError(
         'hosts-disagree',
         `the snapshot ${snapshot.path} shares no server with the data on ${showList(names(holders))}, ` +
           'so it seems to be of another cluster',
-        'Check the file and the host names, or leave out --snapshot. Only if the file is right and every member has ' +
+        `Check the file and the host names, or leave out ${flag}. Only if the file is right and every member has ` +
           'been replaced since it was taken, give up the data of the hosts with --replace',
       ),
     );

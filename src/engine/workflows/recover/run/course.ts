@@ -1,5 +1,6 @@
 import type { InspectorError } from '../../../errors.ts';
 import type { HostAction, RunReport, Situation } from '../../../model/run-report.ts';
+import type { Replay } from '../../replay/plan.ts';
 import type { HostDisk } from './disks.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -21,6 +22,8 @@ export interface Course {
   readonly voters: number;
   readonly healthyVoters: number;
   readonly source: string | null;
+  /** With `restore`, the log that is applied to the snapshot. A continued run has its result in the case. */
+  readonly replay?: Replay | undefined;
   readonly loss: RunReport['loss'];
   readonly risks: readonly string[];
   /** With `conflict`, what a person has to decide. */

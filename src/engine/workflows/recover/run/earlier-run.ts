@@ -94,11 +94,13 @@ export function identifySnapshot({ path, term, index, confState, state }: Snapsh
 }
 
 /** @throws {UsageError} If the unfinished run was decided without this snapshot, and so would ignore it. */
-export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileReport | null): void {
+export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileReport | null, repo?: string): void {
   const { rebuild, lines, caseDir } = journal;
   if (rebuild === null || snapshot === null) return;
   const decidedAt = lines.findLastIndex(({ event }) => event === 'rebuild');
   const confirmed = journal.all('confirmed', lines.slice(0, decidedAt)).at(-1);
+  // A repository may have received a snapshot of the rebuilt cluster since.
+  if (repo !== undefined && confirmed?.repo === repo) return;
   const isRestore = 'restored' in rebuild.from;
   // The journal of an older release shows only the entry at which the kept data ends.
   const [index, { lastIndex }] = [snapshot.index ?? 0, rebuild.former];
@@ -107,7 +109,8 @@ export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileR
   const done = isRestore ? `restored another snapshot (${confirmed?.preview.source})` : `recovered ${rebuild.host}`;
   throw new UsageError(
     `the unfinished run in ${caseDir} has ${done}, so ${snapshot.path} cannot be used`,
-    'To continue that run, leave out --snapshot. To use this snapshot, first take the run back with recover undo, ' +
+    `To continue that run, leave out ${repo === undefined ? '--snapshot' : '--repo'}. ` +
+      'To use this snapshot, first take the run back with recover undo, ' +
       'or begin a new one with --case <new directory>',
     { next: [undoRunCommand(caseDir)] },
   );

@@ -42,6 +42,8 @@ export type JournalEntry =
       readonly replace?: readonly string[];
       /** What was given to `--snapshot`. The digest tells it from another one under the same name. */
       readonly snapshot?: { readonly path: string; readonly digest: string } | null;
+      /** What was given to `--repo`. */
+      readonly repo?: string | undefined;
       /** The change ids of earlier rebuilds that never reached their host, and no longer count. */
       readonly dropped?: readonly string[];
       /** The hosts on which the server was running. */

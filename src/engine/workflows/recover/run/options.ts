@@ -17,6 +17,11 @@ export interface RunOptions {
   readonly caseDir?: string | undefined;
   /** It is restored only if no host has more. */
   readonly snapshot?: string | undefined;
+  /** A backup repository that takes the place of `snapshot`, and the file with its private key. */
+  readonly repo?: string | undefined;
+  readonly identity?: string | undefined;
+  /** The server program that replays a log. */
+  readonly binary?: string | undefined;
   /** The host whose cluster is kept when the hosts disagree. */
   readonly keep?: string | undefined;
   /** The hosts whose data is set aside, whatever it holds. */

@@ -28,6 +28,7 @@ import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
 import { describeLoss, type HostDisk, type HostsPick, pickAmong, planRecovery, readDisks, settleAll } from './disks.ts';
 import type { Rebuild } from './journal.ts';
+import { serversOf, serversOn } from './judge.ts';
 import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { undoRunCommand } from './run-case.ts';
@@ -47,7 +48,8 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   const { journal } = steps;
   const begun = journal.rebuild?.stage === 'verified' ? null : journal.rebuild;
   // A snapshot that cannot be restored must be noticed while everything still runs.
-  const restored = begun === null && course.situation === 'restore' ? await buildRestored(steps, source) : null;
+  const restored =
+    begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
   const isInPlace = begun?.stage === 'rebuilt';
   const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
   await settleAll(hosts.map((host) => steps.stop(host)));
@@ -206,6 +208,7 @@ async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { opti
 /** Previews the restore of the snapshot for a host, or builds it in `into`. */
 export async function restoreFor(
   host: SurveyedHost,
+  { replay }: Course,
   options: RunOptions,
   into: string,
   act: boolean,
@@ -215,7 +218,8 @@ export async function restoreFor(
   const hostAddresses = address === null ? { hostAddresses: await readHostAddresses(host.server.host) } : {};
   return restoreSnapshot({
     server: { host: host.name, settings: host.server.settings, ...hostAddresses },
-    file: options.snapshot ?? '',
+    file: replay?.base.file ?? options.snapshot ?? '',
+    replay,
     into: path.resolve(into),
     name: name ?? undefined,
     // A server that finds its peers by itself also chooses its own id, and reads it from its data.
@@ -230,37 +234,46 @@ export async function restoreFor(
   });
 }
 
-async function buildRestored(steps: Steps, source: SurveyedHost): Promise<Rebuild> {
+async function buildRestored(
+  steps: Steps,
+  course: Course,
+  source: SurveyedHost,
+  pick: HostsPick | null,
+): Promise<Rebuild> {
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
-  await steps.take('rehearse', null, () => rehearseRestore(steps));
+  await steps.take('rehearse', null, () => rehearseRestore(steps, course));
   let report!: RestoreReport;
   await steps.take('plan', null, async () => {
     // A run that was interrupted here has not used what it built.
     removeTree(REAL_FILES, into);
-    report = await restoreFor(source, steps.options, into, true);
-    return `the snapshot is verified, and the data of ${source.name} is built from it`;
+    report = await restoreFor(source, course, steps.options, into, true);
+    const log = report.replay?.entries ? ` and the log up to entry ${report.replay.to}` : '';
+    return `the snapshot is verified, and the data of ${source.name} is built from it${log}`;
   });
-  const { confState, index, state } = report.snapshot;
-  const revision = report.bumpedRevision ?? state?.revision ?? null;
+  const { snapshot, replay } = report;
+  const revision = report.bumpedRevision ?? (replay?.state ?? snapshot.state)?.revision ?? null;
+  // The log may have added members that the snapshot does not know.
+  const ids = new Set([...serversOf(snapshot), ...(replay?.entries ? serversOn(pick?.disks ?? []) : [])]);
   return {
     host: source.name,
     changeId,
     from: { restored, revision },
     memberId: report.member.id,
-    former: { ids: [...(confState?.voters ?? []), ...(confState?.learners ?? [])], lastIndex: index ?? 0 },
+    former: { ids: [...ids], lastIndex: replay?.to ?? snapshot.index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
     notes: describeRestore(report),
   };
 }
 
-async function rehearseRestore({ options, runCase }: Steps) {
+async function rehearseRestore({ options, runCase }: Steps, { replay }: Course) {
   const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
   if (rehearsal === undefined) return { skipped: 'it was turned off' };
   const hint = 'No server was stopped, and no data was changed. To restore without a rehearsal, add --skip-rehearsal';
   const request = { ...rehearsal, file, scratch: runCase.directory, overrides, progress, ...(keys && { keys }) };
-  const { verdict, detail } = await rehearseSnapshot(request).catch((error: unknown) => {
+  const openReplay = replay && (() => Promise.resolve(replay));
+  const { verdict, detail } = await rehearseSnapshot({ ...request, openReplay }).catch((error: unknown) => {
     const isFull = error instanceof RefusedError && error.rule === 'no-space';
     throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
   });

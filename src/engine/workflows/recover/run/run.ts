@@ -5,10 +5,9 @@ import { unknownServiceError } from '../../../hosts/command-service.ts';
 import type { Host, HostError } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
 import type { RunReport } from '../../../model/run-report.ts';
-import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { checkNewIdentity } from '../../hosts/join.ts';
 import { operatorName } from '../plan/operator.ts';
-import { verifyForRestore } from '../restore/restore.ts';
+import { openBackup, type RunBackup } from './backup.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { type HostsPick, planRecovery, readAhead } from './disks.ts';
@@ -73,7 +72,7 @@ class Run {
   private runCase: RunCase;
   private readonly notices: string[] = [];
   private lock: HostLock | null = null;
-  private snapshot: SnapshotFileReport | null = null;
+  private backup: RunBackup = { snapshot: null };
   private isBegun = false;
   private readonly startedAt = new Date().toISOString();
 
@@ -82,9 +81,8 @@ class Run {
   }
 
   async prepare(): Promise<PreparedRun> {
-    const { snapshot: file, overrides = [], progress, keys, isConfirmed = false, isLocked = false } = this.options;
-    if (file !== undefined)
-      this.snapshot = await verifyForRestore({ file, overrides, progress, ...(keys && { keys }) });
+    const { isConfirmed = false, isLocked = false } = this.options;
+    this.backup = await openBackup(this.options);
     const isFinal = isConfirmed || isLocked;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
     const warnings = isFinal ? [] : await this.checkAhead(first);
@@ -153,11 +151,11 @@ class Run {
   }
 
   private async choose(survey: Survey): ReturnType<typeof chooseCourse> {
-    const { options, snapshot } = this;
+    const { options, backup } = this;
     await dropUnappliedRebuilds(this.runCase, survey);
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
-    refuseOtherSnapshot(this.runCase.journal, snapshot);
-    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, snapshot });
+    refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
+    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
     return this.leaveCase(whyClusterIsAnother(this.runCase.journal, chosen.course)) ? this.choose(survey) : chosen;
   }
 
@@ -187,18 +185,19 @@ class Run {
       });
     const into = path.join(this.runCase.directory, 'preview');
     for (const host of hostsWith(course, 'restore'))
-      warnings.push(...describeAlarms(await restoreFor(host, this.options, into, false)));
+      warnings.push(...describeAlarms(await restoreFor(host, course, this.options, into, false)));
     return warnings;
   }
 
   /** Anything may have happened while the operator read the preview, including another operator's run. */
   private async assessAgain(first: Assessment): Promise<Assessment> {
     const now = await this.assess(await this.lockReachable(first.survey.missing));
-    const outline = ({ preview }: Assessment): string =>
+    const outline = ({ preview, course }: Assessment): string =>
       JSON.stringify([
         preview.situation,
         preview.confirm,
         preview.loss.verdict,
+        course.replay?.report.to,
         preview.hosts.map(({ action }) => action),
       ]);
     if (outline(now) === outline(first)) return now;
@@ -218,7 +217,8 @@ class Run {
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
       replace: options.replace ?? [],
-      snapshot: this.snapshot && identifySnapshot(this.snapshot),
+      snapshot: this.backup.snapshot && identifySnapshot(this.backup.snapshot),
+      repo: options.repo,
       dropped: [...runCase.dropped],
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
     });

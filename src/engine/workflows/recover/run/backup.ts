@@ -1,0 +1,126 @@
+import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import type { Finding } from '../../../model/finding.ts';
+import { asSentence, showList, showTime } from '../../../model/measure-words.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { describeRange, findReach, planReplay, type Replay } from '../../replay/plan.ts';
+import { openSnapshotSource } from '../../replay/sources.ts';
+import type { FetchedBackup } from '../../repository/fetch.ts';
+import { endsAfter } from '../pick/backups.ts';
+import { describeObstacle, findLogs } from '../pick/reach.ts';
+import { requireChecksum, verifyForRestore } from '../restore/restore.ts';
+import { type Course, names } from './course.ts';
+import type { HostsPick } from './disks.ts';
+import { describeAmount } from './judge.ts';
+import type { RunOptions } from './options.ts';
+
+/** What `--snapshot` or `--repo` names. */
+export interface RunBackup {
+  readonly snapshot: SnapshotFileReport | null;
+  readonly fetched?: FetchedBackup;
+}
+
+export async function openBackup(options: RunOptions): Promise<RunBackup> {
+  const { snapshot: file, repo, identity, overrides = [] } = options;
+  if (file !== undefined) return { snapshot: await verifyForRestore({ file, overrides, ...readOptions(options) }) };
+  if (repo === undefined) return { snapshot: null };
+  const { openRepository } = await import('../../repository/catalog.ts');
+  const { fetchBackup } = await import('../../repository/fetch.ts');
+  const fetched = await fetchBackup(await openRepository(repo), { identity, ...readOptions(options) }).catch(
+    (error: unknown) => {
+      if (!(error instanceof CorruptDataError)) throw error;
+      // The hint names flags that this command does not have.
+      throw new CorruptDataError(
+        error.file,
+        error.byteOffset,
+        error.problem,
+        `Use snapshot restore --repo instead. ${error.hint}`,
+      );
+    },
+  );
+  return { snapshot: requireChecksum(fetched.snapshot.report, overrides), fetched };
+}
+
+function readOptions({ keys, progress }: RunOptions) {
+  return { ...(keys && { keys }), ...(progress && { progress }) };
+}
+
+/** `refusal` is set if going on without the replay would give up writes, and `risk` if that is not known. */
+type ReplayChoice = { replay?: Replay; refusal?: RefusedError; risk?: string };
+
+/**
+ * Plans to apply the logs of the repository and the disks to the snapshot, up to their first gap.
+ * @param rival The host that is recovered unless the replay keeps more.
+ */
+export async function chooseReplay(
+  { snapshot, fetched, options }: RunBackup & { readonly options: RunOptions },
+  { disks, outcome }: HostsPick,
+  rival: string | null,
+): Promise<ReplayChoice> {
+  const after = snapshot?.index ?? 0;
+  const members = findLogs(disks, after);
+  const survey = outcome.surveys.find(({ member }) => member.label === rival);
+  const isComplete = survey !== undefined && outcome.report.loss.verdict === 'none';
+  if (snapshot === null || (fetched === undefined && (members.length === 0 || isComplete))) return {};
+  let isNeeded = survey === undefined;
+  try {
+    const base = fetched ?? { snapshot: await openSnapshotSource(options.snapshot ?? '', readOptions(options)) };
+    const sources = { ...base, members };
+    const reach = await findReach(sources);
+    if (survey !== undefined && (reach.index === after || !endsAfter(reach, survey))) return {};
+    isNeeded = true;
+    const { binary, overrides } = options;
+    return { replay: await planReplay(sources, { until: reach.index, binary, overrides }) };
+  } catch (error) {
+    const reason = `the log cannot be replayed on the snapshot: ${describeObstacle(error)}`;
+    if (!isNeeded) return { risk: asSentence(reason, []) };
+    const rule = error instanceof RefusedError ? error.rule : 'hosts-disagree';
+    const ways = [
+      rule === 'no-server' ? 'Name the server program with --binary' : 'Use a later backup of this cluster',
+      rule === 'forced-recovery' && 'If the revision was not raised, add --override forced-recovery',
+      rival !== null && `To recover from ${rival} alone, add --keep ${rival}`,
+      members.length > 0 &&
+        `To give up the logs of the hosts, add --replace ${names(disks.map(({ host }) => host)).join(',')}`,
+    ];
+    return { refusal: new RefusedError(rule, reason, ways.filter(Boolean).join('. '), { cause: error }) };
+  }
+}
+
+/** Says what a restore keeps and loses. @param floor The highest index that the disks prove committed. */
+export function describeRestoreCourse(
+  why: string,
+  { snapshot, fetched }: RunBackup & { readonly snapshot: SnapshotFileReport },
+  replay: Replay | undefined,
+  floor: number,
+): Pick<Course, 'summary' | 'loss' | 'risks'> {
+  const { dropped = null, inDoubt = null } = replay?.report ?? {};
+  const gap = dropped === null ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
+  const risks = [
+    ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
+    ...[...(fetched?.findings ?? []), ...(replay?.findings ?? [])].map(describeFinding),
+    ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
+  ];
+  if (replay === undefined || replay.report.entries === 0) {
+    const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
+    const holds = describeAmount(snapshot.index ?? 0, snapshot.state?.revision);
+    const lines = [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`, ...gap];
+    return { summary: `${why}, so the snapshot is restored.`, loss: { verdict: 'possible', lines }, risks };
+  }
+  const { to, sources } = replay.report;
+  const logs = showList([...new Set(sources.map(({ label }) => label))]);
+  const mark = fetched?.shipped.marks.find(({ index }) => index === to);
+  const shipped = mark === undefined ? '' : `, which was shipped at ${showTime(mark.atMs)}`;
+  const committed = Math.max(floor, fetched?.shipped.commitFloor ?? 0);
+  const rest = committed > to ? `The cluster had committed up to entry ${committed}.` : 'Any later write is lost.';
+  return {
+    summary: `${why}, so the snapshot is restored, with a replay of ${describeRange(replay.report)} from ${logs}.`,
+    loss: {
+      verdict: committed > to ? 'certain' : 'possible',
+      lines: [`The replay ends at entry ${to}${shipped}. ${rest}`, ...gap],
+    },
+    risks,
+  };
+}
+
+function describeFinding({ file, message, fix }: Finding): string {
+  return `${file === null ? asSentence(message, []) : `${file}: ${message}.`}${fix ? ` ${fix}.` : ''}`;
+}
