@@ -38,7 +38,7 @@ export interface Envelope<T> {
   durationMs: number;
   exit: { code: number; name: string };
   data: T;
-  error?: { code: string; message: string; hint: string };
+  error?: { code: string; message: string; hint: string; rule?: string };
   findings: Finding[];
   next: string[];
 }

@@ -96,7 +96,11 @@ export function layVaultDisk(directory: string, made: MadeVault = {}): string {
   fs.writeFileSync(path.join(directory, 'node-id'), VAULT_NODES[node]?.id ?? '');
   const indexes = Array.from({ length: last - first + 1 }, (_, at) => first + at);
   const logs = indexes.map((index) => [boltCounter(index), entryAt(index, made)] as const);
-  const conf = [[Buffer.from('CurrentTerm'), boltCounter(termAt(last, made))] as const];
+  const conf = [
+    [Buffer.from('CurrentTerm'), boltCounter(termAt(last, made))],
+    [Buffer.from('LastVoteCand'), Buffer.from(VAULT_NODES[0]?.address ?? '')],
+    [Buffer.from('LastVoteTerm'), boltCounter(1)],
+  ] as const;
   const buckets = [
     { name: 'conf', items: conf, inline: true },
     { name: 'logs', items: logs },

@@ -10,10 +10,12 @@ import type { KeySources } from './key-sources.ts';
 import { digestValue, type KeptValue, ValueStore } from './values.ts';
 import { UsageError } from '../../errors.ts';
 import { isDenied } from '../../live/failures.ts';
+import { sleep } from '../../system/wait.ts';
 
 /** By default, etcd takes 128 operations and 1.5 MiB in one transaction. */
 const BATCH_KEYS = 100;
 const BATCH_BYTES = 1 << 20;
+const WAVE_PAUSE_MS = 2000;
 const CALL_MS = 15_000;
 const READS_AT_ONCE = 16;
 
@@ -159,7 +161,30 @@ function warnOfControllers(keys: readonly PlannedKey[], terminating: readonly st
 
 /** Writes the planned keys. One that has changed since the plan becomes a conflict. */
 export async function putBack(keys: readonly PlannedKey[], target: Target, journal: PutBackJournal): Promise<void> {
-  const due = keys.filter(isWritten);
+  for (const [at, wave] of splitIntoWaves(keys.filter(isWritten)).entries()) {
+    if (at > 0) await sleep(WAVE_PAUSE_MS);
+    await writeKeys(wave, target, journal);
+  }
+}
+
+/**
+ * The garbage collector of Kubernetes remembers the uids of deleted owners. If it sees a Pod before its ReplicaSet, it
+ * examines the ReplicaSet, and deletes it because it remembers the Deployment as gone. So an object waits if its owner has
+ * an owner too. The others are written together with their owner, whose controller would otherwise replace them.
+ */
+function splitIntoWaves(ordered: readonly PlannedKey[]): PlannedKey[][] {
+  const waves: PlannedKey[][] = [];
+  const firstWaveBelow = new Map<string | null, number>();
+  for (const planned of ordered) {
+    const { uid = null, owners = [] } = planned.candidate.object ?? {};
+    const wave = Math.max(0, ...owners.map((owner) => firstWaveBelow.get(owner) ?? 0));
+    if (owners.length > 0) firstWaveBelow.set(uid, wave + 1);
+    (waves[wave] ??= []).push(planned);
+  }
+  return waves;
+}
+
+async function writeKeys(due: readonly PlannedKey[], target: Target, journal: PutBackJournal): Promise<void> {
   const sizeOf = ({ candidate: { change } }: PlannedKey): number =>
     2 * change.key.length + (change.content?.value?.bytes ?? 0);
   for (let done = 0; done < due.length;) {
