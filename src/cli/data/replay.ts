@@ -47,7 +47,7 @@ export async function planFromFlags(
   const backup =
     flags.repo === undefined
       ? { snapshot: await openSnapshotSource(file ?? '', options), findings: [] }
-      : await (await import('./repository.ts')).fetchFrom(flags.repo, options);
+      : await (await import('./repository.ts')).fetchFrom(flags.repo, { ...options, hasOtherLogs: members.length > 0 });
   const replay = await planReplay({ ...backup, members }, options);
   return { ...replay, findings: [...findings, ...backup.findings, ...replay.findings] };
 }

@@ -43,7 +43,8 @@ export const REPOSITORY = {
   title: 'The backup repository',
   rules: {
     'other-cluster': {
-      cause: 'The repository, or the journal of `kv restore`, belongs to another cluster.',
+      cause:
+        'The repository, or the journal of `kv restore`, belongs to another cluster, or the cluster has started again without its data.',
       remedy: 'Check the endpoint. Give each cluster a repository of its own.',
       overrideNote: 'if this cluster has replaced the old one',
     },

@@ -154,6 +154,7 @@ describe('live: a backup repository of etcd', function () {
     tool(['snapshot', 'verify', ...repo], 3);
     const [advice = ''] = /--until \d+/.exec(tool(restore, 3).error?.hint ?? '') ?? [];
     assert.ok((await countRestored([...repo, ...advice.split(' ')])) < written);
+    assert.equal(await countRestored([...repo, '--replay', at('n1')]), written);
     fs.rmSync(segment);
     assert.equal(tool(restore, 4).error?.rule, 'log-gap');
     assert.equal(fs.existsSync(at('never')), false);
@@ -167,7 +168,8 @@ describe('live: a backup repository of etcd', function () {
     assert.deepEqual(listFiles(at('repo')), files);
   });
 
-  it('refuses another cluster, and a snapshot of one that had the same members', async () => {
+  it('refuses another cluster, also an empty one that has the same members', async () => {
+    await write(40);
     tool(['snapshot', 'save', '--repo', at('repo'), ...store.words]);
     tool(['snapshot', 'save', '-o', at('night.db'), ...store.words]);
     const other = await EtcdTrio.start('3.5', [], ['x1']);
@@ -178,7 +180,8 @@ describe('live: a backup repository of etcd', function () {
     }
     await Promise.all(trio.names.map((name) => trio.kill(name, { wipe: true })));
     await Promise.all(trio.names.map((name) => trio.run(name, '3.5')));
-    await write(20);
+    assert.equal(tool(['snapshot', 'save', '--repo', at('repo'), ...store.words], 4).error?.rule, 'other-cluster');
+    await write(60);
     await store.kill();
     const words = ['snapshot', 'restore', at('night.db'), '--replay', at('n3'), '--into', at('never'), '--execute'];
     assert.equal(tool(words, 4).error?.rule, 'other-history');

@@ -93,6 +93,11 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
   if (rules.splitsCalls) findings.push(...warnOfTornCall(stream, to, rules));
   const base = { file: snapshot.file, snapshot: snapshot.report };
   const rangeAfter = (index: LogIndex, end: LogIndex) => (end > index ? { from: index + 1, to: end } : null);
+  const inDoubt = rangeAfter(stream.reachFrom(after, { isCommitted: true }), to);
+  if (inDoubt !== null && stream.sources.some(({ commitFloor }) => commitFloor >= inDoubt.from)) {
+    const message = `the cluster went on under a later leader, which may have replaced ${describeRange(inDoubt)}`;
+    findings.push(finding('tail-superseded', 'warn', message, { fix: 'To stop before that, add --in-doubt drop' }));
+  }
   return {
     product,
     machine: snapshot.origin.machine ?? null,
@@ -106,7 +111,7 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
         .spans(after + 1, to)
         .map(({ source, runs }) => ({ label: source.label, from: runs[0]?.first ?? 0, to: runs.at(-1)?.last ?? 0 })),
       isProven: unproven.length === 0,
-      inDoubt: rangeAfter(stream.reachFrom(after, { isCommitted: true }), to),
+      inDoubt,
       dropped: rangeAfter(to, stream.lastKnown),
       isAppliedBeforehand: rules.apply !== null,
     },

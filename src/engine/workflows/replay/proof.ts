@@ -29,10 +29,19 @@ export function mergeSources(
   const known = snapshots.flatMap(({ report: { term, index } }): LogPosition[] =>
     term === null || index === null ? [] : [{ term, index }],
   );
-  const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)).length > 0);
+  const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)));
   const stream = new EntryStream([...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)], 1, known);
   const findings = snapshots.flatMap((snapshot, at) => {
-    if (isOfLog(snapshot, stream, rules) || proven[at] === true || members.length === 0) return [];
+    // A member vouches for the log that follows the snapshot only if it holds the beginning of it too.
+    const next = (snapshot.report.index ?? 0) + 1;
+    const isVouched = proven[at]?.some(
+      ({
+        reading: {
+          report: { log },
+        },
+      }) => stream.pieceAt(next) === undefined || (log.firstIndex <= next && next <= log.lastIndex),
+    );
+    if (isOfLog(snapshot, stream, rules) || isVouched === true || members.length === 0) return [];
     const message = `nothing contradicts that ${snapshot.report.path} and the log are of one history, but it is not proven`;
     const fix = 'Make sure that the cluster was not restored or set up again after the snapshot was taken';
     return [finding('history-unproven', 'warn', message, { fix })];

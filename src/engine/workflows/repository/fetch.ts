@@ -21,6 +21,8 @@ export interface FetchOptions extends ReplayTarget, Pick<ReadOptions, 'keys' | '
   /** The file with the private key. */
   readonly identity: string | undefined;
   readonly scratch?: string | undefined;
+  /** A damaged segment then counts as a gap, which those logs may fill. */
+  readonly hasOtherLogs?: boolean;
 }
 
 /** Local copies, which exist until this process ends. */
@@ -47,6 +49,11 @@ export async function fetchBackup(store: ObjectStore, options: FetchOptions): Pr
   }
   const directory = scratchDirectory(options.scratch);
   const findings = catalog.findings.map((each): Finding => ({ ...each, severity: 'warn' }));
+  const [newest = best] = chooseBackups(catalog.backups, {});
+  if (options.until !== undefined && newest.lastIndex < best.lastIndex) {
+    const message = `entry ${options.until} is taken from a history that ended at ${showTime(best.lastMs)}, before the cluster was restored`;
+    findings.push(finding('earlier-history', 'warn', message, { fix: 'snapshot list --repo shows the ranges' }));
+  }
   // An earlier snapshot of the same history leads to the same state.
   const equals = older.filter(
     ({ history, lastIndex }) => history !== null && history === best.history && lastIndex >= best.lastIndex,
@@ -170,16 +177,21 @@ async function fetchLog(
   const { until = Infinity, beforeMs = Infinity, progress } = options;
   async function* needed(): AsyncGenerator<Segment> {
     if (backup.history === null) return;
+    // After an outage, all segments of the backlog have the same time, and their entries may be much older.
+    let lateMs = Infinity;
     for await (const segment of listSegments(store, backup.history, backup.listAfter)) {
+      if (segment.atMs > lateMs) return;
+      if (segment.atMs >= beforeMs) lateMs = segment.atMs;
       if (segment.tip.index > backup.record.index) yield segment;
-      if (segment.tip.index > until || segment.atMs >= beforeMs || segment.tip.index >= backup.shippedTo) return;
+      if (segment.tip.index > until || segment.tip.index >= backup.shippedTo) return;
     }
   }
   const read = async (segment: Segment) => ({
     segment,
     content: await readSegment(store, segment, decrypt).catch((error: unknown) => {
       // The entries after the target are only shown.
-      if (error instanceof CorruptDataError && segment.first > until) return Buffer.alloc(0);
+      if (error instanceof CorruptDataError && (segment.first > until || options.hasOtherLogs === true))
+        return Buffer.alloc(0);
       throw error;
     }),
   });
@@ -199,7 +211,7 @@ async function fetchLog(
     isAllCommitted: true,
     snapshots: [],
     ballot: null,
-    marks: parts,
+    marks: parts.filter(({ atMs }, at) => parts[at + 1]?.atMs !== atMs),
     *entries({ from = 0, to = Infinity }) {
       using source = FileSource.open(file);
       // Segments overlap if a shipper has repeated an upload whose answer was lost.

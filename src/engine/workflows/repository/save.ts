@@ -9,7 +9,16 @@ import { unlessFailed } from '../../live/failures.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import type { Progress } from '../../model/reading.ts';
 import { type DownloadedSnapshot, downloadSnapshot } from '../snapshot/save.ts';
-import { FORMAT, nameByTime, readRecords, recordName, type SnapshotRecord, SNAPSHOTS, tagCluster } from './catalog.ts';
+import {
+  FORMAT,
+  nameByTime,
+  type Backup,
+  readCatalog,
+  recordName,
+  type SnapshotRecord,
+  SNAPSHOTS,
+  tagCluster,
+} from './catalog.ts';
 import { encryptTo } from './encryption.ts';
 import type { ObjectStore } from './object-store.ts';
 
@@ -34,8 +43,8 @@ export interface SaveOptions {
 
 /** Takes a snapshot, decodes all of it, and stores it. @throws {RefusedError} `other-cluster`. */
 export async function saveToRepository(store: ObjectStore, source: BackedUpCluster, options: SaveOptions) {
-  const [newest] = (await readRecords(store)).records;
-  const recipients = [...(options.recipients ?? newest?.recipients ?? [])];
+  const [newest] = (await readCatalog(store)).backups;
+  const recipients = [...(options.recipients ?? newest?.record.recipients ?? [])];
   const encrypt = await encryptTo(recipients);
   const { clusterId, addresses } = await identifyCluster(source);
   return withScratch(options.scratch ?? os.tmpdir(), 'snapshot', async (scratch) => {
@@ -49,9 +58,12 @@ export async function saveToRepository(store: ObjectStore, source: BackedUpClust
       product: source.cluster.kind,
       clusterId,
       members,
-      addresses: [...addresses, ...(taken.origin.addresses ?? [])],
+      addresses: [...new Set([...addresses, ...(taken.origin.addresses ?? [])])],
     };
-    if (newest !== undefined && !options.overrides.includes('other-cluster')) refuseStranger(identity, newest, store);
+    if (newest !== undefined && !options.overrides.includes('other-cluster')) {
+      refuseStranger(identity, newest.record, store);
+      refuseEmptySuccessor(taken, newest, store);
+    }
     await options.checkForHistory?.(taken);
 
     const name = nameByTime(taken.takenAtMs);
@@ -108,5 +120,19 @@ function refuseStranger(own: Identity, known: Identity, { location }: ObjectStor
     'other-cluster',
     `${location} holds the backups of the ${known.product} cluster ${known.clusterId ?? `of ${known.members.join(', ')}`}, and this is another one`,
     'Give each cluster its own repository. If this one has replaced the other, add --override other-cluster once',
+  );
+}
+
+/**
+ * Servers that lost their disks can found a new cluster with the same addresses and ids. Its backup would become the
+ * newest, and in time replace the real ones. A restore keeps either the index or the revision.
+ */
+function refuseEmptySuccessor({ report }: DownloadedSnapshot, known: Backup, { location }: ObjectStore): void {
+  const [index, revision] = [report.index ?? 0, report.state?.revision ?? 0];
+  if (index >= known.lastIndex / 2 || revision > Math.max(1, (known.record.revision ?? 0) / 2)) return;
+  throw new RefusedError(
+    'other-cluster',
+    `the cluster seems to have started again without its data: it is at entry ${index}, and ${location} reaches entry ${known.lastIndex}`,
+    'Restore it from the repository. If its present data is what you want to back up, add --override other-cluster once',
   );
 }
