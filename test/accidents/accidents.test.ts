@@ -12,7 +12,7 @@ import { SUBJECTS } from './subjects.ts';
 
 /** Seed -2 damages nothing. Multiples of 5 have three members. */
 const SAMPLE: Readonly<Record<ProductName, readonly number[]>> = {
-  etcd: [-2, 2, 4, 18, 25],
+  etcd: [-2, 2, 18, 25, 141],
   consul: [-2, 2, 4, 14, 17],
   nomad: [-2, 13, 18],
   vault: [-2, 1, 11, 4],
