@@ -107,7 +107,8 @@ describe('the tool as shipped', function () {
         default: { flags?: Record<string, FlagClass>; baseFlags: Record<string, FlagClass> };
       };
       for (const [name, flag] of Object.entries({ ...command.baseFlags, ...command.flags })) {
-        if (flag.multiple)
+        // These take a list of places, such as a shell pattern gives.
+        if (flag.multiple && !['kv/restore.ts --source', 'snapshot/restore.ts --replay'].includes(`${file} --${name}`))
           assert.equal(flag.multipleNonGreedy, true, `${file} --${name}: spread REPEATABLE of cli/flags/common.ts`);
       }
     }

@@ -49,9 +49,9 @@ describe('examples', () => {
     if (missing !== null) return skipSaying(this, missing); // CI runs in a container without systemd
     const root = temporaryDirectory('raft-inspector-units-');
     try {
-      const units = files.filter((name) => name.startsWith('systemd/')).map((name) => path.basename(name));
+      const units = files.filter((name) => /\.(?:service|timer)$/.test(name)).map((name) => path.basename(name));
       for (const name of units) {
-        const here = read(`systemd/${name}`).replace(/(?<=^ExecStart=)\S+/m, path.join(EXAMPLES, 'backup.sh'));
+        const here = read(`systemd/${name}`).replace(/(?<=^ExecStart=)\S+/gm, path.join(EXAMPLES, 'backup.sh'));
         fs.writeFileSync(path.join(root, name), here);
       }
       const checked = spawnSync('systemd-analyze', ['verify', ...units.map((name) => path.join(root, name))], {
