@@ -1,4 +1,5 @@
-import { AFTER_ALL_KEYS, type Key, type KeyRules, type StoredKeys, toKey } from '../../disk/keys.ts';
+import { isUtf8 } from 'node:buffer';
+import { AFTER_ALL_KEYS, type Key, type KeyRules, keyToBytes, type StoredKeys, toKey } from '../../disk/keys.ts';
 import type { ReplayRules } from '../../disk/replay.ts';
 import { CorruptDataError, UnreadableError, UsageError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -86,13 +87,22 @@ export interface KeyFilter {
   readonly namespace?: string | undefined;
 }
 
+/** A key that is not UTF-8 is given as it is listed, with `\xNN`. In any other key, a backslash stands for itself. */
+export function parseKey(text: string): Key {
+  const literal = toKey(text);
+  const decoded = literal.replaceAll(/\\x([0-9a-f]{2})/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return isUtf8(keyToBytes(decoded)) ? literal : decoded;
+}
+
 export function selectKeys(
   { prefix = '', key: only, namespace }: KeyFilter,
   { rules, product }: KeySources,
 ): Selection {
   if (namespace !== undefined && rules.objects === null)
     throw new UsageError(`--namespace is for Kubernetes, and this is data of ${product.title}`, 'Use --prefix');
-  const start = toKey(only ?? prefix);
+  const start = parseKey(only ?? prefix);
   return {
     prefix: start,
     has: (key) =>
