@@ -42,11 +42,18 @@ export async function findCandidates(sources: KeySources, selection: Selection, 
     findings.push(finding('not-replayed', 'warn', message, { fix: error.hint }));
   }
   const candidates = chooseVersions(history, sources.rules, until);
-  if (candidates.length === 0) {
-    const fix = 'Check the prefix with inspect keys, or add a snapshot from before the delete';
-    findings.push(finding('no-keys', 'error', 'the sources hold no value of any selected key', { fix }));
-  }
+  if (candidates.length === 0) findings.push(explainNoKeys(history, until));
   return { candidates, findings: [...history.findings, ...findings] };
+}
+
+function explainNoKeys({ changes }: History, until: LogIndex | undefined): Finding {
+  if (until !== undefined && changes.some(({ content, outcome }) => content !== null && outcome !== 'no-effect'))
+    return finding('no-keys', 'error', `the sources show no selected key that existed after entry ${until}`, {
+      fix: 'Find the delete with inspect history, and give the entry before it with --until',
+    });
+  return finding('no-keys', 'error', 'the sources hold no value of any selected key', {
+    fix: 'Check the prefix with inspect keys, or add a snapshot from before the delete',
+  });
 }
 
 function refuseUnknownEntry({ stream, states }: KeySources, until: LogIndex | undefined): void {
