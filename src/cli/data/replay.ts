@@ -79,7 +79,10 @@ export function* replayLines(
     ['', sources.map((source) => `${describeRange(source)} from ${source.label}`)],
     ['in doubt', inDoubt && `${describeRange(inDoubt)}: kept, although no source shows the commit (see --in-doubt)`],
     ['dropped', dropped && describeRange(dropped)],
-    ['result', state && `${state.keys} keys at revision ${state.revision}, hash ${state.hash}`],
+    [
+      'result',
+      state && `${state.keys} ${state.keys === 1 ? 'key' : 'keys'} at revision ${state.revision}, hash ${state.hash}`,
+    ],
   ]);
   if (edge.length === 0) return;
   yield* table(style, edge, [

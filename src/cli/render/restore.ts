@@ -14,7 +14,7 @@ export function* restoreLines(report: RestoreReport, style: Style, replayed: Ite
   const context = `${format}  last entry ${report.replay?.to ?? last}  ${showSize(snapshot.bytes)}`;
   const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);
-  const held = `${state?.keys ?? '?'} keys at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
+  const held = `${state?.keys ?? '?'} ${state?.keys === 1 ? 'key' : 'keys'} at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
   const isDrawn = isPreview && report.hasRandomIds === true;
   const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
   const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
