@@ -43,7 +43,7 @@ export async function fetchBackup(store: ObjectStore, options: FetchOptions): Pr
     const oldest = catalog.backups.at(-1)?.record;
     throw new RefusedError(
       'snapshot-too-late',
-      `the oldest snapshot in ${store.location} is from ${showTime(oldest?.takenAt ?? 0)}, at entry ${oldest?.index}`,
+      `the oldest snapshot in ${store.location} is from ${showTime(oldest?.takenAt ?? 0, 'up')}, at entry ${oldest?.index}`,
       'snapshot list --repo shows what can be restored',
     );
   }
