@@ -43,7 +43,7 @@ export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options
     if (change === undefined) continue;
     // The files of an interrupted swap cannot be read.
     if (change.state !== 'done') return null;
-    // The host's journal is hidden, and so outlives `rm -rf <data directory>/*`.
+    // The journal on the host is hidden, so it can remain after somebody has emptied the data directory.
     if (host.hasFiles && (await mayHoldRebuild(host, rebuild, runCase, options))) return null;
   }
   return `the data that it built is no longer on ${rebuild.host}`;
