@@ -65,8 +65,9 @@ describe('lab: members that must not start', function () {
         .trim()
         .split('\n')
         .map((line) => JSON.parse(line) as Record<string, unknown>);
-      assert.equal(lines.at(-1)?.['rule'], 'directory-in-use');
-      assert.match(String(lines.at(-1)?.['msg']), new RegExp(`in use by process ${pid} `));
+      const refusals = lines.filter((line) => line['rule'] === 'directory-in-use');
+      assert.equal(refusals.length, 1, ran.stderr);
+      assert.match(String(refusals[0]?.['msg']), new RegExp(`in use by process ${pid} `));
       assert.equal(ran.stdout, '');
     }));
 
