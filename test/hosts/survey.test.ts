@@ -151,7 +151,7 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
       });
 
     it('names the lost majority and the survivor', async () => {
-      // The test before may have caused an election. The write waits until the new leader has taken over.
+      // A Vault node that has taken over after the test before may stay active without a majority.
       await bed().put('before', 'the loss', 3);
       await Promise.all([bed().stopService(1), bed().cut(2)]);
       await eventually<DoctorReport>(bed(), ['doctor', ...bed().hostFlags()], ({ exit, data, next }) => {
@@ -162,6 +162,10 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
         assert.match(majority.detail, /^1 of 3 /);
         assert.deepEqual(next, [`raft-inspector recover run ${bed().hostFlags().join(' ')}`]);
       });
+      if (product === 'vault') {
+        const preview = await bed().cli(['recover', 'run', ...bed().hostFlags()]);
+        assert.match(preview.stdout, /vault-3 +no leader/);
+      }
       // The product is detected without a leader too.
       await eventually<Listed>(bed(), ['member', 'list', '--endpoint', bed().endpoint(3)], ({ exit, data }) =>
         assert.deepEqual([exit.code, states(data.endpoints)], [6, ['no-leader']]),

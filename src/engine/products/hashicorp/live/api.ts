@@ -314,7 +314,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 };
 
 /** Parses a Go duration such as `25.5ms` or `1m2.5s`. Returns null for anything else. */
-function goDurationMs(text: string): number | null {
+export function goDurationMs(text: string): number | null {
   if (text.length > 64) return null;
   const parts = [...text.matchAll(/([\d.]+)(ns|us|µs|ms|s|m|h)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join('') !== text.replace(/^-/, '')) return null;

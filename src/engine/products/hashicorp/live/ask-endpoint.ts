@@ -3,8 +3,9 @@ import type { Connection } from '../../../live/connection.ts';
 import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import { APIS, CONFIGURATION, type HashicorpKind, openApi, parseAnswer, raftAddressOf } from './api.ts';
+import { APIS, CONFIGURATION, type HashicorpKind, HEALTH, openApi, parseAnswer, raftAddressOf } from './api.ts';
 import { isLeaderless } from './failures.ts';
+import { hasLostMajority } from './lost-majority.ts';
 
 /** Returns null if no answer came. */
 type Get = (path: string) => Promise<HttpAnswer | null>;
@@ -127,6 +128,9 @@ async function askVault(get: Get, learn: Learn): Promise<void> {
   const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
   learn({ index: parse(VAULT_LEADER, leader)?.raftappliedindex ?? null });
   if (passedOn?.status === 200 || passedOn?.status === 403) learn({ state: 'serving', problem: null });
-  const active = health.standby ? undefined : parse(CONFIGURATION, passedOn)?.servers?.find((server) => server.leader);
+  const servers = parse(CONFIGURATION, passedOn)?.servers ?? [];
+  const active = health.standby ? undefined : servers.find((server) => server.leader);
   if (active !== undefined) learn({ memberId: active.id, name: active.name });
+  if (servers.length > 1 && hasLostMajority(servers, parse(HEALTH, await get(APIS.vault.health))?.servers ?? []))
+    learn({ ...NO_LEADER, isLeader: false });
 }

@@ -57,6 +57,7 @@ import { commandText } from '../../../model/command.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import { membership } from '../membership.ts';
+import { hasLostMajority } from './lost-majority.ts';
 
 /** The timeout for one endpoint, which leaves time for the next. */
 const ENDPOINT_MS = 2000;
@@ -106,6 +107,11 @@ export class HashicorpCluster implements LiveCluster {
       this.clusterId(left()),
       leader === null && this.kind !== 'vault' ? this.gossip(left()) : [],
     ]);
+    if (this.kind === 'vault' && hasLostMajority(servers ?? [], [...healths.values()]))
+      throw new UnreachableError(
+        'there is no leader: the active node has lost contact with the majority of the voters',
+        'Start and unseal the other nodes',
+      );
     const last = leader === null ? undefined : healths.get(leader);
     const members = (servers ?? []).map((server): LiveMember => {
       const health = healths.get(server.id);
