@@ -1,6 +1,6 @@
 // The long variants of the tests: every corpus case byte for byte, 20,000 damaged inputs per reader, 20,000 simulated clusters,
 // hundreds of kill -9 and failovers on real processes, drills, more live rounds.
-// `node scripts/long.mjs [fuzz seed]`; takes about four hours on two cores and is no part of `npm test`.
+// `node scripts/long.mjs [fuzz seed]`; takes about six hours on two cores and is no part of `npm test`.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 
@@ -125,9 +125,9 @@ const runs = [
     env: { RAFT_INSPECTOR_REPLAY_SEEDS: '1-100' },
   },
   {
-    title: 'getting data back: ten workloads on each product, killed shippers, Kubernetes, and the drills',
+    title: 'getting data back: 100 workloads on each product, killed shippers, Kubernetes, and the drills',
     files: ['products', 'repository', 'kubernetes', 'drill'].map((name) => `test/live/data/${name}.test.ts`),
-    env: { RAFT_INSPECTOR_LONG: '1', RAFT_INSPECTOR_JUDGE_TIME: '1', RAFT_INSPECTOR_REPLAY_SEEDS: '1-10' },
+    env: { RAFT_INSPECTOR_LONG: '1', RAFT_INSPECTOR_JUDGE_TIME: '1', RAFT_INSPECTOR_REPLAY_SEEDS: '1-100' },
   },
   { title: 'alerts: each fired by its fault', files: ['test/live/alerts.test.ts'], env: { RAFT_INSPECTOR_LONG: '1' } },
   { title: 'hosts: the tests on the bed, with their campaigns', files: ['--hosts'], env: { RAFT_INSPECTOR_LONG: '1' } },
