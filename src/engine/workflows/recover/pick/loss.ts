@@ -196,6 +196,8 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
         );
       if (question.proof.isLogUnconfirmed)
         return `${label} is the only voter, but its db is too damaged to confirm where its log ended`;
+      if (question.proof.isStateUnchecked)
+        return `no committed entry is missing, but some are only in the db of ${label}, which has no checksums`;
       if (outvoted !== undefined)
         return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
       return (
@@ -251,6 +253,8 @@ function lossStatement(
         );
       if (question.proof.isLogUnconfirmed)
         return `${noLoss}, provided that its log is not an older or shortened copy: its damaged db cannot show that.`;
+      if (question.proof.isStateUnchecked)
+        return `${noLoss}, provided that the damage to its log did not also change values in its db.`;
       return `${noLoss}, provided that ${outvoted ?? 'no membership change was started after the newest one it shows'}.`;
     case 'bounded':
       return `At most entries ${missing?.from}-${missing?.to} may be missing from ${label}.`;

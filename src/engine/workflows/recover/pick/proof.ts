@@ -4,7 +4,7 @@ import type { IndexRange, LossProof } from '../../../model/pick-report.ts';
 import { storeNamed } from '../../../products/index.ts';
 import type { OperatorFacts } from './facts.ts';
 import type { Floor, Ranking } from './rank.ts';
-import type { StateComparison } from './states.ts';
+import { isStateUnchecked, type StateComparison } from './states.ts';
 import { lastHeld, termAt, type ConfigurationView, type Survey, type SurveyedMember } from './survey.ts';
 
 /** The operator's statements that the proof can use. */
@@ -40,6 +40,8 @@ export interface ProofReport {
   unopened?: string[];
   /** Set if nothing confirms that the only voter's log is its newest, which makes the proof conditional. */
   isLogUnconfirmed?: true;
+  /** Set if every disk is damaged and nothing confirms the source's values, which makes the proof conditional. */
+  isStateUnchecked?: true;
 }
 
 const UNOPENED_RULES = new Set(['place-unreachable', 'place-unreadable', 'place-corrupt', 'unknown-store']);
@@ -63,6 +65,9 @@ export function proveFrom(
   if (outvoted !== null && isProven) return { ...proof, proof: 'conditional', outvoted };
   const unopened = inCluster.filter(isUnopened).map(({ member }) => member.label);
   if (unopened.length > 0 && isProven) return { ...proof, proof: 'conditional', unopened };
+  const hasIntactDisk = inCluster.some(({ assessment }) => assessment.isWhole);
+  if (isProven && !hasIntactDisk && isStateUnchecked(source, inCluster))
+    return { ...proof, proof: 'conditional', isStateUnchecked: true };
   const isLogUnconfirmed = isProven && proof.weakest?.voters === 1 && isAppliedIndexLost(source);
   return isLogUnconfirmed ? { ...proof, proof: 'conditional', isLogUnconfirmed } : proof;
 }

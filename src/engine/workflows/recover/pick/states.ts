@@ -62,14 +62,19 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   return { findings, unclear: null, outvoted: `the data of ${witnesses} is right, not that of ${names(wrong)}` };
 }
 
-/** Warns if the source's database is the only record of some writes, because it has no checksums. */
-export function uncheckedStateFindings(source: Survey, inCluster: readonly Survey[]): Finding[] {
-  const { store, label, log, appliedIndex } = source.evidence.report;
+/** Whether the source's database, which has no checksums, is the only record of some writes. */
+export function isStateUnchecked(source: Survey, inCluster: readonly Survey[]): boolean {
+  const { store, log, appliedIndex } = source.evidence.report;
   const { isWhole, isStateLost } = source.assessment;
   if (storeNamed(store).traits.lastResort !== 'state-file' || isWhole || isStateLost || appliedIndex === null)
-    return [];
-  if (log.entries > 0 && log.lastIndex >= appliedIndex) return [];
-  if (inCluster.some((other) => other !== source && isComparable(source, other))) return [];
+    return false;
+  if (log.entries > 0 && log.lastIndex >= appliedIndex) return false;
+  return !inCluster.some((other) => other !== source && isComparable(source, other));
+}
+
+export function uncheckedStateFindings(source: Survey, inCluster: readonly Survey[]): Finding[] {
+  if (!isStateUnchecked(source, inCluster)) return [];
+  const { label } = source.evidence.report;
   const message =
     `the values in the db of ${label} are unchecked: it has no checksums, and neither its log nor another member ` +
     'confirms them';

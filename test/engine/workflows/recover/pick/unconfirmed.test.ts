@@ -6,7 +6,8 @@ import { collectEvidence } from '../../../../../src/engine/workflows/recover/pic
 import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
 import { copyMember, unpackMember } from '../../../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
-import { only, writeLog } from '../../../products/etcd/disk/small-log.ts';
+import { only, overwrite, writeLog } from '../../../products/etcd/disk/small-log.ts';
+import { writeBolt } from '../../../../helpers/bbolt-writer.ts';
 
 const pickFrom = (...places: string[]) =>
   examine(
@@ -37,6 +38,22 @@ describe('an etcd member whose log and db cannot confirm each other', () => {
     fs.writeFileSync(part('snap/db'), Buffer.alloc(8192, 7));
     const { loss } = pickFrom(member).report;
     assert.deepEqual([loss.verdict, loss.proof, loss.safeTo], ['possible', 'conditional', 21]);
+  });
+
+  it('has a possible loss if only its made db holds the entries of a zeroed page', () => {
+    const offsets = makeOnlyVoter();
+    const applied = Buffer.alloc(8);
+    applied.writeUInt32BE(21, 4);
+    const self = [Buffer.from('1'), Buffer.from('{"id":1,"peerURLs":["http://a:2380"],"name":"a"}')] as const;
+    writeBolt(part('snap/db'), [
+      { name: 'key', items: [] },
+      { name: 'members', items: [self] },
+      { name: 'meta', items: [[Buffer.from('consistent_index'), applied]] },
+    ]);
+    assert.equal(pickFrom(member).report.loss.verdict, 'none');
+    overwrite(only(part('wal')), offsets.get(8) ?? 0, Buffer.alloc(4096));
+    const { report, proof } = pickFrom(member);
+    assert.deepEqual([report.loss.verdict, proof.isStateUnchecked, report.loss.safeTo], ['possible', true, 21]);
   });
 
   it('has an unchecked state if its log is missing', () => {
