@@ -4,7 +4,7 @@ import path from 'node:path';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { orElse } from '../../src/engine/system/or-else.ts';
 import { pause } from '../helpers/pause.ts';
-import { KEYS, writesIn } from './history.ts';
+import { KEYS, writesButForOneBit, writesIn } from './history.ts';
 import { type Member, nameOf, type Secrets, type Subject } from './subject.ts';
 
 const POLL_MS = 250;
@@ -17,7 +17,7 @@ const PROBE = 'probe';
 /** What a real server did on its data. */
 export type Behaviour =
   /** It took a write, and then showed the result of this many writes. Null is a state that the cluster never had. */
-  | { readonly did: 'serves'; readonly writes: number | null }
+  | { readonly did: 'serves'; readonly writes: number | null; readonly butForOneBit: number | null }
   /** `lacks a majority`: it ran when too many of the others had exited. */
   | { readonly did: 'exits' | 'waits' | 'lacks a majority'; readonly said: string };
 
@@ -50,8 +50,9 @@ export class Cluster {
       const probe = crypto.randomUUID();
       for (let calls = 1; !watch.isOver && !server.hasEnded && !seen.has(at); calls++) {
         await pause(POLL_MS * Math.min(Math.ceil(calls / 4), SLOWEST));
-        const writes = await this.served(at, probe).catch(() => undefined);
-        if (writes !== undefined && !watch.isOver) seen.set(at, { did: 'serves', writes });
+        const values = await this.served(at, probe).catch(() => undefined);
+        if (values !== undefined && !watch.isOver)
+          seen.set(at, { did: 'serves', writes: writesIn(values), butForOneBit: writesButForOneBit(values) });
       }
     });
     const running = (): [number, ChildServer][] => [...this.servers].filter(([, server]) => !server.hasEnded);
@@ -74,14 +75,14 @@ export class Cluster {
   }
 
   /** A member that shows a new write has applied everything before it. */
-  private async served(at: number, probe: string): Promise<number | null | undefined> {
+  private async served(at: number, probe: string): Promise<Map<string, string> | undefined> {
     const { subject, secrets } = this;
     const key = `${PROBE}-${at}`;
     await subject.open?.(at, secrets);
     await subject.write(at, key, probe, secrets);
     if ((await subject.read(at, [key], secrets)).get(key) !== probe) return undefined;
     const values = [...(await subject.read(at, KEYS, secrets))].filter(([name]) => !name.startsWith(PROBE));
-    return writesIn(new Map(values));
+    return new Map(values);
   }
 }
 

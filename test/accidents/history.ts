@@ -27,3 +27,18 @@ export function writesIn(values: ReadonlyMap<string, string>): number | null {
   }
   return found;
 }
+
+/** The number of writes of which `values` is the result except for a single bit of one value, or null. */
+export function writesButForOneBit(values: ReadonlyMap<string, string>): number | null {
+  for (const { key, value } of WRITES)
+    if (value !== null && differsInOneBit(value, values.get(key) ?? ''))
+      return writesIn(new Map(values).set(key, value));
+  return null;
+}
+
+function differsInOneBit(written: string, served: string): boolean {
+  const changes = Array.from(written, (_, at) => written.charCodeAt(at) ^ served.charCodeAt(at)).filter(Boolean);
+  // A set highest bit is not valid UTF-8, and is read as the replacement character.
+  const isOneBit = Number.isInteger(Math.log2(changes[0] ?? 0)) || served.includes('\ufffd');
+  return written.length === served.length && changes.length === 1 && isOneBit;
+}

@@ -22,7 +22,7 @@ export interface Judged {
   readonly damage: readonly Damage[];
   readonly faults: readonly Fault[];
   /** Set if the server served something else than the tool said, and no file shows the damage. */
-  readonly traceless?: 'no checksum' | 'turned back';
+  readonly traceless?: 'no checksum' | 'turned back' | 'warned';
   /** What the tool said and what the servers did, step by step. */
   readonly story: readonly string[];
 }
@@ -42,6 +42,7 @@ const isComplete = (seen: Behaviour | undefined): boolean => seen?.did === 'serv
 
 function show(seen: Behaviour): string {
   if (seen.did !== 'serves') return seen.did === 'lacks a majority' ? seen.did : `${seen.did} (${seen.said})`;
+  if (seen.butForOneBit !== null) return `serves ${seen.butForOneBit} of ${WRITES.length} writes with one bit changed`;
   return seen.writes === null ? 'serves a state that never was' : `serves ${seen.writes} of ${WRITES.length} writes`;
 }
 
@@ -50,6 +51,9 @@ export class Trial {
   private readonly faults = new Set<Fault>();
   /** What servers did where the tool had promised more. */
   private readonly surprises: Behaviour[] = [];
+  /** Whether the tool said that it cannot check the source's values, and did not rule out a loss. */
+  private hasWarned = false;
+  private hasKeptFlippedBit = false;
   private readonly story: string[] = [];
   private readonly members: Member[];
   private readonly places: string[];
@@ -78,9 +82,9 @@ export class Trial {
       fs.cpSync(path.join(base.directory, 'now', nameOf(at)), directory, { recursive: true });
     for (const each of damage) inflict(root, base.directory, each);
     await this.judge(damage.length === 0);
-    const traceless = this.whyTraceless(damage);
-    if (traceless !== undefined)
-      for (const fault of ['false comfort', 'bad rescue'] as const) this.faults.delete(fault);
+    const excuse = this.whyTraceless(damage);
+    if (excuse !== undefined) for (const fault of ['false comfort', 'bad rescue'] as const) this.faults.delete(fault);
+    const traceless = this.hasKeptFlippedBit ? 'warned' : excuse;
     return { product, seed, damage, faults: [...this.faults], story: this.story, ...(traceless && { traceless }) };
   }
 
@@ -107,6 +111,7 @@ export class Trial {
     const picked = this.tool<PickReport | null>('recover', 'pick', ...this.places, ...this.ids());
     const { nothingToRecover, loss, source = null } = picked.data ?? {};
     const rules = new Set(inspected.findings.filter((f) => f.severity !== 'info').map(({ rule }) => rule));
+    this.hasWarned = loss?.verdict !== 'none' && picked.findings.some(({ rule }) => rule === 'state-unchecked');
     const answer = nothingToRecover ? `start ${nothingToRecover.start.join(' ')}` : `source ${source}`;
     this.story.push(`tool: ${answer}, loss ${loss?.verdict} [${[...rules].join(' ')}]`);
 
@@ -193,7 +198,8 @@ export class Trial {
     const member = { ...source, directory: path.resolve(this.root, place), ...(rescued && { rescued }) };
     const seen = (await this.serve([member], 1)).get(source.at) as Behaviour;
     this.story.push(`rescue of ${label} promises ${promised} writes; it ${show(seen)}`);
-    if (seen.did !== 'serves' || seen.writes === null || seen.writes < promised) this.blame('bad rescue', seen);
+    if (this.hasWarned && seen.did === 'serves' && (seen.butForOneBit ?? -1) >= promised) this.hasKeptFlippedBit = true;
+    else if (seen.did !== 'serves' || seen.writes === null || seen.writes < promised) this.blame('bad rescue', seen);
   }
 
   private writesUpTo(index: number): number {

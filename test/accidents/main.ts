@@ -55,6 +55,6 @@ for (const product of products) {
   const rest = own.filter(({ faults }) => faults.length === 0).map(({ traceless }) => traceless ?? 'right');
   const count = (outcome: string): string => `${rest.filter((each) => each === outcome).length} ${outcome}`;
   console.log(`${product.padEnd(7)}${own.length} accidents: ${[count('right'), ...counts].join(', ')}`);
-  console.log(`${''.padEnd(7)}without a trace: ${count('no checksum')}, ${count('turned back')}`);
+  console.log(`${''.padEnd(7)}without a trace: ${count('no checksum')}, ${count('turned back')}, ${count('warned')}`);
 }
 process.exitCode = results.some(({ faults }) => faults.length > 0) ? 1 : 0;
