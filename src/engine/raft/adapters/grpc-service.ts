@@ -10,11 +10,11 @@ import type {
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
 import { toPlain, asBuffer } from '../native/bytes.ts';
-import { CallGuard, type CallGuardOptions, type Permit } from './grpc/call-guard.ts';
+import { CallGuard, type CallGuardOptions, type CallKind, type Permit } from './grpc/call-guard.ts';
 import { CallStream, type StreamedCalls } from './grpc/call-stream.ts';
 import { decodeChange, encodeStatus, decodeLevel } from './grpc/client-codec.ts';
 import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
-import { toStatus } from './grpc/failure.ts';
+import { checkAnswer, refuseLargeAnswer, toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
 import { crc32c } from '../native/crc32c.ts';
 
@@ -58,15 +58,21 @@ export class GrpcService {
     const queries = streamedQueries(this.guard, () => this.running());
     return {
       // One call per command, for clients in other languages. Our own client keeps a stream open instead.
-      propose: this.unary(METHODS.propose, 'possible', (api, { command, session, traceparent }, permit) => {
-        this.guard.judgeProposal(permit, command, session);
-        return api.propose(command, { timeoutMs: permit.timeoutMs, session, caller: permit.caller, traceparent });
-      }),
-      query: this.unary(METHODS.query, 'none', (api, request, permit) => {
+      propose: this.unary(
+        METHODS.propose,
+        'calls',
+        'possible',
+        async (api, { command, session, traceparent }, permit) => {
+          this.guard.judgeProposal(permit, command, session);
+          const { timeoutMs, caller } = permit;
+          return checkAnswer(await api.propose(command, { timeoutMs, session, caller, traceparent }), 'possible');
+        },
+      ),
+      query: this.unary(METHODS.query, 'calls', 'none', async (api, request, permit) => {
         this.guard.judge(permit, 'query', request.request);
-        return answerQuery(api, request, permit.timeoutMs);
+        return checkAnswer(await answerQuery(api, request, permit.timeoutMs), 'none');
       }),
-      getStatus: this.unary(METHODS.getStatus, 'none', (api) =>
+      getStatus: this.unary(METHODS.getStatus, 'status', 'none', (api) =>
         Promise.resolve({
           ...encodeStatus({ ...api.status(), sharedSettings: this.options.sharedSettings }, this.options.founders),
           ...this.guard.lineage,
@@ -74,7 +80,7 @@ export class GrpcService {
           uptimeMs: Math.round(performance.now() - this.startedAt),
         }),
       ),
-      changeMembership: this.unary(METHODS.changeMembership, 'possible', (api, request, permit) => {
+      changeMembership: this.unary(METHODS.changeMembership, 'operations', 'possible', (api, request, permit) => {
         this.guard.judge(permit, 'changeMembership');
         return api.changeMembership(decodeChange(request.change), {
           changeId: request.changeId,
@@ -82,15 +88,15 @@ export class GrpcService {
           timeoutMs: permit.timeoutMs,
         });
       }),
-      transfer: this.unary(METHODS.transfer, 'possible', (api, { to }, permit) => {
+      transfer: this.unary(METHODS.transfer, 'operations', 'possible', (api, { to }, permit) => {
         this.guard.judge(permit, 'transfer');
         return api.transfer(to ?? null, { timeoutMs: permit.timeoutMs });
       }),
-      takeSnapshot: this.unary(METHODS.takeSnapshot, 'possible', (api, _request, permit) => {
+      takeSnapshot: this.unary(METHODS.takeSnapshot, 'operations', 'possible', (api, _request, permit) => {
         this.guard.judge(permit, 'takeSnapshot');
         return api.takeSnapshot();
       }),
-      compact: this.unary(METHODS.compact, 'possible', (api, _request, permit) => {
+      compact: this.unary(METHODS.compact, 'operations', 'possible', (api, _request, permit) => {
         this.guard.judge(permit, 'compact');
         return api.compact();
       }),
@@ -112,14 +118,14 @@ export class GrpcService {
 
   private unary<Request extends { header: Header }, Response>(
     method: ClientMethod<Request, Response>,
+    kind: CallKind,
     effect: 'none' | 'possible',
     answer: (api: NodeApi, request: Request, permit: Permit) => Promise<Response>,
   ): (call: ServerUnaryCall<Buffer, Response>, callback: sendUnaryData<Response>) => void {
-    const lineage = method === (METHODS.getStatus as unknown) ? 'may-be-first' : 'must-name';
     const serve = async (call: ServerUnaryCall<Buffer, Response>): Promise<Response> => {
       const api = this.running();
       const request = decodeRequest(method, call.request);
-      const permit = this.guard.admit(call, request.header, lineage);
+      const permit = this.guard.admit(call, request.header, kind);
       try {
         return await this.guard.byDeadline(answer(api, request, permit), permit.timeoutMs, effect);
       } finally {
@@ -130,7 +136,7 @@ export class GrpcService {
       this.guard.afterToken(call, () => {
         serve(call).then(
           (response) => callback(null, response),
-          (error: unknown) => callback(toStatus(error)),
+          (error: unknown) => callback(toStatus(this.guard.report(error))),
         );
       });
   }
@@ -147,7 +153,7 @@ export class GrpcService {
       clearInterval(progress);
       stop?.();
       permit?.release();
-      if (error !== undefined) call.emit('error', toStatus(error));
+      if (error !== undefined) call.emit('error', toStatus(this.guard.report(error)));
     };
     call.on('error', () => end());
     call.on('cancelled', () => end());
@@ -156,7 +162,7 @@ export class GrpcService {
       const api = this.running();
       const request = decodeRequest(METHODS.watch, call.request);
       const report = request.wantsProgress === true ? progressReporter(call, api) : null;
-      permit = this.guard.admit(call, request.header, 'must-name', 'endless', (expired) => {
+      permit = this.guard.admit(call, request.header, 'watches', (expired) => {
         report?.();
         end(expired);
       });
@@ -164,6 +170,8 @@ export class GrpcService {
       call.write({ event: undefined });
       stop = api.watch(request.request, (event) => {
         if (isEnded) return;
+        const refusal = refuseLargeAnswer(event, 'none');
+        if (refusal !== null) return end(refusal);
         if (call.writableLength >= MAX_WATCH_BACKLOG || waitingBytes > MAX_WATCH_BYTES)
           return end(
             new CallError(
@@ -188,7 +196,7 @@ export class GrpcService {
     const send = async (): Promise<void> => {
       const api = this.running();
       const request = decodeRequest(METHODS.readSnapshot, call.request);
-      const permit = this.guard.admit(call, request.header, 'must-name', 'by-deadline', (refusal) =>
+      const permit = this.guard.admit(call, request.header, 'downloads', (refusal) =>
         call.emit('error', toStatus(refusal)),
       );
       try {
@@ -200,7 +208,7 @@ export class GrpcService {
     };
     send().then(
       () => call.end(),
-      (error: unknown) => call.emit('error', toStatus(error)),
+      (error: unknown) => call.emit('error', toStatus(this.guard.report(error))),
     );
   }
 }

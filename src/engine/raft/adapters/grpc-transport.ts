@@ -20,7 +20,7 @@ import {
   type OwnLineage,
   findMismatch,
 } from './grpc/peer-match.ts';
-import { SERVER_OPTIONS } from './grpc/limits.ts';
+import { CAPACITY, type Capacity, SERVER_OPTIONS } from './grpc/limits.ts';
 import { Listener, type RefusalObserver } from './grpc/listener.ts';
 import { DeliverResponse } from './generated/raft_inspector/v1/peer.ts';
 import { toStatus } from './grpc/failure.ts';
@@ -51,8 +51,8 @@ export interface GrpcTransportOptions extends CallRules {
   readonly insecureLoopback?: boolean;
   /** Overrides the address at which a peer is dialled. */
   readonly dial?: (id: MemberId, address: string) => string;
-  /** The limit of concurrent client calls. Further calls are refused as overloaded. The default is 4096. */
-  readonly maxClientCalls?: number;
+  /** Overrides the limits in `CAPACITY`. */
+  readonly capacity?: Partial<Capacity>;
   /** Reported in the status, because a new member should encrypt its data too. */
   readonly isEncrypted?: boolean;
   /** A connection to a member that is not a peer closes after being idle for this long. The default is 10 s. */
@@ -130,7 +130,7 @@ export class GrpcTransport implements Transport {
         founders: options.founders?.isNoted === true ? options.founders.digest : '',
         lineageId: () => this.dialer.lineage.id,
         security: security.kind,
-        maxCalls: options.maxClientCalls ?? 4_096,
+        capacity: { ...CAPACITY, ...options.capacity },
         refused: (rule, from) => this.refused(rule, from),
       },
       () => ({ certificateEndsMs: this.certificateEndsMs, isEncrypted: options.isEncrypted }),
@@ -149,6 +149,11 @@ export class GrpcTransport implements Transport {
   /** Starts serving clients from `api`. Until then, they are told to try another member. */
   serve(api: NodeApi): void {
     this.service.attach(api);
+  }
+
+  /** Sends clients to another member from now on. Calls in progress still get their answers. */
+  stopServing(): void {
+    this.service.stop();
   }
 
   /** New connections in both directions use this certificate and authority; open ones stay. */
@@ -176,6 +181,7 @@ export class GrpcTransport implements Transport {
       port: this.options.port,
       security: this.dialer.security,
       grpc: this.server,
+      maxClients: this.options.capacity?.connections ?? CAPACITY.connections,
       onRefused: (rule, from) => this.refused(rule, from),
     });
     this.sweepTimer = setInterval(() => this.closeSilentGuests(), this.guestIdleMs / 4);

@@ -36,7 +36,7 @@ describe('client service', () => {
 
   beforeEach(async () => {
     const cluster = new FakeCluster();
-    node = await FakeNode.open(cluster, 'a', { maxClientCalls: 4 });
+    node = await FakeNode.open(cluster, 'a', { capacity: { calls: 4 } });
     cluster.leader = 'a';
     client = new Client(node.address, credentials.createInsecure());
   });
@@ -288,7 +288,7 @@ describe('client service', () => {
       const rules = answers.map(({ outcome }) => (outcome?.$case === 'failure' ? outcome.value.rule : 'done'));
       assert.deepEqual(
         [rules.filter((rule) => rule === 'timeout').length, rules.filter((rule) => rule === 'overloaded').length],
-        [3, 7],
+        [4, 6],
       );
     });
   });

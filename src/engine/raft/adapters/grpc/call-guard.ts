@@ -16,8 +16,9 @@ import { PROTOCOL_VERSION } from '../../ports/transport.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import { wallClockAlarm } from '../wall-clock-alarm.ts';
 import { type Security, identityOf, type Identity } from './credentials.ts';
+import { type Capacity, LIMITS } from './limits.ts';
 import type { RefusalObserver } from './listener.ts';
-import { OF_OTHER_LINEAGE } from './peer-match.ts';
+import { OF_OTHER_LINEAGE, START_CLIENT_AGAIN } from './peer-match.ts';
 
 /** Who this member is, and what its clients may do. */
 export interface CallRules {
@@ -32,6 +33,8 @@ export interface CallRules {
   readonly tokens?: Tokens | undefined;
   /** Larger commands are refused before the member sees them. */
   readonly maxCommandBytes?: number | undefined;
+  /** Receives an error that ended a call and is not a CallError. */
+  readonly onBug?: ((error: unknown) => void) | undefined;
 }
 
 export interface CallGuardOptions extends CallRules {
@@ -40,8 +43,7 @@ export interface CallGuardOptions extends CallRules {
   /** Returns an empty string if the lineage has no id, and null if it is not known yet. */
   readonly lineageId?: (() => string | null) | undefined;
   readonly security: Security['kind'];
-  /** The limit of concurrent calls. */
-  readonly maxCalls: number;
+  readonly capacity: Capacity;
   readonly refused: RefusalObserver;
 }
 
@@ -57,14 +59,20 @@ export interface Permit {
   release(): void;
 }
 
-/** A day: longer waits are mistakes. */
-const MAX_TIMEOUT_MS = 24 * 3_600_000;
+type Pool = Exclude<keyof Capacity, 'connections'>;
+
+/**
+ * The limit that a call counts against. The status has none, because it is answered at once. It also needs no token,
+ * and its caller may not know the cluster and generation yet.
+ */
+export type CallKind = Pool | 'status';
+
 /** The member should end a call by its deadline. If it does not, the service ends the call this much later. */
 const DEADLINE_SLACK_MS = 100;
 
 /** Decides whether to accept a call, by its caller, its cluster, its deadline and the current load. */
 export class CallGuard {
-  private inWork = 0;
+  private readonly inWork: Record<Pool, number> = { calls: 0, watches: 0, streams: 0, operations: 0, downloads: 0 };
   private readonly verified = new WeakMap<ServerSurfaceCall, Grant | TokenError>();
 
   constructor(private readonly options: CallGuardOptions) {}
@@ -90,15 +98,13 @@ export class CallGuard {
   }
 
   /**
-   * @param lineage `may-be-first`: the caller may not know cluster and generation yet, and needs no token.
    * @param onExpiry Ends a stream whose token runs out.
    * @throws {CallError} `not-authorized`, `wrong-lineage`, `bad-request` or `overloaded`, always `failed`.
    */
   admit(
     call: ServerSurfaceCall,
     header: RequestHeader | undefined,
-    lineage: 'may-be-first' | 'must-name',
-    end: 'by-deadline' | 'endless' = 'by-deadline',
+    kind: CallKind,
     onExpiry?: (refusal: CallError) => void,
   ): Permit {
     const caller = this.authenticate(call);
@@ -106,10 +112,10 @@ export class CallGuard {
     if (header === undefined) throw this.refusal('bad-request', 'header', from, 'the request has no header');
     if (header.version !== PROTOCOL_VERSION)
       throw this.refusal('bad-request', 'version', from, wrongVersion(header.version));
-    this.checkLineage(header, lineage, from);
-    const timeoutMs = end === 'endless' ? 0 : this.deadline(call, header, from);
-    const grant = lineage === 'may-be-first' ? null : this.grantOf(call, caller);
-    const free = this.reserve();
+    this.checkLineage(header, kind, from);
+    const timeoutMs = kind === 'watches' || kind === 'streams' ? 0 : this.deadline(call, header, from);
+    const grant = kind === 'status' ? null : this.grantOf(call, caller);
+    const free = kind === 'status' ? () => undefined : this.reserve(kind, from);
     const isJudged = header.isJudged === true && caller.kind === 'member';
     if (grant === null) return { caller, grant, isJudged, timeoutMs, release: free };
     const callOff = onExpiry && wallClockAlarm(grant.endsMs, () => onExpiry(this.tokenRefusal(expiredToken(), from)));
@@ -145,17 +151,24 @@ export class CallGuard {
     this.judge(permit, 'propose', command);
   }
 
-  /** Reserves room for one more call, and returns a function that frees it. @throws {CallError} `overloaded`. */
-  reserve(): () => void {
-    if (this.inWork + 1 > this.options.maxCalls)
-      throw new CallError('failed', 'overloaded', `${this.options.maxCalls} calls are in work already`);
-    this.inWork += 1;
+  /** Reserves room for one more of a kind, and returns a function that frees it. @throws {CallError} `overloaded`. */
+  reserve(pool: Pool, from: string): () => void {
+    const limit = this.options.capacity[pool];
+    if (this.inWork[pool] >= limit)
+      throw this.refusal('overloaded', `too-many-${pool}`, from, `this member already serves ${limit} ${pool}`);
+    this.inWork[pool] += 1;
     let isReleased = false;
     return () => {
       if (isReleased) return;
       isReleased = true;
-      this.inWork -= 1;
+      this.inWork[pool] -= 1;
     };
+  }
+
+  /** Returns the error that ends a call. An unexpected one is logged, because the caller does not get its text. */
+  report(error: unknown): unknown {
+    if (!(error instanceof CallError)) this.options.onBug?.(error);
+    return error;
   }
 
   /** Ends a call whose answer is late: the deadline holds even where the member's own operation has none. */
@@ -166,7 +179,7 @@ export class CallGuard {
           reject(
             new CallError(effect === 'none' ? 'failed' : 'unknown', 'timeout', `no answer within ${timeoutMs} ms`),
           ),
-        timeoutMs + DEADLINE_SLACK_MS,
+        Math.min(timeoutMs, LIMITS.timeoutMs) + DEADLINE_SLACK_MS,
       );
       answer.then(resolve, reject).finally(() => clearTimeout(timer));
     });
@@ -191,10 +204,10 @@ export class CallGuard {
     return { kind, name };
   }
 
-  private checkLineage(header: RequestHeader, lineage: 'may-be-first' | 'must-name', from: string): void {
+  private checkLineage(header: RequestHeader, kind: CallKind, from: string): void {
     const { clusterId, generation, memberId } = this.options;
     const { founders } = this.lineage;
-    const isFirst = lineage === 'may-be-first' && header.clusterId === '';
+    const isFirst = kind === 'status' && header.clusterId === '';
     const refusal = (observed: string, message: string): Error =>
       this.refusal('wrong-lineage', observed, from, message);
     if (!isFirst && header.clusterId !== clusterId)
@@ -202,7 +215,7 @@ export class CallGuard {
     if (!isFirst && header.generation !== generation)
       throw refusal(
         'generation',
-        `this is generation ${generation} of the cluster, not ${header.generation}: ask for the status again`,
+        `this is generation ${generation} of the cluster, not ${header.generation}. ${START_CLIENT_AGAIN}`,
       );
     const lineageId = this.options.lineageId?.() ?? null;
     if (header.lineageId !== undefined && lineageId !== null && header.lineageId !== lineageId)
@@ -214,12 +227,12 @@ export class CallGuard {
   }
 
   private deadline(call: ServerSurfaceCall, header: RequestHeader, from: string): number {
-    if (header.deadlineMs === 0 || header.deadlineMs > MAX_TIMEOUT_MS)
+    if (header.deadlineMs === 0 || header.deadlineMs > LIMITS.timeoutMs)
       throw this.refusal(
         'bad-request',
         'deadline',
         from,
-        `a deadline of ${header.deadlineMs} ms; allowed are 1 to ${MAX_TIMEOUT_MS}`,
+        `a deadline of ${header.deadlineMs} ms; allowed are 1 to ${LIMITS.timeoutMs}`,
       );
     const raw = call.getDeadline();
     const untilMs = raw instanceof Date ? raw.getTime() : raw;

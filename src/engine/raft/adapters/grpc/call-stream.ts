@@ -3,12 +3,12 @@ import { CallError } from '../../ports/node-api.ts';
 import type { RequestHeader } from '../generated/raft_inspector/v1/client.ts';
 import type { CallGuard, Permit } from './call-guard.ts';
 import type { Outcome } from './client-methods.ts';
-import { toFailure, toStatus } from './failure.ts';
+import { checkAnswer, toFailure, toStatus } from './failure.ts';
 import { LIMITS } from './limits.ts';
 
 /** The limit of concurrent calls on one stream. */
 const MAX_PER_STREAM = 1_024;
-/** The largest size of an outcome in a message without its result, allowing for the text of a failure. */
+/** The largest size of an outcome in a message without its result or the text of its failure. */
 const OUTCOME_BYTES = 256;
 
 /** Describes the kind of calls that a stream carries. */
@@ -56,6 +56,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
       try {
         this.take(bytes);
       } catch (error) {
+        this.guard.report(error);
         this.end();
         this.call.emit(
           'error',
@@ -72,7 +73,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
   private take(bytes: Buffer): void {
     const { header, calls } = this.calls.decode(bytes);
     // A stream has no deadline of its own: each call has one.
-    this.permit ??= this.guard.admit(this.call, header, 'must-name', 'endless', () => this.endWhenAnswered());
+    this.permit ??= this.guard.admit(this.call, header, 'streams', () => this.endWhenAnswered());
     const endless = calls.find(({ deadlineMs }) => deadlineMs === 0);
     if (endless !== undefined) throw new CallError('failed', 'bad-request', `call ${endless.id} has no deadline`);
     this.taken += calls.length;
@@ -98,10 +99,10 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
       this.calls.judge(permit, call);
       if (this.open > MAX_PER_STREAM)
         throw new CallError('failed', 'overloaded', `${MAX_PER_STREAM} calls are in work on this stream already`);
-      release = this.guard.reserve();
-      outcome = { $case: 'done', value: await this.calls.answer(call, permit) };
+      release = this.guard.reserve('calls', permit.caller.name);
+      outcome = { $case: 'done', value: checkAnswer(await this.calls.answer(call, permit), this.calls.effect) };
     } catch (error) {
-      outcome = { $case: 'failure', value: toFailure(error) };
+      outcome = { $case: 'failure', value: toFailure(this.guard.report(error)) };
     }
     release?.();
     this.open -= 1;
@@ -149,7 +150,7 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
 function fittingIn(outcomes: readonly Outcome<{ result: Uint8Array }>[]): number {
   let bytes = 0;
   const end = outcomes.findIndex(({ outcome }, at) => {
-    bytes += OUTCOME_BYTES + (outcome?.$case === 'done' ? outcome.value.result.length : 0);
+    bytes += OUTCOME_BYTES + (outcome?.$case === 'done' ? outcome.value.result.length : LIMITS.failureBytes);
     return at > 0 && bytes > LIMITS.frameTargetBytes;
   });
   return end === -1 ? outcomes.length : end;

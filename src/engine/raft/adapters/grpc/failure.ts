@@ -2,6 +2,7 @@ import { Metadata, status, type ServiceError, type StatusObject } from '@grpc/gr
 import { CallError } from '../../ports/node-api.ts';
 import { connectionTrouble } from './connection-trouble.ts';
 import { CallFailure, Outcome } from '../generated/raft_inspector/v1/client.ts';
+import { LIMITS } from './limits.ts';
 
 /** Trailing metadata that carries a CallFailure; the suffix makes gRPC treat it as bytes. */
 export const FAILURE_KEY = 'raft-inspector-failure-bin';
@@ -58,10 +59,30 @@ export function toFailure(thrown: unknown): CallFailure & { readonly rule: Rule 
   return {
     outcome: error.outcome === 'failed' ? Outcome.OUTCOME_FAILED : Outcome.OUTCOME_UNKNOWN,
     rule: error.rule,
-    message: error.message,
+    // This also replaces unpaired surrogates, which gRPC cannot put into a status.
+    message: Buffer.from(error.message.slice(0, LIMITS.failureBytes)).toString('utf8', 0, LIMITS.failureBytes),
     leaderId: error.leader?.id ?? '',
     leaderAddress: error.leader?.address ?? '',
   };
+}
+
+/**
+ * Returns the error for an answer that no message can carry, or null if it fits. A command that has an answer was
+ * executed, so its outcome must not be `failed`.
+ */
+export function refuseLargeAnswer({ length }: Uint8Array, effect: 'none' | 'possible'): CallError | null {
+  if (length <= LIMITS.answerBytes) return null;
+  const problem = `the answer has ${length} bytes, and the limit is ${LIMITS.answerBytes}`;
+  return effect === 'none'
+    ? new CallError('failed', 'too-large', problem)
+    : new CallError('unknown', 'too-large', `the command was executed, but ${problem}`);
+}
+
+/** Returns the answer. @throws {CallError} `too-large`. */
+export function checkAnswer<Done extends { result: Uint8Array }>(done: Done, effect: 'none' | 'possible'): Done {
+  const refusal = refuseLargeAnswer(done.result, effect);
+  if (refusal !== null) throw refusal;
+  return done;
 }
 
 /** An outcome or a rule that only a newer version knows is reported as unknown, which is the safe reading. */

@@ -6,6 +6,12 @@ export const LIMITS = {
   frameTargetBytes: 1024 * 1024,
   /** A message that is alone in its frame may be this large; larger ones are dropped by the sender. */
   messageBytes: 8 * 1024 * 1024,
+  /** The largest result or event that is sent to a client. The rest of its frame is left for the other fields. */
+  answerBytes: 9 * 1024 * 1024 - 1024,
+  /** The message of a failure is cut off here, because it may have to fit in an HTTP/2 header. */
+  failureBytes: 2048,
+  /** The longest time that a call waits, in milliseconds. */
+  timeoutMs: 24 * 3_600_000,
   messagesPerFrame: 1_024,
   entriesPerAppend: 1_024,
   chunkBytes: 1024 * 1024,
@@ -15,6 +21,22 @@ export const LIMITS = {
   /** Pieces of a snapshot sent to a client. */
   downloadPieceBytes: 256 * 1024,
 } as const;
+
+/** How many of each a member serves at once. They are counted separately, so that no kind can crowd out another. */
+export const CAPACITY = {
+  /** Commands and queries that have not been answered yet. */
+  calls: 4_096,
+  watches: 4_096,
+  /** Streams of commands or queries. A client keeps one of each open, so this allows two for every connection. */
+  streams: 20_000,
+  /** Changes of the membership or the leader, snapshots and compactions. */
+  operations: 256,
+  downloads: 256,
+  /** Connections of clients. Those of other members are not counted. */
+  connections: 8_192,
+};
+
+export type Capacity = Readonly<typeof CAPACITY>;
 
 /** Both sides detect a dead connection by a ping after 2 s of silence, which times out 6 s later. */
 const KEEPALIVE = {
@@ -46,5 +68,6 @@ export const SERVER_OPTIONS = {
   'grpc.enable_channelz': 0,
   'grpc.max_receive_message_length': LIMITS.frameBytes,
   'grpc.max_send_message_length': LIMITS.frameBytes,
-  'grpc.max_concurrent_streams': 4_096,
+  // Beyond this, HTTP/2 makes every call of a connection wait. It must be out of reach of one client's watches and calls.
+  'grpc.max_concurrent_streams': 2 * (CAPACITY.watches + CAPACITY.calls),
 } as const;

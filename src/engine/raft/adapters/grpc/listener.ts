@@ -8,7 +8,9 @@ import { isLoopback, type Security, type TlsMaterial, identityOf } from './crede
 export type RefusalObserver = (rule: string, from: string) => void;
 
 const HANDSHAKE_TIMEOUT_MS = 5_000;
-const MAX_CONNECTIONS = 4_096;
+/** Room beyond the limit for clients, for handshakes and for members: a full member must still hear its peers. */
+const RESERVED_CONNECTIONS = 1_024;
+const TOO_MANY = 'too-many-connections';
 
 /**
  * The single TCP port of a member. It terminates TLS itself and hands verified connections to the gRPC server, because
@@ -16,6 +18,7 @@ const MAX_CONNECTIONS = 4_096;
  */
 export class Listener {
   private readonly sockets = new Set<net.Socket>();
+  private clients = 0;
 
   private constructor(
     private readonly server: net.Server,
@@ -31,6 +34,8 @@ export class Listener {
     port: number;
     security: Security;
     grpc: Server;
+    /** Without certificates, clients cannot be told from members, and may use the reserve too. */
+    maxClients: number;
     onRefused: RefusalObserver;
   }): Promise<Listener> {
     const { security } = options;
@@ -41,9 +46,10 @@ export class Listener {
     const injector = options.grpc.createConnectionInjector(ServerCredentials.createInsecure());
     const server = security.kind === 'mtls' ? tls.createServer(serverOptions(security.material)) : net.createServer();
     const listener = new Listener(server, injector, options.onRefused);
-    server.maxConnections = MAX_CONNECTIONS;
+    server.maxConnections = options.maxClients + RESERVED_CONNECTIONS;
+    server.on('drop', (from) => options.onRefused(TOO_MANY, from?.remoteAddress ?? 'unknown'));
     server.on('connection', (socket: net.Socket) => listener.hold(socket));
-    if (security.kind === 'mtls') listener.serveTls(server as tls.Server);
+    if (security.kind === 'mtls') listener.serveTls(server as tls.Server, options.maxClients);
     else server.on('connection', (socket: net.Socket) => listener.servePlain(socket));
     await once(server.listen({ host: options.host, port: options.port }), 'listening');
     server.on('error', () => options.onRefused('accept-failed', 'listener'));
@@ -66,16 +72,21 @@ export class Listener {
     await closed;
   }
 
-  private serveTls(server: tls.Server): void {
+  private serveTls(server: tls.Server, maxClients: number): void {
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       this.onRefused(handshakeRule(error, socket), formatRemoteAddress(socket));
       socket.destroy();
     });
     server.on('secureConnection', (socket) => {
       socket.on('error', () => undefined); // the HTTP/2 session reports the end of the connection
-      if (!socket.authorized || identityOf(socket.getPeerCertificate()) === null)
-        return this.refuse(socket, 'certificate-identity');
+      const identity = socket.authorized ? identityOf(socket.getPeerCertificate()) : null;
+      if (identity === null) return this.refuse(socket, 'certificate-identity');
       if (socket.alpnProtocol !== 'h2') return this.refuse(socket, 'not-http2');
+      if (identity.kind !== 'member') {
+        if (this.clients >= maxClients) return this.refuse(socket, TOO_MANY);
+        this.clients += 1;
+        socket.once('close', () => (this.clients -= 1));
+      }
       this.inject(socket);
     });
   }

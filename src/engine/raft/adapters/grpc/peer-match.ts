@@ -24,10 +24,13 @@ export function compareFounders(own: Founders, theirs: Founders): 'fit' | 'suspe
 export const OTHER_MACHINE = 'other-machine';
 export const OTHER_LINEAGE = 'other-lineage';
 
+/** A client never follows a recovery by itself, because writes that it has seen may be gone. */
+export const START_CLIENT_AGAIN =
+  'Name only members of the present cluster, and start the client again or create a new RaftClient';
+
 /** The message for clients. It completes a sentence that begins with the member. */
 export const OF_OTHER_LINEAGE =
-  'descends from another recovery or restore than the members that this client has used. ' +
-  'Name only members of the present cluster, and start the client again';
+  'descends from another recovery or restore than the members that this client has used. ' + START_CLIENT_AGAIN;
 
 /** Which recovery or restore a member descends from. Two of them can have the same cluster id and generation. */
 export interface OwnLineage {
