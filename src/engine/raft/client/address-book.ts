@@ -1,3 +1,4 @@
+import { START_CLIENT_AGAIN } from '../adapters/grpc/peer-match.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 import { checkLineageId, reportedLineageId, type Link } from './link.ts';
 import type { Deadline } from './retry.ts';
@@ -143,7 +144,7 @@ export class AddressBook {
     this.known ??= { clusterId, generation, founders };
     if (this.known.clusterId !== clusterId || this.known.generation !== generation) {
       const other = `another member is of ${this.known.clusterId}, generation ${this.known.generation}`;
-      throw stranger(`is of cluster ${clusterId}, generation ${generation}; ${other}`);
+      throw stranger(`is of cluster ${clusterId}, generation ${generation}; ${other}. ${START_CLIENT_AGAIN}`);
     }
     checkLineageId(this.known, link.address, reportedLineageId(status));
     this.known = {

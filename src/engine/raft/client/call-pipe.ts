@@ -23,6 +23,8 @@ export interface PipedCalls<Call, Message> {
 
 /** The member ends a call by its deadline. The client waits this much longer for that answer. */
 const SLACK_MS = 150;
+/** The usual size of a call in a message without its content. */
+const CALL_BYTES = 128;
 
 /** Proposals or queries in flight on one stream, by number. */
 export class CallPipe<Call, Message, Answer> {
@@ -61,10 +63,10 @@ export class CallPipe<Call, Message, Answer> {
 
   /** The library sends one message a turn of the event loop: calls of the same turn travel together, up to a bound. */
   private send(call: Call, bytes: number): void {
+    if (this.unsentBytes + bytes > LIMITS.frameTargetBytes) this.flush();
     this.unsent.push(call);
-    this.unsentBytes += bytes;
+    this.unsentBytes += bytes + CALL_BYTES;
     if (this.unsent.length === 1) this.timing.soon(() => this.flush());
-    else if (this.unsentBytes >= LIMITS.frameTargetBytes) this.flush();
   }
 
   private flush(): void {

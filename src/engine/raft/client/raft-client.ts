@@ -1,12 +1,12 @@
 import { contextOf, securityOf, type TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { encodeChange, encodeLevel } from '../adapters/grpc/client-codec.ts';
-import { LIMITS } from '../adapters/grpc/limits.ts';
 import { METHODS } from '../adapters/grpc/client-methods.ts';
 import type { ConfigurationChange } from '../core/configuration.ts';
 import type { LogIndex, MemberId, Term } from '../core/types.ts';
 import type { SessionCall } from '../ports/state-machine.ts';
 import { CallError, type NodeStatus, type ReadLevel, type ReadToken, type Applied } from '../ports/node-api.ts';
 import { AddressBook, type Answered } from './address-book.ts';
+import { checkAttempt, checkBytes, checkLevel, usableTraceparent } from './arguments.ts';
 import { checkLineageId, Link, type LinkContext, type Connect } from './link.ts';
 import {
   afterDoubtfulChange,
@@ -79,7 +79,7 @@ export class RaftClient {
     const security = securityOf(options);
     const context = security.kind === 'mtls' ? contextOf(security.material) : null;
     this.pace = options.pace ?? realTiming;
-    this.attemptMs = options.attemptMs ?? null;
+    this.attemptMs = checkAttempt(options.attemptMs ?? null);
     this.shared = {
       token: tokenSource(options),
       security,
@@ -115,13 +115,9 @@ export class RaftClient {
   }
 
   /** A command for the state machine. Settles when it is applied. Many calls may be in flight. */
-  async propose(command: Uint8Array, { timeoutMs, traceparent }: CallTime): Promise<Applied> {
-    if (command.length > LIMITS.messageBytes)
-      throw new CallError(
-        'failed',
-        'too-large',
-        `a command of ${command.length} bytes, at most ${LIMITS.messageBytes}`,
-      );
+  async propose(command: Uint8Array, { timeoutMs, traceparent: given }: CallTime): Promise<Applied> {
+    checkBytes('command', command);
+    const traceparent = usableTraceparent(given);
     const done = await (this.session?.propose(command, timeoutMs, traceparent) ??
       this.onLeader(timeoutMs, (link, leftMs) => link.propose(command, leftMs, undefined, traceparent)));
     this.saw(done.index);
@@ -130,6 +126,8 @@ export class RaftClient {
 
   /** Queries any member. If its answer is older than the session token, another member is asked. */
   async query(request: Uint8Array, { level, timeoutMs }: ReadOptions): Promise<Answer> {
+    checkBytes('query', request);
+    checkLevel(level);
     const asked: ReadLevel =
       level.kind === 'follower' && level.token === undefined && this.token !== null
         ? { ...level, token: this.token }
@@ -202,8 +200,11 @@ export class RaftClient {
   }
 
   /** Resolves when another member is the leader. If `to` is null, the most up-to-date voter is chosen. */
-  transfer(to: MemberId | null, { timeoutMs }: CallTime): Promise<{ readonly leader: MemberId; readonly term: Term }> {
-    return this.onLeader(timeoutMs, (link, leftMs) =>
+  async transfer(
+    to: MemberId | null,
+    { timeoutMs }: CallTime,
+  ): Promise<{ readonly leader: MemberId; readonly term: Term }> {
+    return await this.onLeader(timeoutMs, (link, leftMs) =>
       link.unary(METHODS.transfer, (header) => ({ header, to: to ?? undefined }), leftMs, 'possible'),
     );
   }

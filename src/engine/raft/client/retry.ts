@@ -1,3 +1,4 @@
+import { LIMITS } from '../adapters/grpc/limits.ts';
 import { CallError } from '../ports/node-api.ts';
 
 /** The clock and the random source, which tests replace. */
@@ -45,12 +46,17 @@ export function backoffMs(attempt: number, pace: Pace): number {
 /** The deadline of a call, on the clock of a `Pace`. */
 export class Deadline {
   private readonly endMs: number;
+  readonly timeoutMs: number;
 
+  /** @throws {CallError} `bad-request`, unless the timeout is a finite number. */
   constructor(
     private readonly pace: Pace,
-    readonly timeoutMs: number,
+    timeoutMs: number,
   ) {
-    this.endMs = pace.nowMs() + timeoutMs;
+    if (!Number.isFinite(timeoutMs))
+      throw new CallError('failed', 'bad-request', 'timeoutMs is required, and has to be a finite number');
+    this.timeoutMs = Math.min(timeoutMs, LIMITS.timeoutMs);
+    this.endMs = pace.nowMs() + this.timeoutMs;
   }
 
   get remainingMs(): number {
@@ -67,7 +73,7 @@ export type Verdict = 'again-now' | 'again' | 'give-up';
 
 /** Once an attempt of a session's command may have taken effect, no later refusal proves that it did not. */
 export function afterDoubtfulCommand(error: CallError): Verdict | null {
-  // `too-large` means that the command was applied before and its answer was not kept, so a retry cannot help.
+  // `too-large` means that the command was applied and its answer cannot be kept or sent, so a retry cannot help.
   return error.rule === 'too-large' || (error.outcome === 'failed' && !mayRetry(error, 'write')) ? 'give-up' : null;
 }
 

@@ -1,6 +1,7 @@
 import type { WatchResponse } from '../adapters/generated/raft_inspector/v1/client.ts';
 import { METHODS } from '../adapters/grpc/client-methods.ts';
 import { CallError, type NodeStatus } from '../ports/node-api.ts';
+import { checkBytes } from './arguments.ts';
 import type { Link } from './link.ts';
 import { backoffMs, mayRetry, type Timing } from './retry.ts';
 
@@ -32,7 +33,7 @@ const MOST_COMPACTED = 4;
 /**
  * Yields each event once, in log order, switching members as needed.
  * @throws {CallError} Only for errors that another member would repeat: `bad-request`, `compacted`, `wrong-lineage`,
- * `not-authorized`.
+ * `not-authorized`, `too-large`.
  */
 export async function* watchFrom(options: WatchOptions, pace: Timing, source: WatchSource): AsyncGenerator<Uint8Array> {
   let next = options.from;
@@ -87,9 +88,11 @@ async function* streamEvents(
   timing: Timing,
   hasMoved: boolean,
 ): AsyncGenerator<Uint8Array | number | null> {
+  const request = options.request(from);
+  checkBytes('watch request', request);
   const { stream, toError } = link.serverStream(
     METHODS.watch,
-    (header) => ({ header, request: options.request(from), wantsProgress: true }),
+    (header) => ({ header, request, wantsProgress: true }),
     null,
   );
   const stop = (): void => stream.cancel();
