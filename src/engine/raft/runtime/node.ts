@@ -269,6 +269,11 @@ export class RaftNode implements NodeApi {
     return { firstIndex: this.driver.state.log.base.index + 1 };
   }
 
+  /** Ends the member because of a failure that none of its own operations waits for. */
+  fail(error: Error): void {
+    this.driver.fail(error);
+  }
+
   /** Stops the member. It accepts and sends nothing more, finishes the current write, and closes everything. */
   async stop(): Promise<void> {
     this.stopped ??= this.stopOnce();
