@@ -1,7 +1,8 @@
 import path from 'node:path';
 import { randomBytes, createPrivateKey, X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
-import { isDeepStrictEqual } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
+import { failClosed } from '../access/may-call.ts';
 import { GrpcTransport } from '../adapters/grpc-transport.ts';
 import { NodeDisk } from '../adapters/node-disk.ts';
 import { systemClock, systemRng } from '../adapters/system-clock.ts';
@@ -60,6 +61,7 @@ type PemFiles = NonNullable<NodeConfig['tls']>;
 /** The errors of a disk that is full, broken or mounted read-only. */
 const DISK_CODES = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS']);
 const TRANSFER_TIMEOUT_MS = 2000;
+const QUIET_MS = 10_000;
 
 /** What a member needs from the process it lives in. */
 export interface MemberSurroundings {
@@ -155,6 +157,10 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   const machine = (around.machine ?? builtIn(config))(stateStore);
   const snapshots = new SnapshotFileStore(decorators.disk(new NodeDisk(dataDir)), SNAPSHOT_DIRECTORY, keys);
   await checkSnapshots(raft, snapshots);
+  const mayCall =
+    around.mayCall && failClosed(around.mayCall, errorLogger(log, 'mayCall failed, so the call was refused'));
+  // Until the node exists, there is nothing to stop.
+  let fail = around.fatal;
   const transport = new GrpcTransport({
     clusterId: identity.clusterId,
     generation: identity.generation,
@@ -164,10 +170,11 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     advertise: config.advertise,
     founders: readFounders(dataDir, raft),
     machine: identity.machine,
-    lineage: await openLineage(raft, log, around.fatal),
+    lineage: await openLineage(raft, log, (error) => fail(error)),
     sharedSettings: sharedSettings(config, around),
     ...(tls === null ? { insecureLoopback: true } : { tls }),
-    mayCall: around.mayCall,
+    mayCall,
+    onBug: errorLogger(log, 'a call failed unexpectedly'),
     tokens,
     maxCommandBytes: config.limits.maxCommandBytes,
     isEncrypted: keys.currentId !== null,
@@ -181,7 +188,13 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   const ports = {
     clock: decorators.clock(systemClock),
     rng: systemRng,
-    proc: { fatal: around.fatal },
+    proc: {
+      fatal(error: Error) {
+        // A service's process may live on. The last status would keep clients and their watches at this member.
+        transport.stopServing();
+        around.fatal(error);
+      },
+    },
     storage: new LogStorage(decorators.kvStore(raft, 'raft'), keys),
     snapshots,
     machine: decorators.machine?.(machine) ?? machine,
@@ -190,11 +203,12 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   metrics?.measurePorts(ports, stateStore);
   const node = await RaftNode.start(ports, nodeOptions(config, around.version), observer);
   closers.push(() => node.stop());
+  fail = (error) => node.fail(error);
   raft.writeAhead({
     clock: systemClock,
     rng: systemRng,
     isAllowed: () => node.status().featureLevel >= FEATURE_LEVELS.writeAhead,
-    failed: around.fatal,
+    failed: fail,
     unavailable: (error) =>
       log.write('warn', 'the write-ahead file could not be made: writes are slower until the next start', {
         reason: (error as Error).message,
@@ -202,7 +216,7 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   });
   metrics?.measureCalls(node);
   transport.serve(node);
-  const guard = { tls, tokens, mayCall: around.mayCall, refused };
+  const guard = { tls, tokens, mayCall, refused };
   const gateway = config.http && (await serveHttp(config, config.http, node, guard, log));
   const stopWatching = certificate?.watch((renewed) => {
     transport.renewCertificate(renewed);
@@ -213,6 +227,16 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     () => stopWatching?.(),
   );
   return node;
+}
+
+/** Logs errors that a client can provoke, at most one in ten seconds, so that they cannot fill the disk. */
+function errorLogger(log: Log, message: string): (error: unknown) => void {
+  let loggedAtMs = Number.NEGATIVE_INFINITY;
+  return (error) => {
+    if (performance.now() - loggedAtMs < QUIET_MS) return;
+    loggedAtMs = performance.now();
+    log.write('error', message, { stack: error instanceof Error ? error.stack : inspect(error) });
+  };
 }
 
 /** Settings that may differ while they are rolled out, and should be equal on all members afterwards. */
