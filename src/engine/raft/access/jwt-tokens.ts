@@ -1,5 +1,13 @@
 import { setTimeout } from 'node:timers/promises';
-import { errors, jwtVerify, type JWTVerifyGetKey, createLocalJWKSet, type JSONWebKeySet } from 'jose';
+import {
+  type CryptoKey,
+  errors,
+  flattenedVerify,
+  jwtVerify,
+  type JWTVerifyGetKey,
+  createLocalJWKSet,
+  type JSONWebKeySet,
+} from 'jose';
 import { expiredToken, type Grant, TokenError, type Tokens, type CallMethod } from '../ports/caller.ts';
 
 export const MAX_KEY_SET_BYTES = 1024 * 1024;
@@ -28,14 +36,14 @@ export class KeySet {
   async load(): Promise<void> {
     const text = await this.read();
     let set: JSONWebKeySet;
-    let keys: JWTVerifyGetKey;
+    let keys: LocalKeys;
     try {
       keys = createLocalJWKSet((set = JSON.parse(text) as JSONWebKeySet));
     } catch {
       throw new Error('it is not a JSON Web Key Set');
     }
     if (set.keys.some((key) => 'd' in key || 'k' in key)) throw new Error('it holds a private key or a shared secret');
-    this.keys = keys;
+    this.keys = withUnnamedKeys(keys);
   }
 
   readonly find: JWTVerifyGetKey = async (header, token) => {
@@ -68,6 +76,28 @@ export class KeySet {
       )
       .finally(() => (this.readAtMs = performance.now())));
   }
+}
+
+type LocalKeys = ReturnType<typeof createLocalJWKSet>;
+
+/**
+ * Finds the key by its signature where `kid` does not identify it. If none fits, the key counts as unknown, so that the
+ * set is read again.
+ */
+function withUnnamedKeys(keys: LocalKeys): JWTVerifyGetKey {
+  return async (header, token) => {
+    let candidates: CryptoKey[] | AsyncIterable<CryptoKey>;
+    try {
+      const key = await keys(header, token);
+      if (header.kid !== undefined) return key;
+      candidates = [key];
+    } catch (error) {
+      if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
+      candidates = error;
+    }
+    for await (const key of candidates) if (await flattenedVerify(token, key).catch(() => false)) return key;
+    throw new errors.JWKSNoMatchingKey();
+  };
 }
 
 function unreadable(): TokenError {
@@ -179,7 +209,6 @@ export class JwtTokens implements Tokens {
 function describeTokenError(error: unknown): string {
   if (error instanceof errors.JWTClaimValidationFailed)
     return `the claim ${error.claim} of the token is ${error.reason === 'missing' ? 'missing' : 'not accepted here'}`;
-  if (error instanceof errors.JWKSMultipleMatchingKeys) return 'the token does not name its key (kid)';
   const isMalformed = error instanceof errors.JWSInvalid || error instanceof errors.JWTInvalid;
   return isMalformed
     ? 'the token is not a JSON Web Token'

@@ -26,6 +26,23 @@ describe('tokens', () => {
     assert.equal((await tokens.verify(await sign('read', { nbf: inSeconds(5) }))).subject, 'billing');
   });
 
+  it('follow a rotation of keys that have no kid', async () => {
+    const [old, next, stranger] = [await tokenIssuer(null), await tokenIssuer(null), await tokenIssuer(null)];
+    let text = old.keySet;
+    const keys = new KeySet(() => text, assert.fail);
+    const tokens = tokensOf(keys);
+    await tokens.verify(await old.sign('read'));
+    text = JSON.stringify({
+      keys: [old, next].flatMap(({ keySet }) => (JSON.parse(keySet) as { keys: unknown[] }).keys),
+    });
+    for (const { sign } of [next, old]) assert.equal((await tokens.verify(await sign('read'))).subject, 'billing');
+    await assert.rejects(tokens.verify(await stranger.sign('read')), { rule: 'token-invalid' });
+    await assert.rejects(tokens.verify(await next.sign('read', { aud: 'other' })), { rule: 'token-invalid' });
+    text = next.keySet;
+    await keys.refresh(0);
+    await assert.rejects(tokens.verify(await old.sign('read')), { rule: 'token-invalid' });
+  });
+
   it('follow a rotation of keys, outlast an outage of their source, and do not flood it', async () => {
     const [first, second] = [await tokenIssuer(), await tokenIssuer('second')];
     const source = { text: 'down', reads: 0, outages: 0 };
