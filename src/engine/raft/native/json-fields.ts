@@ -85,7 +85,8 @@ export function parseFields(bytes: Uint8Array, what: string): Fields {
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (error) {
-    throw new FieldError(`${what} is not JSON: ${error instanceof Error ? error.message : String(error)}`);
+    // The message can become replicated state, and the parser's own text differs between versions of Node.
+    throw new FieldError(`${what} is not JSON`, { cause: error });
   }
   return new Fields(value, what);
 }

@@ -39,6 +39,8 @@ export interface Command {
   readonly payload: Uint8Array;
   /** `session`: the payload is a SessionCall, and the result a SessionAnswer. Absent: a plain command. */
   readonly kind?: EntryKind;
+  /** It came in a session below feature level 5. Its result is stored, so it must equal that of older versions. */
+  readonly isOfOldSession?: boolean;
 }
 
 /** Something that ends unless it is renewed: every renewal gives it a new revision. */

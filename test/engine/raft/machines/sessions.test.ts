@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { decodeKvResult, encodeKvCommand, KV_MAX_VALUE_BYTES } from '../../../../src/engine/raft/native/kv-messages.ts';
 import { decodeSessionAnswer, encodeSessionCall } from '../../../../src/engine/raft/native/session-call.ts';
 import type { SessionAnswer, SessionCall } from '../../../../src/engine/raft/ports/state-machine.ts';
+import { JOBS } from '../../../../src/engine/raft/machines/jobs/jobs-program.ts';
+import { type Json, JsonBench } from '../../../helpers/json-bench.ts';
 import { Bench, bytes, put } from '../../../helpers/kv-bench.ts';
 
 /** A bench whose commands come from client sessions. */
@@ -36,6 +38,7 @@ class SessionBench extends Bench {
   }
 }
 
+const OWNER = 'ab'.repeat(16);
 const OPTIONS = { flushCommands: 1 };
 
 describe('client sessions in the state', () => {
@@ -51,6 +54,50 @@ describe('client sessions in the state', () => {
       ...first,
       revision: 2,
     });
+  });
+
+  for (const [level, owner, kind] of [
+    [5, OWNER, 'done'],
+    [4, undefined, 'expired'],
+  ] as const)
+    it(`with small answers are ${kind === 'done' ? 'kept' : 'ended'} at level ${level} when others fill the table`, async () => {
+      let bench = new SessionBench();
+      const call = (index: number, sequence: number, command: Uint8Array) =>
+        bench.call({ index, sequence, lowestOpen: 1, owner }, command);
+      const open = () => call(0, 0, bytes('')).then(() => bench.index);
+      const [key, small, large] = [bytes('k'), await open(), [] as number[]];
+      const write = encodeKvCommand({ op: 'put', key, value: new Uint8Array(65_500) });
+      const conflict = encodeKvCommand({ op: 'cas', key, expected: { kind: 'absent' }, value: key });
+      await call(small, 1, write);
+      while (large.length < 17) {
+        const session = await open();
+        large.push(session);
+        for (let sequence = 1; sequence <= 64; sequence++) await call(session, sequence, conflict);
+        // The size of a session has to be the same on a member that got it from a snapshot.
+        if (large.length === 1) bench = await bench.copy();
+      }
+      const repeats = [];
+      for (const session of [small, large[0], large[16]]) repeats.push((await call(session ?? 0, 1, conflict)).kind);
+      assert.deepEqual(repeats, [kind, 'expired', 'done']);
+    });
+
+  it("store no text of Node's JSON parser, except below level 5, where older members store it too", async () => {
+    const messageFor = async (command: Uint8Array, owner?: string): Promise<unknown> => {
+      const bench = new SessionBench();
+      bench.machine = new JsonBench(JOBS).machine;
+      await bench.call({ index: 0, sequence: 0, lowestOpen: 0, owner }, bytes(''));
+      const answer = await bench.call({ index: 1, sequence: 1, lowestOpen: 1, owner }, command);
+      assert.equal(answer.kind, 'done');
+      return (JSON.parse(Buffer.from(answer.result).toString()) as Json)['message'];
+    };
+    for (const command of [bytes("{'op': 1}"), bytes(''), bytes('['.repeat(100_000)), Uint8Array.of(0xff)]) {
+      assert.equal(await messageFor(command, OWNER), 'command is not JSON');
+      const old = await messageFor(command);
+      assert.throws(
+        () => JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(command)),
+        ({ message }: Error) => old === `command is not JSON: ${message}`,
+      );
+    }
   });
 
   it('are of one generation: the same index of another one is nobody', async () => {

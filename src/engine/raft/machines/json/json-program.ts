@@ -39,13 +39,13 @@ export function jsonProgram(operations: JsonOperations): Program {
   const { name, commands, queries, expire } = operations;
   return {
     name,
-    apply: ({ index, wallClockMs, payload }, table) =>
+    apply: ({ index, wallClockMs, payload, isOfOldSession }, table) =>
       answered(() => {
         const fields = parseFields(payload, 'command');
         const [rows, place] = [new JsonTable(table), { index, timeMs: wallClockMs }];
         if (expire !== undefined && fields.has('expired')) return expireAll(fields, rows, place, expire);
         return findOperation(commands, fields)(fields, rows, place);
-      }),
+      }, isOfOldSession),
     query: (request, table) =>
       answered(() => {
         const fields = parseFields(request, 'query');
@@ -93,12 +93,14 @@ function findOperation<T>(operations: Readonly<Record<string, T>>, fields: Field
 }
 
 /** Runs an operation, and returns an error in the command as its answer. */
-function answered(run: () => Answer): Uint8Array {
+function answered(run: () => Answer, isOfOldSession = false): Uint8Array {
   try {
     return encodeJson(run());
   } catch (error) {
     if (!(error instanceof FieldError)) throw error;
-    return encodeJson({ error: 'bad-request', message: error.message });
+    // Older versions store the parser's text too. Without it, this member's digest would differ from theirs.
+    const detail = isOfOldSession && error.cause instanceof Error ? `: ${error.cause.message}` : '';
+    return encodeJson({ error: 'bad-request', message: error.message + detail });
   }
 }
 

@@ -10,6 +10,8 @@ export const MAX_SESSIONS = 4096;
 const MAX_ANSWER_BYTES = 64 * 1024;
 /** All answers together, with what a row costs beside them. */
 const MAX_BYTES = 64 * 1024 * 1024;
+/** If all answers together are too large, at least one session holds more than this. */
+const SHARE_BYTES = MAX_BYTES / MAX_SESSIONS;
 const ROW_BYTES = 64;
 /** The flags of a row. */
 const IS_KEPT = 1;
@@ -30,6 +32,7 @@ interface Session {
   /** Undefined: it was opened below feature level 5, and ends for every caller when that level is switched on. */
   readonly owner: string | undefined;
   lowestOpen: number;
+  bytes: number;
   readonly answers: Map<number, KeptAnswer>;
 }
 
@@ -55,11 +58,11 @@ export class SessionTable {
       const id = `${from.u64()}.${from.u64()}`;
       const [sequence, lowestOpen, flags] = [from.u64(), content.u64(), content.u8()];
       const owner = flags & HAS_OWNER ? readOwner(content) : undefined;
-      const session = this.sessions.get(id) ?? { owner, lowestOpen, answers: new Map() };
+      const session = this.sessions.get(id) ?? { owner, lowestOpen, bytes: 0, answers: new Map() };
       this.sessions.set(id, session);
       const result = flags & IS_KEPT ? content.rest().slice() : null;
       session.answers.set(sequence, { revision, result, value: value.slice() });
-      this.bytes += value.length + ROW_BYTES;
+      this.count(session, value.length + ROW_BYTES);
       if (revision < (last.get(id) ?? 0)) continue;
       last.set(id, revision);
       session.lowestOpen = lowestOpen;
@@ -88,7 +91,8 @@ export class SessionTable {
       throw error;
     }
     const { call, command } = decoded;
-    return encodeSessionAnswer(this.take(call, entry.index, () => execute({ ...entry, payload: command })));
+    const inner = { ...entry, payload: command, isOfOldSession: call.owner === undefined };
+    return encodeSessionAnswer(this.take(call, entry.index, () => execute(inner)));
   }
 
   /** To any other caller than its owner, a session does not exist. */
@@ -99,10 +103,10 @@ export class SessionTable {
 
   private take(call: SessionCall, revision: number, execute: () => Uint8Array): SessionAnswer {
     if (call.index === 0) {
-      const opened = { owner: call.owner, lowestOpen: 0, answers: new Map() };
+      const opened = { owner: call.owner, lowestOpen: 0, bytes: 0, answers: new Map() };
       this.sessions.set(`${call.generation}.${revision}`, opened);
       this.keep({ ...call, index: revision, sequence: 0, lowestOpen: 0 }, opened, revision, new Uint8Array(0));
-      this.endOldest();
+      this.endOldest(call);
       return { kind: 'done', result: new Uint8Array(0) };
     }
     const id = `${call.generation}.${call.index}`;
@@ -121,7 +125,7 @@ export class SessionTable {
     this.keep(call, session, revision, result);
     this.sessions.delete(id);
     this.sessions.set(id, session);
-    this.endOldest();
+    this.endOldest(call);
     return { kind: 'done', result };
   }
 
@@ -136,7 +140,7 @@ export class SessionTable {
     const key = answerKey(call.generation, call.index, call.sequence);
     const kept = { revision, result: isKept ? new Uint8Array(result) : null, value: value.slice() };
     session.answers.set(call.sequence, kept);
-    this.bytes += value.length + ROW_BYTES;
+    this.count(session, value.length + ROW_BYTES);
     this.hash.add(key, value, revision);
     this.rows.set({ key, value, revision });
   }
@@ -147,14 +151,26 @@ export class SessionTable {
     const [generation = 0, index = 0] = id.split('.').map(Number);
     const key = answerKey(generation, index, sequence);
     session.answers.delete(sequence);
-    this.bytes -= answer.value.length + ROW_BYTES;
+    this.count(session, -(answer.value.length + ROW_BYTES));
     this.hash.remove(key, answer.value, answer.revision);
     this.rows.delete(key);
   }
 
-  private endOldest(): void {
+  private count(session: Session, bytes: number): void {
+    session.bytes += bytes;
+    this.bytes += bytes;
+  }
+
+  /**
+   * Large answers displace only sessions that hold more than their share. That begins with feature level 5, where calls
+   * have an owner, because every member must end the same sessions.
+   */
+  private endOldest({ owner }: SessionCall): void {
     for (const [id, session] of this.sessions) {
-      if (this.sessions.size <= this.maxSessions && this.bytes <= MAX_BYTES) return;
+      if (this.sessions.size <= this.maxSessions) {
+        if (this.bytes <= MAX_BYTES) return;
+        if (owner !== undefined && session.bytes <= SHARE_BYTES) continue;
+      }
       for (const sequence of session.answers.keys()) this.drop(id, session, sequence);
       this.sessions.delete(id);
     }
