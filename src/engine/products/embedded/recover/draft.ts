@@ -277,7 +277,7 @@ function planStartHints({ clusterId, generation, memberId, address, keys, machin
 function lineageNotes({ from, to, keepTo }: NativeParameters, doubtfulTo: LogIndex | null): string[] {
   const notes = [
     `Clients and members of generation ${from.generation} are refused: a client that is ` +
-      'connected has to ask for the status again, a member has to join again under a new id.',
+      'connected has to be started again or create a new RaftClient, and a member has to join again under a new id.',
   ];
   if (doubtfulTo !== null && keepTo >= doubtfulTo)
     notes.push(`What is in doubt is kept and committed by ${to.memberId} when it leads.`);
