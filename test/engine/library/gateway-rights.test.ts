@@ -91,7 +91,7 @@ describe('library: mayCall at the HTTP gateway', () => {
     assert.equal((await web('GET /v1/config/a', { token })).status, 404);
     assert.deepEqual(callers, [{ kind: 'client', name: 'web', subject: 'billing' }]);
     const before = member.status().lastEntry;
-    assert.equal((await web('PUT /v1/config/a', { token, body: 1 })).status, 500);
+    assert.equal((await web('PUT /v1/config/a', { token, body: 1 })).status, 403);
     assert.deepEqual(member.status().lastEntry, before);
   });
 });
