@@ -18,7 +18,8 @@ export class FileSource {
     readonly size: number,
     readonly mtimeMs: number,
     readonly inode: { major: number; minor: number; number: number },
-    private readonly fd: number,
+    /** Open only for reading. Another thread can read the same file through it. */
+    readonly fd: number,
   ) {}
 
   /** @throws {UnreadableError} When it is missing, not a regular file, or not permitted. */

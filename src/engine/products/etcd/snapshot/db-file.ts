@@ -1,4 +1,3 @@
-import crypto from 'node:crypto';
 import { CorruptDataError } from '../../../errors.ts';
 import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
@@ -6,6 +5,7 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
 import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
+import { FileSha256 } from '../../../system/file-sha256.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import { readStamp } from './stamp.ts';
 import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
@@ -33,8 +33,15 @@ export function verifyEtcdDbFile(source: FileSource, path: string, options: Veri
     list.fail('image', 'is empty', 0);
     return concluded(blank, list);
   }
-  checkHash(list, source, options.progress);
-  const { origin = {}, ...image } = readImage(list, source, options);
+  using sha256 = new FileSha256(source, source.size - HASH_BYTES);
+  const hasHash = source.size % SECTOR_BYTES === HASH_BYTES;
+  if (hasHash && options.skipsContent !== true && sha256.isWorthAThread) sha256.startThread();
+  // The hash is known last, but is reported first.
+  const imageList = new CheckList(source.name);
+  const { origin = {}, ...image } = readImage(imageList, source, options);
+  checkHash(list, source, sha256, options.progress);
+  list.checks.push(...imageList.checks);
+  list.findings.push(...imageList.findings);
   return { ...concluded({ ...blank, ...image }, list), origin };
 }
 
@@ -50,7 +57,7 @@ function timeInName({ name, mtimeMs }: FileSource): string | null {
   return ms <= mtimeMs + NAMED_LATER_MS ? new Date(Math.min(ms, mtimeMs)).toISOString() : null;
 }
 
-function checkHash(list: CheckList, source: FileSource, progress: Progress | undefined): void {
+function checkHash(list: CheckList, source: FileSource, sha256: FileSha256, progress: Progress | undefined): void {
   const remainder = source.size % SECTOR_BYTES;
   if (remainder === 0)
     return list.unknown(
@@ -65,15 +72,8 @@ function checkHash(list: CheckList, source: FileSource, progress: Progress | und
       source.size,
     );
   const imageBytes = source.size - HASH_BYTES;
-  const hash = crypto.createHash('sha256');
-  let done = 0;
-  for (const chunk of source.chunks(0, imageBytes)) {
-    hash.update(chunk);
-    done += chunk.length;
-    progress?.(done, source.size, source.name);
-  }
-  if (hash.digest().equals(source.read(imageBytes, HASH_BYTES)))
-    list.pass('sha256', 'the appended SHA-256 matches the image');
+  const digest = sha256.digest((done) => progress?.(done, source.size, source.name));
+  if (digest.equals(source.read(imageBytes, HASH_BYTES))) list.pass('sha256', 'the appended SHA-256 matches the image');
   else list.fail('sha256', `the SHA-256 of the first ${imageBytes} bytes is not the appended one`, imageBytes);
 }
 
