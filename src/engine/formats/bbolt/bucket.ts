@@ -78,6 +78,16 @@ export class BoltBucket {
     }
   }
 
+  /** Like `soundLeaves`, but returns a function that reads a leaf by the id that it had in the check. */
+  soundLeafReader(): (id: number) => { page: Page; cells: LeafCells } {
+    const [pages, cells] = [this.pages.fresh(), new LeafCells()];
+    return (id) => {
+      const page = typeof this.root === 'number' ? pages.tree(id) : this.root;
+      if (page.kind !== 'leaf' || !cells.fill(page)) throw pages.corrupt(id, `page ${id} changed while it was read`);
+      return { page, cells };
+    };
+  }
+
   /** @throws {CorruptDataError} */
   get(key: string | Uint8Array): Buffer | null {
     const wanted = typeof key === 'string' ? Buffer.from(key) : key;

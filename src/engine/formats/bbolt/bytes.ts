@@ -1,11 +1,26 @@
 const TWO_32 = 2 ** 32;
 
+/** Like `readUInt32LE`, which V8 looks up anew for every call. @throws {RangeError} */
+export function u32(bytes: Buffer, offset: number): number {
+  const first = bytes[offset];
+  const last = bytes[offset + 3];
+  if (first === undefined || last === undefined) return bytes.readUInt32LE(offset);
+  return (first | ((bytes[offset + 1] as number) << 8) | ((bytes[offset + 2] as number) << 16) | (last << 24)) >>> 0;
+}
+
 /**
  * Reads a u64 as a number. Above 2^53 the result is inexact, but still exceeds any bound, and every caller checks it
  * against a bound before using it.
  */
 export function u64(bytes: Buffer, offset: number): number {
-  return bytes.readUInt32LE(offset + 4) * TWO_32 + bytes.readUInt32LE(offset);
+  const low = u32(bytes, offset);
+  const high = u32(bytes, offset + 4);
+  // A product would make every page id a floating-point number, which is slower to store and to divide.
+  return high === 0 ? low : high * TWO_32 + low;
+}
+
+export function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** Formats a u64 exactly, for messages. */

@@ -11,6 +11,7 @@ import {
   leafCell,
   newCell,
   PAGE_HEADER_BYTES,
+  type BranchElement,
   type LeafCell,
   type Page,
   type PageReader,
@@ -168,7 +169,7 @@ class Checker {
 
   private tree(root: TreeRoot, depth: number, lower: Buffer | null = null, upper: Buffer | null = null): void {
     const isOutside = typeof root === 'number' && !(root >= 2 && root < this.pages.highWater);
-    const step = (): void => {
+    try {
       if (depth > MAX_DEPTH)
         throw this.pages.corrupt(typeof root === 'number' ? root : 0, `lies deeper than ${MAX_DEPTH} levels`);
       const page = typeof root === 'number' ? this.pages.tree(root) : root;
@@ -176,22 +177,28 @@ class Checker {
       if (page.kind === 'branch') this.branch(page, depth, lower, upper);
       else if (!this.soundLeaf(page, lower, upper))
         this.leaf(holdsBuckets(page) ? copyPage(page) : page, depth, lower, upper);
-    };
-    if (isOutside) this.guard(step, 'outside', root);
-    else this.guard(step);
+    } catch (error) {
+      if (isOutside) this.note(error, 'outside', root);
+      else this.note(error);
+    }
   }
 
   private branch(page: Page, depth: number, lower: Buffer | null, upper: Buffer | null): void {
     if (page.count === 0) this.add(page.byteOffset, `branch page ${page.id} has no elements`);
     let previous: Buffer | null = null;
+    let next: BranchElement | null = null;
     for (let i = 0; i < page.count; i++) {
-      this.guard(() => {
-        const { key, child } = branchElement(page, i);
-        this.keyOrder(page, i, key, previous, lower, upper);
+      try {
+        const { key, child }: BranchElement = next ?? branchElement(page, i);
+        next = null;
+        if (previous === null || !isBefore(previous, key) || (upper !== null && !isBefore(key, upper)))
+          this.keyOrder(page, i, key, previous, lower, upper);
         previous = key;
-        const next = i + 1 < page.count ? branchElement(page, i + 1).key : upper;
-        this.tree(child, depth + 1, key, next);
-      });
+        if (i + 1 < page.count) next = branchElement(page, i + 1);
+        this.tree(child, depth + 1, key, next?.key ?? upper);
+      } catch (error) {
+        this.note(error);
+      }
     }
   }
 
@@ -279,12 +286,18 @@ class Checker {
   }
 }
 
+function isBefore(a: Buffer, b: Buffer): boolean {
+  return compareRange(a, 0, a.length, b, 0, b.length) < 0;
+}
+
 /** Returns whether a page's keys are within its parents' bounds. They ascend, so the first and the last suffice. */
 function isWithin({ bytes }: Page, cells: LeafCells, lower: Buffer | null, upper: Buffer | null): boolean {
   const last = cells.count - 1;
   if (last < 0) return true;
-  const [first, firstEnd] = [cells.keys[0] as number, cells.values[0] as number];
-  if (lower !== null && compareRange(bytes, first, firstEnd, lower, 0, lower.length) < 0) return false;
-  const [from, to] = [cells.keys[last] as number, cells.values[last] as number];
-  return upper === null || compareRange(bytes, from, to, upper, 0, upper.length) < 0;
+  const { keys, values } = cells;
+  if (lower !== null && compareRange(bytes, keys[0] as number, values[0] as number, lower, 0, lower.length) < 0)
+    return false;
+  return (
+    upper === null || compareRange(bytes, keys[last] as number, values[last] as number, upper, 0, upper.length) < 0
+  );
 }

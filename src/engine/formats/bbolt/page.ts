@@ -1,6 +1,6 @@
 import { CorruptDataError } from '../../errors.ts';
 import type { FileSource } from '../../system/file-source.ts';
-import { u64, u64Text } from './bytes.ts';
+import { u32, u64, u64Text, viewOf } from './bytes.ts';
 
 /**
  * The offsets of all elements of one leaf page: key `i` is `[keys[i], values[i])`, and its value `[values[i],
@@ -12,6 +12,12 @@ export class LeafCells {
   keys = new Uint32Array(256);
   values = new Uint32Array(256);
   ends = new Uint32Array(256);
+  /** Copying a page of the usual size costs less than creating a view of it. */
+  private readonly memory = new ArrayBuffer(16 * 1024);
+  private readonly copy = new Uint8Array(this.memory);
+  private readonly viewOfCopy: DataView = new DataView(this.memory);
+  /** Begins with the bytes of the page, and may be longer. */
+  view = this.viewOfCopy;
 
   /**
    * Reads a page that has bbolt's usual layout (node.go `write`): no bucket, no empty key, no gaps between keys and
@@ -19,7 +25,10 @@ export class LeafCells {
    * element.
    */
   fill({ bytes, count }: Page): boolean {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    const { length } = bytes;
+    const fits = length <= this.copy.length;
+    if (fits) this.copy.set(bytes);
+    const view = (this.view = fits ? this.viewOfCopy : viewOf(bytes));
     if (count > this.keys.length) this.grow(count);
     const { keys, values, ends } = this;
     this.count = count;
@@ -29,7 +38,7 @@ export class LeafCells {
       const value = key + view.getUint32(at + 8, true);
       if (view.getUint32(at, true) !== 0 || key !== end || value === key) return false;
       end = value + view.getUint32(at + 12, true);
-      if (end > bytes.length) return false;
+      if (end > length) return false;
       if (i > 0 && !isBefore(view, keys[i - 1] as number, values[i - 1] as number, key, value)) return false;
       keys[i] = key;
       values[i] = value;
@@ -38,9 +47,17 @@ export class LeafCells {
     return true;
   }
 
-  /** Returns all keys and values of the page as one buffer. */
-  run({ bytes }: Page): Buffer {
-    return this.count === 0 ? bytes.subarray(0, 0) : bytes.subarray(this.keys[0], this.ends[this.count - 1]);
+  /** The size of all keys and values. */
+  get runBytes(): number {
+    return this.count === 0 ? 0 : (this.ends[this.count - 1] as number) - (this.keys[0] as number);
+  }
+
+  /** Returns the keys and values of the elements `[from, to)` as one buffer. */
+  run({ bytes }: Page, from = 0, to = this.count): Uint8Array {
+    if (from === to) return bytes.subarray(0, 0);
+    const start = this.keys[from] as number;
+    const end = this.ends[to - 1] as number;
+    return this.view === this.viewOfCopy ? new Uint8Array(this.memory, start, end - start) : bytes.subarray(start, end);
   }
 
   private grow(count: number): void {
@@ -147,6 +164,8 @@ export class PageReader {
   private cachedBytes = 0;
   private buffer = Buffer.alloc(0);
   private block: { first: number; bytes: Buffer } = { first: 0, bytes: this.buffer };
+  /** A view of each page in `buffer`, which serves every block that is read into it. */
+  private views: Buffer[] = [];
   private lastId = 0;
   /** Grows only while pages are read in order, so that a fragmented file is not read many times over. */
   private aheadBytes = FIRST_READ_AHEAD_BYTES;
@@ -191,7 +210,7 @@ export class PageReader {
   }
 
   private parseHeader(id: number, bytes: Buffer): PageHeader {
-    const overflow = bytes.readUInt32LE(12);
+    const overflow = u32(bytes, 12);
     if (u64(bytes, 0) !== id) throw this.corrupt(id, `page ${id} carries the id ${u64Text(bytes, 0)}`);
     if (id + overflow >= this.highWater) {
       throw this.corrupt(
@@ -222,9 +241,9 @@ export class PageReader {
       at = 0;
     }
     this.lastId = id;
-    const bytes = this.block.bytes.subarray(at, at + pageSize);
-    if (bytes.length < pageSize) throw this.corrupt(id, `page ${id} is missing, the file shrank while it was read`);
-    return bytes;
+    if (at + pageSize > this.block.bytes.length)
+      throw this.corrupt(id, `page ${id} is missing, the file shrank while it was read`);
+    return (this.views[id - this.block.first] ??= this.buffer.subarray(at, at + pageSize));
   }
 
   private fill(id: number): void {
@@ -232,17 +251,25 @@ export class PageReader {
     const ahead = id > this.lastId && id - this.lastId <= NEAR_PAGES;
     const length = Math.min(ahead ? Math.max(pageSize, this.aheadBytes) : pageSize, source.size - id * pageSize);
     this.aheadBytes = ahead ? Math.min(this.aheadBytes * 2, MAX_READ_AHEAD_BYTES) : FIRST_READ_AHEAD_BYTES;
-    if (this.buffer.length < length) this.buffer = Buffer.allocUnsafeSlow(length);
-    const into = this.buffer.subarray(0, length);
-    this.block = { first: id, bytes: into.subarray(0, 0) }; // Stays empty if the read fails.
-    this.block.bytes = into.subarray(0, source.readInto(into, id * pageSize));
+    this.readBlock(id, length);
   }
 
-  private wholePage({ id, overflow }: PageHeader): Buffer {
+  private readBlock(id: number, length: number): void {
+    if (this.buffer.length < length) {
+      this.buffer = Buffer.allocUnsafeSlow(length);
+      this.views = [];
+    }
+    const into = this.buffer.subarray(0, length);
+    this.block = { first: id, bytes: into.subarray(0, 0) }; // Stays empty if the read fails.
+    this.block.bytes = into.subarray(0, this.source.readInto(into, id * this.pageSize));
+  }
+
+  private wholePage({ id, flags, overflow }: PageHeader): Buffer {
     const length = (1 + overflow) * this.pageSize;
     if (length > MAX_PAGE_BYTES)
       throw this.corrupt(id, `page ${id} claims ${length} bytes, more than the ${MAX_PAGE_BYTES} this reader takes`);
-    const bytes = this.source.read(id * this.pageSize, length);
+    const sharesBuffer = flags === LEAF_FLAG && length <= MAX_READ_AHEAD_BYTES;
+    const bytes = sharesBuffer ? this.fromBlock(id, length) : this.source.read(id * this.pageSize, length);
     if (bytes.length < length) {
       throw this.corrupt(
         id,
@@ -251,6 +278,14 @@ export class PageReader {
     }
     this.lastId = id + overflow;
     return bytes;
+  }
+
+  /** Returns up to `length` bytes from a page that begins in the current block. */
+  private fromBlock(id: number, length: number): Buffer {
+    const at = (id - this.block.first) * this.pageSize;
+    if (at + length <= this.block.bytes.length) return this.block.bytes.subarray(at, at + length);
+    this.readBlock(id, Math.min(length, this.source.size - id * this.pageSize));
+    return this.block.bytes;
   }
 
   private keep(page: Page): void {
@@ -278,8 +313,8 @@ function dataStart(page: Page): number {
 export function branchElement(page: Page, index: number): BranchElement {
   const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
   const { bytes } = page;
-  const start = at + bytes.readUInt32LE(at);
-  const keyBytes = bytes.readUInt32LE(at + 4);
+  const start = at + u32(bytes, at);
+  const keyBytes = u32(bytes, at + 4);
   if (start < dataStart(page) || start + keyBytes > bytes.length)
     throw badElement(page, index, 'reaches outside its page');
   return { key: bytes.subarray(start, start + keyBytes), child: u64(bytes, at + 8) };
@@ -304,13 +339,13 @@ export function toElement({ bytes }: Page, { isBucket, keyStart, valueStart, end
 export function leafCell(page: Page, index: number, floor: number, into: LeafCell): LeafCell {
   const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
   const { bytes } = page;
-  const start = at + bytes.readUInt32LE(at + 4);
-  const keyBytes = bytes.readUInt32LE(at + 8);
-  const end = start + keyBytes + bytes.readUInt32LE(at + 12);
+  const start = at + u32(bytes, at + 4);
+  const keyBytes = u32(bytes, at + 8);
+  const end = start + keyBytes + u32(bytes, at + 12);
   if (start < dataStart(page) || end > bytes.length) throw badElement(page, index, 'reaches outside its page');
   if (keyBytes === 0) throw badElement(page, index, 'has an empty key');
   if (start < floor || end > nextStart(page, index, start)) throw badElement(page, index, 'overlaps its neighbour');
-  into.isBucket = (bytes.readUInt32LE(at) & BUCKET_FLAG) !== 0;
+  into.isBucket = (u32(bytes, at) & BUCKET_FLAG) !== 0;
   into.keyStart = start;
   into.valueStart = start + keyBytes;
   into.end = end;
@@ -320,7 +355,7 @@ export function leafCell(page: Page, index: number, floor: number, into: LeafCel
 /** Returns whether a leaf holds buckets. Walking into them reads other pages, so such a leaf must be copied first. */
 export function holdsBuckets({ bytes, count }: Page): boolean {
   for (let i = 0; i < count; i++) {
-    if ((bytes.readUInt32LE(PAGE_HEADER_BYTES + i * ELEMENT_BYTES) & BUCKET_FLAG) !== 0) return true;
+    if ((u32(bytes, PAGE_HEADER_BYTES + i * ELEMENT_BYTES) & BUCKET_FLAG) !== 0) return true;
   }
   return false;
 }
@@ -329,7 +364,7 @@ export function holdsBuckets({ bytes, count }: Page): boolean {
 function nextStart(page: Page, index: number, start: number): number {
   if (index + 1 >= page.count) return page.bytes.length;
   const at = PAGE_HEADER_BYTES + (index + 1) * ELEMENT_BYTES;
-  const next = at + page.bytes.readUInt32LE(at + 4);
+  const next = at + u32(page.bytes, at + 4);
   return next >= start && next <= page.bytes.length ? next : page.bytes.length;
 }
 
