@@ -126,7 +126,7 @@ function scanIfIntact(bolt: BoltFile, compaction: Compaction, log: DamageLog, op
     const bucket = bolt.bucket('key');
     if (bucket === null) return null;
     const { progress } = options;
-    return scanDb(bolt, { compaction, lastMain: readLastRevision(bucket), ...(progress ? { progress } : {}) });
+    return scanDb(bolt, bucket, { compaction, lastMain: readLastRevision(bucket), ...(progress ? { progress } : {}) });
   } catch (error) {
     if (error instanceof CorruptDataError) return null; // the row-by-row reading reports it with its location
     throw error;

@@ -9,13 +9,19 @@ export interface Revision {
   isTombstone: boolean;
 }
 
-const REVISION_BYTES = 17;
+export const REVISION_BYTES = 17;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const MAX_SUB = 2 ** 32;
-const KEY_FIELD = 1;
-const VALUE_FIELD = 5;
-const LEASE_FIELD = 6;
+
+const enum Message {
+  KEY_FIELD = 1,
+  VALUE_FIELD = 5,
+  // Bit n says that field n may have this wire type. Fields 7 to 15 are unknown, and may have either.
+  VARINT_FIELDS = 0b1111_1111_1101_1100,
+  BYTES_FIELDS = 0b1111_1111_1010_0010,
+  MAX_VARINT_BYTES = 10,
+}
 
 /** Null when the bytes are not a revision key. */
 export function decodeRevision(key: Buffer): Revision | null {
@@ -49,31 +55,31 @@ export function userKeyOf(value: Buffer): Buffer | null {
  * wire type is invalid too, because etcd exits when it loads such a row.
  */
 export function findUserKey(bytes: Uint8Array, start: number, end: number, into: KeySpan): boolean {
+  return findKeyAndValue(bytes, start, end, into) >= 0;
+}
+
+/** Like `findUserKey`, but returns where the value begins: `end` if there is none, and -1 if the message is invalid. */
+export function findKeyAndValue(bytes: Uint8Array, start: number, end: number, into: KeySpan): number {
   into.from = into.to = start;
+  let valueAt = end;
   let at = start;
   while (at < end) {
     const tag = bytes[at++] as number;
-    const wire = tag & 7;
-    if (tag >= 0x80 || tag < 8 || (wire !== 0 && wire !== 2)) return false; // only fields 1 to 15 exist, as varint or bytes
-    if (tag >> 3 <= LEASE_FIELD && (wire === 2) !== (tag >> 3 === KEY_FIELD || tag >> 3 === VALUE_FIELD)) return false;
-    if (at >= end) return false;
-    let number = bytes[at++] as number;
-    if (number >= 0x80) {
-      number &= 0x7f;
-      for (let scale = 128; ; scale *= 128) {
-        if (at >= end || scale > 2 ** 63) return false;
-        const byte = bytes[at++] as number;
-        if (wire === 2) number += (byte & 0x7f) * scale; // a number is only stepped over
-        if (byte < 0x80) break;
-      }
-    }
-    if (wire === 0) continue;
-    if (number > end - at) return false;
-    if (tag === 0x0a) {
+    const field = tag >> 3;
+    if (tag >= 0x80 || at >= end) return -1;
+    const first = at;
+    while ((bytes[at++] as number) >= 0x80) if (at >= end) return -1;
+    if (at - first > Message.MAX_VARINT_BYTES) return -1;
+    if ((tag & 7) === 0 && ((Message.VARINT_FIELDS >> field) & 1) === 1) continue;
+    if ((tag & 7) !== 2 || ((Message.BYTES_FIELDS >> field) & 1) === 0) return -1;
+    let length = bytes[at - 1] as number;
+    for (let i = at - 2; i >= first; i--) length = length * 128 + ((bytes[i] as number) & 0x7f);
+    if (length > end - at) return -1;
+    if (field === Message.KEY_FIELD) {
       into.from = at;
-      into.to = at + number;
-    }
-    at += number;
+      into.to = at + length;
+    } else if (field === Message.VALUE_FIELD) valueAt = at;
+    at += length;
   }
-  return true;
+  return valueAt;
 }

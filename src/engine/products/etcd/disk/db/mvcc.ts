@@ -2,6 +2,7 @@ import { CorruptDataError } from '../../../../errors.ts';
 import type { Progress } from '../../../../model/reading.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
 import type { BoltBucket, BoltItem } from '../../../../formats/bbolt/bucket.ts';
+import { viewOf } from '../../../../formats/bbolt/bytes.ts';
 import type { DamageLog } from './damage-log.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
 import { decodeRevision, userKeyOf, type Revision } from './key-value.ts';
@@ -43,7 +44,7 @@ export function readLastRevision(bucket: BoltBucket): number {
 
 /**
  * Reads the `key` bucket twice: first every revision, to know which one of each user key counts; then the bytes that
- * HashKV covers. Memory: at most 69 bytes a distinct user key (see `KeyIndex`) and one bit a compacted revision.
+ * HashKV covers. Memory: at most 24 bytes a distinct user key (see `KeyIndex`) and one bit a compacted revision.
  *
  * HashKV as etcd 3.4.34+, 3.5 and 3.6 compute it (mvcc/hash.go, key_index.go `keep`): CRC-32C over "key" and then keys
  * and values, without what a compaction would have removed and without tombstones at the compaction revision itself
@@ -129,7 +130,7 @@ export class MvccReading {
       this.noteGap(item, revision);
       this.lastMain = revision.main;
       if (ordinal > MAX_ORDINAL || this.generations.isFull) return this.tooLarge();
-      this.generations.add(key, 0, key.length, revision.main, revision.isTombstone, ordinal);
+      this.generations.add(viewOf(key), 0, key.length, revision.main, revision.isTombstone, ordinal);
     }
     if (!this.generations.finish()) this.tooLarge();
   }

@@ -1,19 +1,18 @@
-import { crc32c } from '../../../../raft/native/crc32c.ts';
+import type { BoltBucket } from '../../../../formats/bbolt/bucket.ts';
 import type { LeafCells, Page } from '../../../../formats/bbolt/page.ts';
 import type { ContentVisitor } from '../../../../formats/bbolt/check.ts';
 import type { BoltFile } from '../../../../formats/bbolt/file.ts';
 import type { Progress } from '../../../../model/reading.ts';
 import type { SnapshotNeed } from '../../../../model/snapshot-file.ts';
+import { ContentHashes } from './content-hashes.ts';
 import { EncryptedValues } from './encrypted-values.ts';
 import { Generations, MAX_ORDINAL } from './generations.ts';
-import { findUserKey, type KeySpan, u64be } from './key-value.ts';
+import { findKeyAndValue, type KeySpan, REVISION_BYTES } from './key-value.ts';
 import { currentRevision, type Compaction, type MvccState } from './mvcc.ts';
 
-const REVISION_BYTES = 17;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const MAX_MAIN_HIGH = 2 ** 21;
-const TWO_32 = 2 ** 32;
 
 /** The result of one pass over an intact file. */
 export interface DbScan {
@@ -35,14 +34,14 @@ export interface ScanOptions {
 
 /**
  * Checks the pages, follows the keys and computes both hashes in one pass, without allocating an object per row. HashKV
- * of a compacted file needs a second pass, because the first one determines which rows it covers. Returns null on any
+ * of a compacted file needs some leaves again, because the pass determines which rows it covers. Returns null on any
  * irregularity. The file is then read row by row (`MvccReading`, `checkPages`), which locates the problem.
  * @throws {CorruptDataError} If the file has changed since the first pass.
  */
-export function scanDb(bolt: BoltFile, options: ScanOptions): DbScan | null {
+export function scanDb(bolt: BoltFile, revisions: BoltBucket, options: ScanOptions): DbScan | null {
   const scan = new Scan(bolt, options);
   if (bolt.checkPages(scan).length > 0 || !scan.finish()) return null;
-  return scan.result();
+  return scan.result(revisions);
 }
 
 class Scan implements ContentVisitor {
@@ -53,8 +52,7 @@ class Scan implements ContentVisitor {
   private readonly buckets: DbScan['buckets'] = [];
   private bucketNow: DbScan['buckets'][number] = { type: '', count: 0, bytes: 0 };
   private isKeyBucket = false;
-  private statusHash = 0;
-  private keyHash = crc32c(Buffer.from('key'));
+  private readonly hashes: ContentHashes;
   private ordinal = 0;
   private main = 0;
   private sub = -1;
@@ -67,6 +65,7 @@ class Scan implements ContentVisitor {
   ) {
     const { compaction, lastMain } = options;
     this.compact = Math.max(compaction.scheduled, compaction.finished);
+    this.hashes = new ContentHashes(this.compact);
     this.generations = new Generations(this.compact, currentRevision(lastMain, compaction));
   }
 
@@ -75,7 +74,8 @@ class Scan implements ContentVisitor {
   }
 
   bucket(name: Buffer): void {
-    this.statusHash = crc32c(name, this.statusHash);
+    if (this.isKeyBucket) this.hashes.endRevisions();
+    this.hashes.add(name);
     this.bucketNow = { type: name.toString(), count: 0, bytes: 0 };
     this.isKeyBucket = this.bucketNow.type === 'key';
     this.buckets.push(this.bucketNow);
@@ -83,31 +83,31 @@ class Scan implements ContentVisitor {
 
   leaf(page: Page, cells: LeafCells): void {
     if (!this.isSound) return;
-    const run = cells.run(page);
-    this.statusHash = crc32c(run, this.statusHash);
     this.bucketNow.count += cells.count;
-    this.bucketNow.bytes += run.length;
-    if (!this.isKeyBucket) return;
-    // Nothing was compacted: HashKV covers every row.
-    if (this.compact < 0) this.keyHash = crc32c(run, this.keyHash);
+    this.bucketNow.bytes += cells.runBytes;
+    if (!this.isKeyBucket) return this.hashes.add(cells.run(page));
     this.isSound = this.follow(page.bytes, cells);
+    if (this.isSound) this.hashes.addRevisions(page, cells);
     this.report(page.bytes.length, 'keys');
   }
 
   finish(): boolean {
+    if (this.isKeyBucket) this.hashes.endRevisions();
     return this.isSound && this.generations.finish();
   }
 
-  result(): DbScan {
+  result(revisions: BoltBucket): DbScan {
     const { compaction, lastMain } = this.options;
     return {
       mvcc: {
         revision: currentRevision(lastMain, compaction),
         compactRevision: this.compact,
         liveKeys: this.generations.liveKeys,
-        hash: this.compact < 0 ? this.keyHash : this.hashCompacted(),
+        hash: this.hashes.readHashKv(revisions, this.generations, (bytes) => {
+          if (this.compact >= 0) this.report(bytes, 'hash');
+        }),
       },
-      statusHash: this.statusHash,
+      statusHash: this.hashes.statusHash,
       totalRows: this.buckets.reduce((sum, bucket) => sum + bucket.count, 0),
       buckets: this.buckets,
       encryptionKeys: this.encrypted.needs(),
@@ -116,58 +116,30 @@ class Scan implements ContentVisitor {
 
   /** Returns false at the first row that is out of order, or is not a KeyValue message. */
   private follow(bytes: Buffer, cells: LeafCells): boolean {
-    const { keys, values, ends, count } = cells;
+    const { keys, values, ends, count, view } = cells;
     const { span, generations } = this;
     if (this.ordinal + count > MAX_ORDINAL || generations.isFull) return false;
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let i = 0; i < count; i++) {
-      const [at, value, end] = [keys[i] as number, values[i] as number, ends[i] as number];
+      const at = keys[i] as number;
+      const value = values[i] as number;
+      const end = ends[i] as number;
       const isTombstone = value - at === REVISION_BYTES + 1 && bytes[at + REVISION_BYTES] === TOMBSTONE_MARK;
       if ((value - at !== REVISION_BYTES && !isTombstone) || bytes[at + 8] !== UNDERSCORE) return false;
       const high = view.getUint32(at);
-      const main = high * TWO_32 + view.getUint32(at + 4);
+      const main = high * 2 ** 32 + view.getUint32(at + 4);
       const sub = view.getUint32(at + 13);
       if (high >= MAX_MAIN_HIGH || view.getUint32(at + 9) !== 0) return false;
       if (main === this.main ? sub <= this.sub : main < this.main) return false;
       // A gap after the compaction has to be reported, unless a restore raised the revision.
-      if (main > Math.max(this.main, this.compact, 1) + 1 && end > value) return false;
-      if (!findUserKey(bytes, value, end, span)) return false;
-      generations.add(bytes, span.from, span.to, main, isTombstone, this.ordinal++);
-      this.encrypted.add(bytes, span, end);
+      if (main > this.main + 1 && main > Math.max(this.compact, 1) + 1 && end > value) return false;
+      const valueAt = findKeyAndValue(bytes, value, end, span);
+      if (valueAt < 0) return false;
+      generations.add(view, span.from, span.to, main, isTombstone, this.ordinal++);
+      this.encrypted.add(view, span, valueAt, end);
       this.main = main;
       this.sub = sub;
     }
     return true;
-  }
-
-  /** Computes HashKV over the rows that count, hashing adjacent rows together. */
-  private hashCompacted(): number {
-    let hash = crc32c(Buffer.from('key'));
-    let ordinal = 0;
-    for (const { page, cells } of this.bolt.bucket('key')?.soundLeaves() ?? []) {
-      const { bytes } = page;
-      const first = cells.count === 0 ? 0 : u64be(bytes, cells.keys[0] as number);
-      if (first > this.compact) hash = crc32c(cells.run(page), hash);
-      else hash = this.hashSome(bytes, cells, ordinal, hash);
-      ordinal += cells.count;
-      this.report(bytes.length, 'hash');
-    }
-    return hash;
-  }
-
-  private hashSome(bytes: Buffer, { keys, values, ends, count }: LeafCells, ordinal: number, seed: number): number {
-    let hash = seed;
-    let from = -1;
-    for (let i = 0; i < count; i++) {
-      const at = keys[i] as number;
-      const isTombstone = (values[i] as number) - at > REVISION_BYTES;
-      const isHashed = this.generations.isHashed(u64be(bytes, at), isTombstone, ordinal + i);
-      if (isHashed && from < 0) from = at;
-      if (isHashed || from < 0) continue;
-      hash = crc32c(bytes.subarray(from, at), hash);
-      from = -1;
-    }
-    return from < 0 ? hash : crc32c(bytes.subarray(from, ends[count - 1]), hash);
   }
 
   private report(bytes: number, what: string): void {

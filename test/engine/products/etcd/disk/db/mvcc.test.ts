@@ -97,6 +97,42 @@ describe('HashKV', () => {
     }
   });
 
+  it('equals the plain computation for built files in which only some stretches lose rows', () => {
+    const file = path.join(directory, 'db');
+    for (const [seed, compact] of [-1, 0, 9000, 15_000, 19_999, 20_001].entries()) {
+      const draw = random(seed);
+      const changes = Array.from({ length: 20_000 }, (_, i): Change => {
+        const isAgain = draw(4000) === 0 || i + 2 === compact;
+        return { key: `key-${isAgain ? draw(i) : i}`, main: i + 2, sub: 0, isTombstone: isAgain && draw(2) === 0 };
+      });
+      writeBackend(file, changes, compact, { pageSize: seed % 2 === 0 ? 4096 : 65_536 });
+      using source = FileSource.open(file);
+      const { scan, bolt } = readEtcdDb(source, { depth: 'full' });
+      assert.equal(scan?.mvcc.hash, plainHash(changes, compact, 20_001), `compacted at ${compact}`);
+      assert.equal(scan.statusHash, readSnapshotStatus(bolt).hash);
+    }
+  });
+
+  it('reads a built file only once if its compaction has left nothing out', () => {
+    const file = path.join(directory, 'db');
+    const changes = Array.from({ length: 80_000 }, (_, i) => ({
+      key: `key-${i}`,
+      main: i + 2,
+      sub: 0,
+      isTombstone: false,
+    }));
+    writeBackend(file, changes, 70_000);
+    using source = FileSource.open(file);
+    const readInto = source.readInto.bind(source);
+    let readBytes = 0;
+    source.readInto = (into, offset) => {
+      readBytes += into.length;
+      return readInto(into, offset);
+    };
+    assert.equal(readEtcdDb(source, { depth: 'full' }).liveKeys, changes.length);
+    assert.ok(readBytes < 1.5 * source.size, `${readBytes} of ${source.size} bytes`);
+  });
+
   it('says when revisions are missing', () => {
     const file = path.join(directory, 'db');
     writeBackend(
