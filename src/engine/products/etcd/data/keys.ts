@@ -77,7 +77,7 @@ function readRows(file: string, prefix: Buffer, lastRevision: number, visit: (ro
   using source = FileSource.open(file, file);
   // A compaction after the last revision would keep exactly the live rows.
   const generations = new Generations(Infinity, Infinity);
-  const count = walkRows(source, prefix, lastRevision, ({ page, keySpan, revision, isTombstone }, ordinal) =>
+  const count = walkRows(source, prefix, lastRevision, ({ keySpan, revision, isTombstone }, ordinal, page) =>
     generations.add(page, keySpan.from, keySpan.to, revision, isTombstone, ordinal),
   );
   if (!generations.finish()) throw new CorruptDataError(file, 0, 'it has too many keys', 'Give a longer --prefix');
@@ -95,7 +95,7 @@ function walkRows(
   source: FileSource,
   prefix: Buffer,
   lastRevision: number,
-  visit: (row: Row, ordinal: number) => void,
+  visit: (row: Row, ordinal: number, page: DataView) => void,
 ): number {
   const row = new Row();
   const { keySpan } = row;
@@ -117,7 +117,7 @@ function walkRows(
       row.messageAt = messageAt;
       row.bytes = end - messageAt;
       row.isTombstone = messageAt - at > REVISION_BYTES;
-      visit(row, ordinal++);
+      visit(row, ordinal++, cells.view);
     }
   }
   return ordinal;
