@@ -1,5 +1,5 @@
 // The readers against the physical limit: the same bytes, plainly read and checksummed with the native library. Medians and ratios of
-// one run, because machines differ and are noisy. Usage: npm run bench [-- --size 1024 --runs 5 --etcdutl <program>]
+// one run, because machines differ and are noisy. Usage: npm run bench [-- --size 1024 --runs 5 --etcdutl <program> --only-verify]
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -13,6 +13,7 @@ const { values } = parseArgs({
     size: { type: 'string', default: '1024' },
     runs: { type: 'string', default: '5' },
     etcdutl: { type: 'string' },
+    'only-verify': { type: 'boolean', default: false },
   },
 });
 const megabytes = Number(values.size);
@@ -80,26 +81,30 @@ const filesBelow = (directory: string, end: string): string[] =>
     .filter((name) => name.endsWith(end))
     .map((name) => path.join(directory, name));
 
-/** A file of `etcdctl snapshot save`: hashes, pages, live keys. With `--etcdutl <program>` against `snapshot status` of etcd itself. */
-function snapshotRows(file: string, keys: number): string[] {
-  const ours = medianOf([bin, 'snapshot', 'verify', file, '--json']);
-  const plain = medianOf([path.join(root, 'test/bench/plain-read.cjs'), file]);
-  const size = `${(fs.statSync(file).size / 1e6).toFixed(0)} MB`;
-  const cells = (against: Measured) => [
-    `${against.ms.toFixed(0)} ms`,
-    `${ours.ms.toFixed(0)} ms`,
-    (ours.ms / against.ms).toFixed(1),
-    `${ours.rssMiB.toFixed(0)} MiB`,
-  ];
-  const name = `etcd snapshot, ${keys} keys`;
-  if (values.etcdutl === undefined) return [row([name, size, ...cells(plain)])];
-  const theirs = median(
-    Array.from({ length: runs }, () => timeOf(values.etcdutl as string, ['snapshot', 'status', file])),
-  );
-  return [
-    row([name, size, ...cells(plain)]),
-    row([`the same, against etcdutl snapshot status`, size, ...cells({ ms: theirs, rssMiB: 0 })]),
-  ];
+/** `snapshot verify` in turns with `etcdutl snapshot status`, or with a plain read if there is no `--etcdutl`. */
+function snapshotRow(valueBytes: number, bytesPerKey: number): string {
+  const file = path.join(place, 'snapshot.db');
+  const keys = Math.ceil((megabytes * 1e6) / bytesPerKey);
+  const { bytes } = writeEtcdSnapshot(file, keys, valueBytes);
+  // Otherwise the kernel writes the file back during the measurement.
+  fs.appendFileSync(file, '', { flush: true });
+  const reference = (): number =>
+    values.etcdutl === undefined
+      ? measure([path.join(root, 'test/bench/plain-read.cjs'), file]).ms
+      : timeOf(values.etcdutl, ['snapshot', 'status', file]);
+  const round = () => ({ referenceMs: reference(), ...measure([bin, 'snapshot', 'verify', file, '--json']) });
+  round(); // warms the page cache
+  const rounds = Array.from({ length: runs }, round);
+  fs.rmSync(file);
+  const [theirs, ours] = [median(rounds.map((m) => m.referenceMs)), median(rounds.map((m) => m.ms))];
+  return row([
+    `${keys} keys, values of ${valueBytes} B`,
+    `${(bytes / 1e6).toFixed(0)} MB`,
+    `${theirs.toFixed(0)} ms`,
+    `${ours.toFixed(0)} ms`,
+    (ours / theirs).toFixed(2),
+    `${Math.max(...rounds.map((m) => m.rssMiB)).toFixed(0)} MiB`,
+  ]);
 }
 
 function timeOf(program: string, args: string[]): number {
@@ -109,19 +114,27 @@ function timeOf(program: string, args: string[]): number {
   return Number(process.hrtime.bigint() - started) / 1e6;
 }
 
-process.stderr.write(`writing ${megabytes} MB of etcd WAL, of an etcd snapshot and of raft.db\n`);
+process.stderr.write(`writing and measuring two etcd snapshots of ${megabytes} MB\n`);
+const against = values.etcdutl === undefined ? 'plain read + native CRC-32C' : 'etcdutl snapshot status';
+const snapshots = [
+  `Node ${process.version}, ${os.cpus().length} cores, load ${os.loadavg()[0]?.toFixed(2)}, medians of ${runs} runs, whole processes.`,
+  '',
+  row(['etcd snapshot', 'size', against, 'snapshot verify', 'ratio', 'peak RSS']),
+  row(['---', '---:', '---:', '---:', '---:', '---:']),
+  snapshotRow(32, 129),
+  snapshotRow(1000, 1720),
+];
+process.stdout.write(`${snapshots.join('\n')}\n\n`);
+if (values['only-verify']) process.exit();
+
+process.stderr.write(`writing ${megabytes} MB of etcd WAL and of raft.db\n`);
 const etcd = writeEtcdMember(path.join(place, 'etcd'), megabytes);
 const bolt = writeRaftDb(path.join(place, 'bolt'), megabytes);
-const snapshot = path.join(place, 'snapshot.db');
-const snapshotKeys = Math.ceil((megabytes * 1e6) / 129);
-writeEtcdSnapshot(snapshot, snapshotKeys);
 const tiny = writeRaftDb(path.join(place, 'tiny'), 0.01);
 
 process.stderr.write('measuring\n');
 const lines = [
-  `Node ${process.version}, ${os.cpus().length} cores, load ${os.loadavg()[0]?.toFixed(2)}, medians of ${runs} runs, whole processes.`,
-  '',
-  row(['input', 'size', 'plain read + native CRC-32C', 'inspect member, snapshot verify', 'ratio', 'peak RSS']),
+  row(['input', 'size', 'plain read + native CRC-32C', 'inspect member', 'ratio', 'peak RSS']),
   row(['---', '---:', '---:', '---:', '---:', '---:']),
   reading(
     `etcd WAL, ${etcd.segments} segments, ${etcd.entries} entries of 512 B`,
@@ -129,7 +142,6 @@ const lines = [
     filesBelow(etcd.walDirectory, '.wal'),
   ),
   reading(`raft.db, ${bolt.entries} entries of 512 B`, bolt.directory, [path.join(bolt.directory, 'raft.db')]),
-  ...snapshotRows(snapshot, snapshotKeys),
   '',
 ];
 const bare = medianOf(['-e', '0'], runs * 2);
