@@ -16,7 +16,7 @@ const MAX_LEARNED = 64;
 const REFRESH_MS = 30_000;
 const REFRESH_TIMEOUT_MS = 1000;
 
-/** The members, their addresses and the leader, as the members have reported them. */
+/** The members, their addresses and the leader, as the members have reported them. @internal */
 export class AddressBook {
   private readonly links = new Map<string, Link>();
   private readonly given: readonly string[];

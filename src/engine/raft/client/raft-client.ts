@@ -407,7 +407,7 @@ export interface RaftClientOptions {
    */
   readonly attemptMs?: number | undefined;
   readonly pace?: Timing | undefined;
-  /** The transport for calls. The default is gRPC. */
+  /** The transport for calls. The default is gRPC. @internal */
   readonly connect?: Connect | undefined;
   /**
    * Applies each command exactly once, by retrying an unknown outcome in a session that the cluster keeps. This needs

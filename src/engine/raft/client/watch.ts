@@ -18,6 +18,7 @@ export interface WatchOptions {
   readonly onResume?: ((reason: string) => void) | undefined;
 }
 
+/** @internal */
 export interface WatchSource {
   find(): Promise<Link>;
   ask(link: Link): Promise<NodeStatus>;
@@ -34,6 +35,7 @@ const MOST_COMPACTED = 4;
  * Yields each event once, in log order, switching members as needed.
  * @throws {CallError} Only for errors that another member would repeat: `bad-request`, `compacted`, `wrong-lineage`,
  * `not-authorized`, `too-large`.
+ * @internal
  */
 export async function* watchFrom(options: WatchOptions, pace: Timing, source: WatchSource): AsyncGenerator<Uint8Array> {
   let next = options.from;

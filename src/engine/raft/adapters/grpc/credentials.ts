@@ -37,6 +37,7 @@ export function formatIdentityUri(identity: Identity): string {
 /**
  * Returns the identity in a verified certificate, or null if it has none or several. Node prints the alternative names
  * as one string and quotes those with commas or quotes. Such a name could imitate another, so it is rejected.
+ * @internal
  */
 export function identityOf(certificate: Pick<PeerCertificate, 'subjectaltname'> | undefined): Identity | null {
   const names = certificate?.subjectaltname;
@@ -73,6 +74,7 @@ export function securityOf(options: {
   throw new RangeError('Give either TLS material or insecureLoopback: true, not both and not neither');
 }
 
+/** @internal */
 export function contextOf(material: TlsMaterial): tls.SecureContext {
   return tls.createSecureContext({
     ca: material.ca,
@@ -118,6 +120,7 @@ interface DialWatch {
  * Credentials of one channel. The library would keep a connection attempt that hangs in its handshake forever; this
  * connector knows the sockets it was given and destroys them with the channel. Host names are not compared: members are
  * known by the URI in their certificates, whatever address or proxy leads to them.
+ * @internal
  */
 export class DialCredentials extends ChannelCredentials {
   private readonly sockets = new Set<net.Socket>();
