@@ -22,6 +22,10 @@ try {
       .replace(/(from\s+|import\()(['"])(\.{1,2}\/[^'"]+)\.ts\2/g, '$1$2$3.js$2');
     for (const [, name] of text.matchAll(/(?:from\s+|import\()['"](\.{1,2}\/[^'"]+)\.js['"]/g))
       reached.add(path.posix.join(path.posix.dirname(file), `${name}.d.ts`));
+    // Packages are bundled, so their types are not installed with this one. Node's types may be missing too.
+    const foreign = /(?:from\s+|import\()['"]([^.'"][^'"]*)['"]/.exec(text)?.[1];
+    if (foreign !== undefined)
+      throw new Error(`the public types reach ${file}, which imports ${foreign}: mark what leads there as @internal`);
     fs.mkdirSync(path.dirname(path.join(target, file)), { recursive: true });
     fs.writeFileSync(path.join(target, file), text);
   }

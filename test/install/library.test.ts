@@ -64,7 +64,7 @@ describe('the library, installed from the package', function () {
     const { dependencies } = JSON.parse(fs.readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as {
       dependencies: Record<string, string>;
     };
-    for (const name of [...Object.keys(dependencies), '@types/node', 'undici-types']) {
+    for (const name of Object.keys(dependencies)) {
       const from = path.join(ROOT, 'node_modules', name);
       if (!fs.existsSync(from)) continue;
       fs.mkdirSync(path.dirname(path.join(modules, name)), { recursive: true });
@@ -83,11 +83,11 @@ describe('the library, installed from the package', function () {
     assert.match(ran.stdout, /^# pass 10$/m);
   });
 
-  it('has types that a strict project compiles with', () => {
+  it('has types that a strict project compiles with, without skipLibCheck or the types of other packages', () => {
     fs.writeFileSync(path.join(root, 'service.mts'), CONSUMER);
-    const flags = ['--noEmit', '--strict', '--target', 'es2023', '--module', 'nodenext', '--skipLibCheck'];
+    const flags = ['--noEmit', '--strict', '--target', 'es2023', '--module', 'nodenext'];
     const compiler = path.join(ROOT, 'node_modules/typescript/bin/tsc');
-    const ran = spawnSync(process.execPath, [compiler, ...flags, '--types', 'node', 'service.mts'], {
+    const ran = spawnSync(process.execPath, [compiler, ...flags, 'service.mts'], {
       cwd: root,
       encoding: 'utf8',
     });
