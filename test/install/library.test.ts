@@ -6,7 +6,7 @@ import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const CONSUMER = `
-import { CallError, initMember, KvClient, RaftClient, startMember, type Machine } from 'raft-inspector';
+import { CallError, initMember, KvClient, RaftClient, startMember, type Machine, type StreamMachine } from 'raft-inspector';
 import { conformance, PracticeCluster } from 'raft-inspector/testing';
 
 class Counter implements Machine {
@@ -37,6 +37,16 @@ const kv: KvClient = new KvClient(client);
 const cluster: PracticeCluster = await PracticeCluster.start({ machine: () => new Counter(), members: 3 });
 for (const { name, run } of conformance({ create: () => new Counter(), commands: [done], queries: [done] })) run(), name;
 console.log(kv, cluster.leader, CallError);
+const streaming: StreamMachine = {
+  name: 'streaming',
+  apply: (command) => command,
+  query: (request) => request,
+  snapshotStream: () => ({ chunks: [done], close() {} }),
+  async restoreStream(source) {
+    for await (const chunk of source) console.log(chunk.length, await source.read(0));
+  },
+};
+await startMember({ config, machine: streaming });
 // @ts-expect-error A machine has a name.
 await initMember({ config, machine: { apply: machine.apply } });
 `;

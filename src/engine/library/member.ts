@@ -1,12 +1,17 @@
+import fs from 'node:fs';
 import path from 'node:path';
-import type { Machine } from '../raft/machines/memory/machine.ts';
+import { UsageError } from '../errors.ts';
+import type { AnyMachine } from '../raft/machines/memory/machine.ts';
 import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
+import { RAFT_DIRECTORY } from '../raft/native/layout.ts';
+import { isBuiltIn } from '../raft/native/machine-names.ts';
 import { type NodeConfig, parseNodeConfig, readNodeConfig } from '../raft/node/config.ts';
 import { UNDECORATED } from '../raft/node/decorators.ts';
 import { fenceForGood } from '../raft/node/environment.ts';
 import { initMember as initialise } from '../raft/node/init.ts';
 import type { Log } from '../raft/node/line-log.ts';
 import { Member } from '../raft/node/member.ts';
+import { configureMachine } from '../raft/node/own-machine.ts';
 import type { MayCall } from '../raft/ports/caller.ts';
 import type { NodeStatus } from '../raft/ports/node-api.ts';
 
@@ -16,7 +21,7 @@ export interface MemberOptions {
   /** The path of a configuration file, or its contents. `raft-inspector node init --help` shows an example. */
   readonly config: string | Readonly<Record<string, unknown>>;
   /** The state machine, which must be a new object for each start. The default is the key-value machine. */
-  readonly machine?: Machine | undefined;
+  readonly machine?: AnyMachine | undefined;
   /**
    * Authorizes each client call: returns null to allow it, or the reason to refuse it. By default, any client with a
    * certificate of the cluster may do anything.
@@ -43,9 +48,18 @@ export interface RunningMember {
 /**
  * Creates the data directory of a new member.
  * @throws {RefusedError} `not-empty` when the directory already has data.
+ * @throws {UsageError} When the machine is incomplete, or would start a new cluster under the name of a built-in one.
  */
 export async function initMember({ config, machine }: Pick<MemberOptions, 'config' | 'machine'>): Promise<void> {
-  await initialise(loadConfig(config, machine));
+  const loaded = loadConfig(config, machine);
+  // A cluster that already runs under such a name must still be able to replace its members.
+  const isNewCluster = loaded.initialMembers.length > 0 && !fs.existsSync(path.join(loaded.dataDir, RAFT_DIRECTORY));
+  if (machine !== undefined && isBuiltIn(machine.name) && isNewCluster)
+    throw new UsageError(
+      `the name ${machine.name} is reserved for a built-in state machine`,
+      `Give your state machine another name, such as my-${machine.name}`,
+    );
+  await initialise(loaded);
 }
 
 /**
@@ -55,6 +69,10 @@ export async function initMember({ config, machine }: Pick<MemberOptions, 'confi
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { machine, log, onFailure = throwUncaught } = options;
   const config = loadConfig(options.config, machine);
+  if (machine !== undefined && isBuiltIn(machine.name))
+    log?.('warn', 'the state machine has the name of a built-in one: start its members only through this service', {
+      machine: machine.name,
+    });
   const member = await Member.start(config, {
     version: typeof __RAFT_INSPECTOR_VERSION__ === 'string' ? __RAFT_INSPECTOR_VERSION__ : 'unknown',
     log: { write: log ?? (() => undefined) },
@@ -69,12 +87,12 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   return { status: () => member.status(), stop: () => member.drain(), abandon: () => member.close() };
 }
 
-function loadConfig(config: MemberOptions['config'], machine: Machine | undefined): NodeConfig {
+function loadConfig(config: MemberOptions['config'], machine: AnyMachine | undefined): NodeConfig {
   const parsed =
     typeof config === 'string'
       ? readNodeConfig(config)
       : parseNodeConfig(path.resolve('configuration'), JSON.stringify(config));
-  return machine === undefined ? parsed : { ...parsed, machine: machine.name };
+  return machine === undefined ? parsed : configureMachine(parsed, machine);
 }
 
 function throwUncaught(error: Error): void {

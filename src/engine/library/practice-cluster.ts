@@ -3,12 +3,12 @@ import os from 'node:os';
 import path from 'node:path';
 import { freePorts } from '../raft/adapters/free-ports.ts';
 import { RaftClient } from '../raft/client/raft-client.ts';
-import type { Machine } from '../raft/machines/memory/machine.ts';
+import type { AnyMachine } from '../raft/machines/memory/machine.ts';
 import { initMember, startMember, type RunningMember } from './member.ts';
 
 export interface PracticeClusterOptions {
   /** Creates the state machine for each start of a member. The default is the key-value machine. */
-  readonly machine?: (() => Machine) | undefined;
+  readonly machine?: (() => AnyMachine) | undefined;
   /** Default: 3. */
   readonly members?: number | undefined;
 }
@@ -25,7 +25,7 @@ export class PracticeCluster {
   private constructor(
     private readonly root: string,
     private readonly members: readonly { readonly id: string; readonly address: string }[],
-    private readonly machine: (() => Machine) | undefined,
+    private readonly machine: (() => AnyMachine) | undefined,
   ) {
     const endpoints = members.map(({ address }) => address);
     this.client = new RaftClient({ endpoints, insecureLoopback: true, exactlyOnce: true });

@@ -2,19 +2,20 @@ import { createHash } from 'node:crypto';
 import { ByteBuilder, ByteCursor } from '../../native/byte-cursor.ts';
 import { compareBytes, decodeRecord, encodeRecord, type KvRecord } from '../../native/kv-record.ts';
 import { KvStateHash } from '../../native/kv-state-hash.ts';
+import { SERVICE_STREAM_VERSION } from '../../native/service-stream.ts';
 import { StorageDamagedError } from '../../ports/damage.ts';
 import { CallError } from '../../ports/node-api.ts';
 import type { SessionAnswer, SessionCall, Command, StateMachine, StateView } from '../../ports/state-machine.ts';
 import { SessionTable, type SessionRows } from '../table/session-table.ts';
-import type { Machine } from './machine.ts';
+import type { AnyMachine } from './machine.ts';
+import { batchChunks, ChunkSource, isStreaming, openSnapshot, restoreMachine } from './snapshot-streams.ts';
 
-const VERSION = 1;
-const PIECE_BYTES = 256 * 1024;
 const NO_STATE = '0'.repeat(64);
 
 /**
- * Runs a service's own machine. Its state is in memory, so a start restores the newest snapshot and applies the entries
- * after it. The digest covers all results so far, so members with different digests have given different answers.
+ * Runs a service's own machine. Its state is in memory, so a start applies the log again, after the newest snapshot if
+ * the log was trimmed. The digest covers all results so far, so members with different digests have given
+ * different answers.
  */
 export class MemoryMachine implements StateMachine {
   readonly name: string;
@@ -22,8 +23,12 @@ export class MemoryMachine implements StateMachine {
   private sessions = new SessionTable(this.rows, KvStateHash.empty());
   private applied = 0;
   private digest = NO_STATE;
+  /** False from the start of a streamed restore until one has succeeded. */
+  private isWhole = true;
+  /** Resolves when the last snapshot has been closed. */
+  private released = Promise.resolve();
 
-  constructor(private readonly machine: Machine) {
+  constructor(private readonly machine: AnyMachine) {
     this.name = machine.name;
   }
 
@@ -53,6 +58,7 @@ export class MemoryMachine implements StateMachine {
 
   /** A query changes nothing, so one that throws need not end the member. */
   query(request: Uint8Array): Uint8Array {
+    this.checkWhole();
     try {
       return new Uint8Array(this.machine.query(request));
     } catch (error) {
@@ -73,51 +79,75 @@ export class MemoryMachine implements StateMachine {
     return this.digest;
   }
 
-  snapshot(): Promise<StateView> {
-    const out = new ByteBuilder().u8(VERSION).u32(this.rows.size);
-    for (const [, record] of this.rows.range()) out.bytes(encodeRecord(record));
-    const content = out.raw(this.machine.snapshot()).build();
-    return Promise.resolve({
+  async snapshot(): Promise<StateView> {
+    this.checkWhole();
+    // Rows are replaced and never changed, so this list keeps the sessions of this moment.
+    const records = Array.from(this.rows.range(), ([, record]) => record);
+    const stream = openSnapshot(this.machine);
+    let markReleased: () => void;
+    this.released = new Promise((resolve) => (markReleased = resolve));
+    return {
       index: this.applied,
       stateHash: this.digest,
       async *chunks() {
-        for (let at = 0; at < content.length; at += PIECE_BYTES) yield content.subarray(at, at + PIECE_BYTES);
+        yield* batchChunks(encodeRows(records));
+        yield* batchChunks(stream.chunks);
       },
-      release: () => undefined,
-    });
+      release: () => {
+        markReleased();
+        stream.close?.();
+      },
+    };
   }
 
   async restore(index: number, stateHash: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const out = new ByteBuilder();
-    for await (const chunk of chunks) out.raw(chunk);
-    const from = new ByteCursor(out.build());
-    const rows = new MemoryRows();
-    try {
-      const version = from.u8();
-      if (version !== VERSION) throw new RangeError(`version ${version}, known is ${VERSION}`);
-      for (let left = from.u32(); left > 0; left--) rows.set(decodeRecord('sessions', new Uint8Array(0), from.bytes()));
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-      throw new StorageDamagedError('snapshot-content', `snapshot at index ${index}`, error.message, { cause: error });
+    const source = new ChunkSource(chunks);
+    const rows = await readRows(source, index);
+    if (isStreaming(this.machine)) {
+      // The leader's snapshot can arrive while this member is still writing one of its own.
+      await this.released;
+      this.isWhole = false;
     }
-    this.machine.restore(from.rest());
+    await restoreMachine(this.machine, source);
     this.rows = rows;
     this.sessions = new SessionTable(rows, KvStateHash.empty());
-    [this.applied, this.digest] = [index, stateHash];
+    [this.applied, this.digest, this.isWhole] = [index, stateHash, true];
   }
 
   close(): Promise<void> {
     return Promise.resolve();
+  }
+
+  private checkWhole(): void {
+    if (!this.isWhole) throw new CallError('failed', 'overloaded', 'this member is restoring a snapshot');
+  }
+}
+
+function* encodeRows(records: readonly KvRecord[]): Generator<Uint8Array> {
+  yield new ByteBuilder().u8(SERVICE_STREAM_VERSION).u32(records.length).build();
+  for (const record of records) yield new ByteBuilder().bytes(encodeRecord(record)).build();
+}
+
+/** @throws {StorageDamagedError} */
+async function readRows(source: ChunkSource, index: number): Promise<MemoryRows> {
+  const readNumber = async (): Promise<number> => new ByteCursor(await source.read(4)).u32();
+  const rows = new MemoryRows();
+  try {
+    const [version] = await source.read(1);
+    if (version !== SERVICE_STREAM_VERSION)
+      throw new RangeError(`version ${version}, known is ${SERVICE_STREAM_VERSION}`);
+    for (let left = await readNumber(); left > 0; left--)
+      rows.set(decodeRecord('sessions', new Uint8Array(0), await source.read(await readNumber())));
+    return rows;
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new StorageDamagedError('snapshot-content', `snapshot at index ${index}`, error.message, { cause: error });
   }
 }
 
 /** The answers that are kept for sessions, by key. */
 class MemoryRows implements SessionRows {
   private readonly records = new Map<string, KvRecord>();
-
-  get size(): number {
-    return this.records.size;
-  }
 
   set(record: KvRecord): void {
     this.records.set(Buffer.from(record.key).toString('latin1'), {
