@@ -79,6 +79,11 @@ class NativeCluster implements LiveCluster {
   async probe({ timeoutMs }: CallOptions): Promise<void> {
     await this.client
       .query(encodeKvQuery({ kind: 'get', key: PROBE_KEY }), { level: { kind: 'linearizable' }, timeoutMs })
+      .catch(async (error: unknown) => {
+        // A service's machine may throw at this query. It is asked only after a majority has confirmed the read.
+        const isRejected = error instanceof CallError && error.rule === 'bad-request';
+        if (!isRejected || (await this.client.status({ timeoutMs })).machine === 'kv') throw error;
+      })
       .catch(failAs('probe'));
   }
 
