@@ -25,6 +25,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
     'ready-file': textFlag('<file>', 'File to create while the member is serving, for process supervisors'),
+    'machine-module': textFlag('<file>', "JavaScript module that creates a service's own state machine"),
   };
 
   /** A member runs until it is stopped. */
@@ -41,6 +42,7 @@ member-mismatch, not-initialised, fenced, address-in-use.`;
       version: buildVersion(this.config.version),
       logTo: 2,
       readyFile: flags['ready-file'],
+      machineModule: flags['machine-module'],
       attachLab: async (orphaned) => (await import('../../engine/workflows/lab/agent.ts')).LabAgent.attach(orphaned),
     });
     if (end.error !== null) {

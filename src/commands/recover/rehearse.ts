@@ -23,8 +23,9 @@ export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
 is cut off from other machines. Both are removed afterwards.
 
 The server program comes from --binary, from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY or VAULT_BINARY, or from PATH.
-etcd must be of the same minor version as the data. The embedded engine needs no program. Vault takes up the recovery
-only when it is unsealed, so add --unseal-command or --unseal-by-hand.
+etcd must be of the same minor version as the data. The embedded engine needs no program, but a service's own state
+machine needs --machine-module. Vault takes up the recovery only when it is unsealed, so add --unseal-command or
+--unseal-by-hand.
 
 The result is stored in the case directory, where recover apply and recover verify use it.
 

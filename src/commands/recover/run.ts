@@ -3,6 +3,7 @@ import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { repoReadFlags } from '../../cli/data/flags.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
+import { MACHINE_MODULE_SUMMARY } from '../../cli/flags/rehearsal.ts';
 import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
 import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
@@ -64,6 +65,7 @@ and 9 if there is no data to recover from.`;
       '<file>',
       'Server program for rehearsal and replay (default: ETCD_BINARY and its like, then PATH)',
     ),
+    'machine-module': choices.text('<file>', MACHINE_MODULE_SUMMARY),
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoReadFlags,
@@ -118,6 +120,7 @@ and 9 if there is no data to recover from.`;
     const rehearsal = {
       program: toolProgram(this.config.root),
       binary: flags.binary,
+      machineModule: flags['machine-module'],
       encryption: parseKeySource(flags),
       user: clientEnvironment('etcd', process.env).user,
       unsealCommand: flags['unseal-command'],

@@ -135,6 +135,10 @@ export class ChildServer {
     return this.child.pid ?? -1;
   }
 
+  get exitCode(): number | null {
+    return this.child.exitCode;
+  }
+
   get hasEnded(): boolean {
     return this.failure !== null || this.child.exitCode !== null || this.child.signalCode !== null;
   }

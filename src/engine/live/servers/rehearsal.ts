@@ -14,6 +14,8 @@ export interface RehearsalServerOptions {
   readonly program: Tool['program'];
   /** The server's program. By default it is taken from the driver's variable, and then from PATH. */
   readonly binary?: string | undefined;
+  /** For the embedded engine: the module that creates a service's own state machine. */
+  readonly machineModule?: string | undefined;
   readonly env?: NodeJS.ProcessEnv | undefined;
   /** How long the server may take to start. The default can depend on the size of the data. */
   readonly startMs?: number | undefined;

@@ -47,7 +47,7 @@ export interface CommandTable<Arg> {
   'member wait': { args: readonly [Arg?]; switches: never; options: 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'node init': { args: readonly []; switches: never; options: 'config' | 'generation' | 'machine' };
   'node rekey': { args: readonly []; switches: 'decrypt'; options: 'config' };
-  'node start': { args: readonly []; switches: never; options: 'config' | 'ready-file' };
+  'node start': { args: readonly []; switches: never; options: 'config' | 'ready-file' | 'machine-module' };
   'recover apply': { args: readonly [Arg?]; switches: 'execute'; options: 'data' | 'into' | 'backup-dir' | 'case' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'confirm' };
   'recover bootstrap': { args: readonly [Arg?]; switches: 'execute' | 'allow-learner' | 'allow-removed'; options: 'source' | 'in-doubt' | 'new-cluster-id' | 'bump-revision' | 'self-address' | 'new-address' | 'raft-protocol' | 'target-members' | 'backup-dir' | 'case' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'confirm' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'token-file' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
   'recover collect': { args: readonly Arg[]; switches: 'hash-state'; options: 'output' | 'o' | 'case' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' };
@@ -57,9 +57,9 @@ export interface CommandTable<Arg> {
   'recover lint': { args: readonly [Arg?]; switches: never; options: 'case' };
   'recover pick': { args: readonly Arg[]; switches: 'explain' | 'allow-learner' | 'allow-removed'; options: 'max-loss' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
   'recover plan': { args: readonly Arg[]; switches: 'allow-learner' | 'allow-removed'; options: 'source' | 'in-doubt' | 'new-cluster-id' | 'bump-revision' | 'self-address' | 'new-address' | 'raft-protocol' | 'target-members' | 'output' | 'o' | 'case' | 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'cluster-id' | 'seen-revision' | 'seen-commit' | 'acked' | 'restored' | 'attest' | 'voters' | 'dead' | 'id' };
-  'recover rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'data' | 'case' | 'scratch' | 'binary' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
+  'recover rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'data' | 'case' | 'scratch' | 'binary' | 'machine-module' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'recover report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'case' };
-  'recover run': { args: readonly []; switches: 'skip-rehearsal' | 'execute'; options: 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'snapshot' | 'keep' | 'replace' | 'target-members' | 'bump-revision' | 'binary' | 'case' | 'repo' | 'identity' | 'confirm' | 'endpoint' | 'profile' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
+  'recover run': { args: readonly []; switches: 'skip-rehearsal' | 'execute'; options: 'host' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'snapshot' | 'keep' | 'replace' | 'target-members' | 'bump-revision' | 'binary' | 'machine-module' | 'case' | 'repo' | 'identity' | 'confirm' | 'endpoint' | 'profile' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'recover show': { args: readonly [Arg?]; switches: never; options: 'case' };
   'recover status': { args: readonly [Arg?]; switches: never; options: 'data' | 'case' };
   'recover undo': { args: readonly [Arg?]; switches: 'execute'; options: 'data' | 'case' | 'confirm' };
@@ -71,7 +71,7 @@ export interface CommandTable<Arg> {
   'snapshot inspect': { args: readonly Arg[]; switches: never; options: 'encryption-key-file' | 'encryption-key-command' };
   'snapshot list': { args: readonly Arg[]; switches: never; options: 'wal-dir' | 'repo' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot prune': { args: readonly []; switches: 'execute'; options: 'repo' | 'keep' | 'keep-within' };
-  'snapshot rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'check' | 'history' | 'label' | 'repo' | 'identity' | 'scratch' | 'binary' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
+  'snapshot rehearse': { args: readonly [Arg?]; switches: 'unseal-by-hand'; options: 'check' | 'history' | 'label' | 'repo' | 'identity' | 'scratch' | 'binary' | 'machine-module' | 'unseal-command' | 'token-file' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot restore': { args: readonly [Arg?]; switches: 'execute'; options: 'into' | 'name' | 'id' | 'address' | 'bump-revision' | 'replay' | 'until' | 'before' | 'in-doubt' | 'binary' | 'scratch' | 'repo' | 'identity' | 'wal-dir' | 'encryption-key-file' | 'encryption-key-command' };
   'snapshot save': { args: readonly []; switches: never; options: 'output' | 'o' | 'repo' | 'recipient' | 'scratch' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'snapshot verify': { args: readonly Arg[]; switches: 'trial-restore'; options: 'max-age' | 'against' | 'repo' | 'identity' | 'encryption-key-file' | 'encryption-key-command' };

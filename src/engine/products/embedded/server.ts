@@ -1,5 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { EXIT, UsageError } from '../../errors.ts';
+import type { CallOptions, LiveCluster } from '../../live/cluster.ts';
 import {
   ChildServer,
   type Launch,
@@ -9,12 +11,14 @@ import {
 } from '../../live/servers/child-server.ts';
 import { isolate, withoutNamespace } from '../../live/servers/isolation.ts';
 import type { NotRehearsable, Rehearsable, ServerCopy } from '../../live/servers/rehearsal.ts';
+import type { CheckLine } from '../../model/check-line.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';
 import { nativeReader } from './disk/reader.ts';
 import { openNativeCluster } from './live/native-cluster.ts';
+import { hasServiceSnapshot } from './snapshot.ts';
 
 const READY_MS = 30_000;
 
@@ -28,6 +32,8 @@ export interface NativeMemberOptions {
   readonly member: { readonly id: string; readonly name?: string | undefined };
   /** The built-in state machine that the data belongs to. Defaults to `kv`. */
   readonly machine?: string | undefined;
+  /** Creates a service's own state machine, which takes the place of `machine`. */
+  readonly machineModule?: string | undefined;
   readonly encryption?: KeySource | undefined;
   /** Defaults to a free port. */
   readonly port?: number | undefined;
@@ -36,8 +42,8 @@ export interface NativeMemberOptions {
   readonly launch?: Launch | undefined;
 }
 
-export function prepareRehearsal(copy: ServerCopy): Rehearsable | NotRehearsable {
-  const { directory: dataDir, program, scratch } = copy;
+export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
+  const { directory: dataDir, program, scratch, machineModule } = copy;
   const { clusterId, id, generation } = copy.member;
   if (clusterId === null || id === null) return { why: 'the plan names no cluster and member to start' };
   const keys = copy.encryption && { keys: readKeyring(copy.encryption) };
@@ -46,7 +52,8 @@ export function prepareRehearsal(copy: ServerCopy): Rehearsable | NotRehearsable
   if (missingKey !== undefined)
     return { why: `the data is encrypted with key ${missingKey}: give it with --encryption-key-file` };
   const machine = report.machine ?? 'kv';
-  if (!isBuiltIn(machine)) return { why: `the data belongs to the service ${machine}, which alone can start it` };
+  if (machineModule === undefined && (!isBuiltIn(machine) || (await hasServiceSnapshot(dataDir, keys?.keys))))
+    return { why: `the data belongs to the service ${machine}: give its state machine with --machine-module` };
   return {
     software: 'embedded engine',
     start: async () => {
@@ -63,7 +70,7 @@ export function prepareRehearsal(copy: ServerCopy): Rehearsable | NotRehearsable
         clusterId,
         generation: generation ?? 1,
         member: { id },
-        machine,
+        ...(machineModule === undefined ? { machine } : { machineModule }),
         encryption,
         readyMs: copy.startMs ?? startTimeoutMs(dataDir),
         launch,
@@ -71,9 +78,16 @@ export function prepareRehearsal(copy: ServerCopy): Rehearsable | NotRehearsable
       // The configuration in the data has the address of the real host, so every call is redirected to this server.
       const dial = (): string => `127.0.0.1:${server.port}`;
       const cluster = await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial });
-      return { server, cluster, isolation, variables: {}, seal: null, checkWrite: null };
+      const checkWrite = machineModule === undefined ? null : (options: CallOptions) => checkAnswer(cluster, options);
+      return { server, cluster, isolation, variables: {}, seal: null, checkWrite };
     },
   };
+}
+
+/** The commands of a service are unknown, even if its machine is named `kv`. */
+async function checkAnswer(cluster: LiveCluster, options: CallOptions): Promise<CheckLine> {
+  await cluster.probe(options);
+  return { name: 'write', ok: true, detail: 'answered a linearizable request; no command of the service was sent' };
 }
 
 /**
@@ -105,6 +119,7 @@ export async function startNativeMember(
   const child = await runNativeMember(options.program, configFile, options.readyMs ?? READY_MS, {
     launch,
     ports: [port],
+    machineModule: options.machineModule,
   });
   return Object.assign(child, { endpoints: [address], port });
 }
@@ -115,17 +130,31 @@ function resolveKeySource(source: KeySource): KeySource {
   return { keyCommand: `cd ${shellQuote(process.cwd())} || exit\n${source.keyCommand}` };
 }
 
+interface ProcessOptions extends Pick<NativeMemberOptions, 'machineModule'> {
+  readonly launch: Launch;
+  readonly ports: readonly number[];
+}
+
 /** Runs `node start` with this configuration, and waits until the member serves. @throws {UnreachableError} */
 export async function runNativeMember(
   [file, ...args]: Tool['program'],
   configFile: string,
   readyMs: number,
-  { launch, ports }: { launch: Launch; ports: readonly number[] } = { launch: ChildServer.launch, ports: [] },
+  { launch, ports, machineModule }: ProcessOptions = { launch: ChildServer.launch, ports: [] },
 ): Promise<ChildServer> {
   const readyFile = `${configFile}.ready`;
   fs.rmSync(readyFile, { force: true });
   const words = [...args, 'node', 'start', '--config', configFile, '--ready-file', readyFile];
+  if (machineModule !== undefined) words.push('--machine-module', path.resolve(machineModule));
   const child = await launch('the member', file, words, { env: process.env, ports });
-  await child.ready(async () => fs.existsSync(readyFile), readyMs);
+  await child
+    .ready(async () => fs.existsSync(readyFile), readyMs)
+    .catch((cause: Error) => {
+      // A module that cannot be loaded, or that has another machine, says nothing against the data.
+      if (machineModule === undefined || (child.exitCode !== EXIT.usage && child.exitCode !== EXIT.refused))
+        throw cause;
+      const hint = 'Give --machine-module a module whose default export creates the state machine of this data';
+      throw new UsageError(`${machineModule} cannot be used: ${cause.message}`, hint, { cause });
+    });
   return child;
 }

@@ -7,8 +7,8 @@ import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../raft/native/kv-state-hash.ts';
 import { readKvStream } from '../../raft/native/kv-stream.ts';
 import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../raft/native/snapshot-layout.ts';
-import { type FileSource, isFile, listDirectory } from '../../system/file-source.ts';
-import { checkSnapshotFile, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
+import { FileSource, isFile, listDirectory } from '../../system/file-source.ts';
+import { checkSnapshotFile, hasServiceContent, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
 import {
   MAX_SNAPSHOTS,
@@ -54,6 +54,14 @@ function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
     .sort((a, b) => index(b) - index(a));
 }
 
+/** Whether a service's own machine wrote the newest snapshot of a data directory, whatever its name. */
+export async function hasServiceSnapshot(dataDir: string, keys: VerifyOptions['keys']): Promise<boolean> {
+  const [newest] = listSnapshots(dataDir, 'snapshots');
+  if (newest === undefined) return false;
+  using source = FileSource.open(newest.path, newest.name);
+  return await hasServiceContent(source, keys);
+}
+
 /**
  * Verifies a snapshot file of the embedded engine: the trailer, the manifest, each chunk's checksum and the SHA-256.
  * The kv content is counted, and a trial restore also recomputes its digest.
@@ -97,15 +105,14 @@ export async function verifyNativeSnapshot(
       );
     checkName(list, path.basename(file), manifest);
   }
-  const keys =
-    problems.length === 0 && lockedBy === null && isBuiltIn(manifest.machine)
-      ? await countKeys(source, manifest, list, options)
-      : null;
-  if (options.depth === 'restore' && problems.length === 0 && !isBuiltIn(manifest.machine))
+  const isReadable = problems.length === 0 && lockedBy === null;
+  const isOfService = !isBuiltIn(manifest.machine) || (isReadable && (await hasServiceContent(source, options.keys)));
+  const keys = isReadable && !isOfService ? await countKeys(source, manifest, list, options) : null;
+  if (options.depth === 'restore' && problems.length === 0 && isOfService)
     list.unknown(
       'trial-restore',
       `the state machine ${manifest.machine} is not known to this tool`,
-      'Restore it into a new member of that service to be sure',
+      `Let that machine restore it: ${commandText('snapshot rehearse', [file])} with --machine-module`,
     );
   const { configuration } = manifest.configuration;
   const report = {

@@ -3,12 +3,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { format } from 'node:util';
 import { EXIT, type ExitCode, InspectorError } from '../../errors.ts';
+import { MemoryMachine } from '../machines/memory/memory-machine.ts';
 import { BALLAST_FILE } from '../native/layout.ts';
 import type { NodeConfig } from './config.ts';
 import { UNDECORATED, type Decorators } from './decorators.ts';
 import { fenceForGood } from './environment.ts';
 import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
+import { configureMachine, loadMachine } from './own-machine.ts';
 
 /** The hooks through which a practice cluster controls a member's process. A real member has none. */
 export interface LabHooks {
@@ -25,6 +27,8 @@ export interface RunOptions {
   readonly logTo: number;
   /** Written (with the process number) when the member serves, removed when it no longer does. */
   readonly readyFile?: string | undefined;
+  /** The module that creates a service's own state machine, in place of the configured one. */
+  readonly machineModule?: string | undefined;
   /**
    * Given for a member of a practice cluster, and only then. `orphaned` is to be called when its supervisor is gone.
    */
@@ -63,7 +67,9 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
       listen: config.listen,
     });
     if (config.isLab) lab = await options.attachLab?.(() => endOrphan(log));
-    const member = await Member.start(config, {
+    const own = options.machineModule === undefined ? null : await loadMachine(options.machineModule);
+    const member = await Member.start(own === null ? config : configureMachine(config, own), {
+      ...(own !== null && { machine: () => new MemoryMachine(own) }),
       version: options.version,
       log,
       decorators: lab?.decorators ?? UNDECORATED,

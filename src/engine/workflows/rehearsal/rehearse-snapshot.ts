@@ -150,9 +150,13 @@ class Trial {
       const problem = findings.find(({ severity }) => severity === 'error')?.message ?? 'it is damaged';
       throw new CheckFailedError(problem, '');
     }
+    // Only a service's own machine can try to restore its snapshot, and it does so when the server starts.
+    const unknown = snapshot.checks.filter(({ ok }) => ok === null);
+    const isLeftToMachine =
+      this.options.machineModule !== undefined && unknown.length === 1 && unknown[0]?.name === 'trial-restore';
     // Damage inside a value is invisible to a server too, so only a checksum can show that the file is intact.
-    if (snapshot.verdict === 'unverifiable') {
-      const detail = `the file ${snapshot.checks.find(({ ok }) => ok === null)?.detail ?? 'cannot be verified'}`;
+    if (snapshot.verdict === 'unverifiable' && !isLeftToMachine) {
+      const detail = `the file ${unknown[0]?.detail ?? 'cannot be verified'}`;
       this.checks.push({
         name: 'checksum',
         ok: null,

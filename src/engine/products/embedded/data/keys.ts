@@ -9,7 +9,7 @@ import { readKvStream } from '../../../raft/native/kv-stream.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { findNativeDir } from '../disk/data-dir.ts';
-import { checkSnapshotFile, readSnapshotContent } from '../disk/snapshot-check.ts';
+import { checkSnapshotFile, hasServiceContent, readSnapshotContent } from '../disk/snapshot-check.ts';
 import { statePairs } from '../disk/state.ts';
 
 /** A client repeats a call soon after its first attempt, so this many ids are enough to recognise that. */
@@ -66,6 +66,7 @@ function openSnapshot(file: string, index: number, { keys }: ReadOptions): Store
       const { manifest, lockedBy, problems } = checkSnapshotFile(source, keys);
       if (problems[0] !== undefined) throw new CorruptDataError(file, problems[0].byteOffset, problems[0].problem);
       requirePlainKeys(file, manifest?.machine ?? 'kv', lockedBy);
+      if (await hasServiceContent(source, keys)) requirePlainKeys(file, 'of a service', null);
       for await (const { of, record } of readKvStream(readSnapshotContent(source, keys)))
         if (of === 'pairs') visitPair(decodeRecord(file, new Uint8Array(), record), prefix, visit);
     },

@@ -4,6 +4,7 @@ import { UnreadableError } from '../../../errors.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Decoded } from '../../../raft/native/decoded.ts';
 import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
+import { SERVICE_STREAM_VERSION } from '../../../raft/native/service-stream.ts';
 import { BODY_OFFSET } from '../../../raft/native/record-frame.ts';
 import {
   SnapshotContent,
@@ -108,6 +109,16 @@ export async function* readSnapshotContent(source: FileSource, keys = NO_KEYS): 
     if (!chunk.ok) throw new RangeError(chunk.problem);
     yield chunk.value;
   }
+}
+
+/** Earlier versions let a service give its machine the name of a built-in one, so only the content tells them apart. */
+export async function hasServiceContent(source: FileSource, keys = NO_KEYS): Promise<boolean> {
+  try {
+    for await (const chunk of readSnapshotContent(source, keys)) return chunk[0] === SERVICE_STREAM_VERSION;
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+  }
+  return false;
 }
 
 function readManifest(source: FileSource, problems: SnapshotProblem[]): SnapshotManifest | null {

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { initMember } from '../../src/engine/library/index.ts';
+import { loadMachine } from '../../src/engine/raft/node/own-machine.ts';
+import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { CALL, EmbeddedMembers, type MemberConfig } from '../helpers/embedded-members.ts';
+import { cli } from '../helpers/lab.ts';
+
+const EXAMPLE = path.join(ROOT, 'examples/bookings/machine.mjs');
+
+describe("live: the data of a service's own machine", function () {
+  this.timeout(300_000);
+  let members: EmbeddedMembers;
+  before(() => ensureBuilt());
+  beforeEach(async () => (members = await EmbeddedMembers.create()));
+  afterEach(() => members.end());
+
+  async function expectExit(code: number, ...words: string[]): Promise<string> {
+    const ran = await cli(...words, '--json');
+    assert.equal(ran.code, code, ran.stdout + ran.stderr);
+    return ran.stdout;
+  }
+
+  /** Writes a module whose machine differs from the example by these properties. */
+  function writeModule(name: string, properties: string): string {
+    const text = `import create from '${EXAMPLE}'; export default () => Object.assign(create(), { ${properties} });`;
+    fs.writeFileSync(members.path(name), text);
+    return members.path(name);
+  }
+
+  /** Makes a backup and a recovery plan, and returns the commands that rehearse them. */
+  async function prepare(config: MemberConfig, module: string): Promise<{ backup: string[]; recovery: string[] }> {
+    const member = await members.start(config, { machine: await loadMachine(module) });
+    const client = await members.client('operator', [config], { exactlyOnce: true });
+    await client.propose(Buffer.from('{"op":"book","seat":"A1","guest":"ada"}'), CALL);
+    const [snapshot, plan] = [members.path('night.snap'), members.path('plan.json')];
+    await expectExit(0, 'snapshot', 'save', '-o', snapshot, '--timeout', '60s', ...(await members.words([config])));
+    await members.stop(member);
+    await expectExit(0, 'inspect', 'fsck', config.dataDir);
+    await expectExit(0, 'recover', 'plan', config.dataDir, '-o', plan, '--self-address', await members.address());
+    return {
+      backup: ['snapshot', 'rehearse', snapshot, '--history', members.path('history')],
+      recovery: ['recover', 'rehearse', plan],
+    };
+  }
+
+  it('is rehearsed with its module, and is not blamed for a wrong module', async () => {
+    const { backup, recovery } = await prepare(await members.founder(), EXAMPLE);
+    assert.match(await expectExit(11, ...recovery), /--machine-module/);
+    await expectExit(0, ...recovery, '--machine-module', writeModule('strict.mjs', 'query() { throw new Error(); }'));
+    assert.match(await expectExit(0, ...backup, '--machine-module', EXAMPLE), /loaded, but not compared/);
+    await expectExit(3, ...backup, '--machine-module', writeModule('throws.mjs', 'restore() { throw new Error(); }'));
+    await expectExit(2, ...backup, '--machine-module', writeModule('other.mjs', "name: 'other'"));
+    await expectExit(2, ...recovery, '--machine-module', members.path('missing.mjs'));
+  });
+
+  for (const name of ['jobs', 'kv'])
+    it(`is backed up and rehearsed if it already has the name ${name}`, async () => {
+      const config = await members.founder();
+      // This is the directory that earlier versions made for such a machine.
+      await initMember({ config: { ...config, machine: name } });
+      const module = writeModule('named.mjs', `name: '${name}'`);
+      const machine = await loadMachine(module);
+      await assert.rejects(initMember({ config, machine }), { rule: 'not-empty' });
+      await initMember({ config: await members.config('n2', { join: true }), machine });
+      const { backup, recovery } = await prepare(config, module);
+      await expectExit(11, ...backup);
+      for (const words of [backup, recovery]) await expectExit(0, ...words, '--machine-module', module);
+    });
+});
