@@ -7,11 +7,14 @@ import { Plugin, settings } from '@oclif/core';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
 import { bundleThread, cacheThread } from './reading-thread.mjs';
+import { bundleSchemaWorker } from './schema-worker.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
 const partial = process.argv.includes('--partial');
+const schemaWorker = await bundleSchemaWorker(root);
 const define = {
+  ...schemaWorker.define,
   __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
   __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
 };
@@ -77,7 +80,7 @@ async function bundleWhatWorks(shared, commands, outdir) {
 }
 
 /** The directories of the packages inside the bundle. */
-function bundledPackages({ inputs }) {
+function bundledPackages(inputs) {
   const packages = Object.keys(inputs).map((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0]);
   return [...new Set(packages.filter(Boolean))].sort();
 }
@@ -104,7 +107,7 @@ try {
     return bundleWhatWorks(shared, commands, aside);
   });
   await bundleThread(root, path.join(aside, 'cli'), define);
-  const packages = bundledPackages(metafile);
+  const packages = bundledPackages({ ...metafile.inputs, ...schemaWorker.inputs });
   fs.writeFileSync(path.join(aside, 'licences.txt'), licences(packages));
   fs.writeFileSync(path.join(aside, 'bundled.json'), JSON.stringify(packages));
   fs.rmSync(path.join(root, 'dist'), { recursive: true, force: true });

@@ -9,6 +9,7 @@ import process from 'node:process';
 import vm from 'node:vm';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
+import { bundleSchemaWorker } from './schema-worker.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const require = createRequire(import.meta.url);
@@ -56,6 +57,7 @@ async function bundle(outfile) {
     legalComments: 'none',
     external: ['typescript', 'ts-node', 'tsx', 'tsconfig-paths'],
     define: {
+      ...(await bundleSchemaWorker(root)).define,
       __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
       __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
       'import.meta.url': '__url',

@@ -6,6 +6,7 @@ import type { Program, Table } from '../machines/table/program.ts';
 import { decodeKvEvents, encodeKvWatch } from '../native/kv-messages.ts';
 import type { NodeApi } from '../ports/node-api.ts';
 import type { Reading, Incoming, LeaderContact, Reply } from './route.ts';
+import { SchemaValidator } from './schema-validator.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_WAIT_MS = 600_000;
@@ -32,6 +33,7 @@ export function markOfRow(key: string): string {
 
 /** The routes' access to the cluster. It reads from this member and sends writes to the leader. */
 export class Backend {
+  readonly schemas = new SchemaValidator();
   private readonly polls = new LongPolls();
   private readonly cache = new ReplyCache();
   private nextRead: Promise<unknown> | null = null;
@@ -49,10 +51,17 @@ export class Backend {
     this.watch();
   }
 
-  async do(command: JsonObject, { authorize, traceparent }: OnBehalf): Promise<JsonObject> {
+  /** Returns the bytes of a command that the caller may send and that is within the limits. Otherwise it throws. */
+  admit(command: JsonObject, { authorize }: OnBehalf): Uint8Array {
     const payload = encodeJson(command);
     authorize('propose', payload);
     this.checkLimits(payload);
+    return payload;
+  }
+
+  async do(command: JsonObject, request: OnBehalf): Promise<JsonObject> {
+    const payload = this.admit(command, request);
+    const { traceparent } = request;
     return decodeAnswer(
       (await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result,
       'command',
@@ -105,9 +114,10 @@ export class Backend {
     })));
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.stopWatching();
     this.cluster.close();
+    await this.schemas.close();
   }
 
   /** Syntax and size do not depend on the state, so a trial on an empty table keeps invalid commands out of the log. */

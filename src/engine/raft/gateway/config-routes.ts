@@ -1,10 +1,8 @@
-import { Ajv } from 'ajv';
 import { z } from 'zod';
-import { encodeJson, RefusedCommandError, type JsonObject } from '../client/json-client.ts';
+import { RefusedCommandError, type JsonObject } from '../client/json-client.ts';
 import { valueKey, type ConfigSchema, type ConfigVersion } from '../machines/config/config-program.ts';
 import { whyNotStorable } from '../native/json-fields.ts';
 import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
-import { HttpError } from './http-server.ts';
 import { reading, type Incoming, route, type Route } from './route.ts';
 
 const ATTEMPTS = 5;
@@ -20,7 +18,6 @@ const any = z.unknown().superRefine((value, context) => {
 
 /** The HTTP routes of the config machine. */
 export function configRoutes(backend: Backend): Route[] {
-  const valid = validator();
   const set = async (
     key: string,
     value: unknown,
@@ -34,8 +31,8 @@ export function configRoutes(backend: Backend): Route[] {
       const command = { op: 'set', key, value, schema: schema?.revision, expected };
       if (schema !== null) {
         // A refused caller must neither learn the schema nor keep the member busy with it.
-        request.authorize('propose', encodeJson(command));
-        valid(schema, value);
+        backend.admit(command, request);
+        await backend.schemas.check(schema.schema, value);
       }
       try {
         return await backend.do(command, request);
@@ -73,8 +70,8 @@ export function configRoutes(backend: Backend): Route[] {
       async ({ params, body, ...request }) => {
         const command = { op: 'schema', prefix: params['prefix'], schema: body };
         if (body !== null) {
-          request.authorize('propose', encodeJson(command));
-          valid({ prefix: '', schema: body, revision: -1 }, undefined, 'compile');
+          backend.admit(command, request);
+          await backend.schemas.check(body);
         }
         return { body: await backend.do(command, request) };
       },
@@ -82,7 +79,7 @@ export function configRoutes(backend: Backend): Route[] {
   ];
 }
 
-/** The key that a token must cover. A schema can keep a member busy, so setting one needs the right to every key. */
+/** The key that a token must cover. Setting a schema needs the right to every key. */
 export function requestedConfigKey({ params, query }: Incoming<unknown, unknown>): string {
   return params['key'] ?? (query as Partial<z.output<typeof listing>>).prefix ?? '';
 }
@@ -109,35 +106,3 @@ function oneValue(key: string, version: number | undefined): View {
 
 /** The prefix of the rows that a watch of `config` follows. */
 export const configMarks = valueKey('');
-
-/** Checks values; a schema is compiled once for each of its revisions. */
-function validator(): (schema: ConfigSchema, value: unknown, only?: 'compile') => void {
-  const compiled = new Map<number, (value: unknown) => string | null>();
-  return ({ schema, revision }, value, only) => {
-    let check = compiled.get(revision);
-    if (check === undefined) {
-      const ajv = new Ajv({ strict: false, validateFormats: false });
-      try {
-        const validate = ajv.compile(schema as object);
-        // An async schema returns a promise, and an unhandled rejection would end the member.
-        if ('$async' in validate) throw new Error('$async is not supported');
-        check = (value) => (validate(value) ? null : ajv.errorsText(validate.errors, { dataVar: 'the value' }));
-      } catch (error) {
-        throw unusable(error);
-      }
-      if (compiled.size > 1000) compiled.clear();
-      if (revision >= 0) compiled.set(revision, check);
-    }
-    let problem: string | null;
-    try {
-      problem = check(value);
-    } catch (error) {
-      throw unusable(error); // one that refers to itself without end
-    }
-    if (problem !== null && only === undefined) throw new HttpError(400, problem);
-  };
-}
-
-function unusable(error: unknown): HttpError {
-  return new HttpError(400, `the schema cannot be used: ${error instanceof Error ? error.message : String(error)}`);
-}

@@ -156,11 +156,11 @@ export async function startGateway(
       },
       async close() {
         await server.close();
-        backend.close();
+        await backend.close();
       },
     };
   } catch (error) {
-    backend.close();
+    await backend.close();
     throw error;
   }
 }
