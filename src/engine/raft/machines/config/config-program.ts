@@ -7,6 +7,7 @@ import {
   type JsonReader,
   type JsonTable,
   type Place,
+  type Row,
 } from '../json/json-program.ts';
 
 /** One version of a value. Versions count from 1 and never restart, even after a deletion. */
@@ -71,23 +72,16 @@ export const CONFIG = jsonProgram({
       const key = configKey(fields);
       const version = fields.has('version') ? fields.counter('version') : null;
       fields.end();
-      const found = version === null ? present(rows, key) : rows.get<ConfigVersion>(historyKey(key, version));
-      return { key, found, index: rows.revisionOf(valueKey(key)) ?? 0 };
+      return { key, ...findVersion(rows, key, version) };
     },
     /** `index`: the newest change or deletion. That of the first page covers the whole prefix, for callers that watch it. */
     list(fields, rows) {
       const prefix = fields.text('prefix', { ...KEY, mayBeEmpty: true });
       const after = fields.has('after') ? configKey(fields, 'after') : '';
       fields.end();
-      const page = new Page();
-      let index = 0;
-      for (const row of rows.range<ConfigVersion>(valueKey(prefix), after === '' ? '' : valueKey(after))) {
-        if (page.hasMore && after !== '') break;
-        index = Math.max(index, row.revision);
-        const found = page.hasMore ? null : row.value;
-        if (found?.value !== undefined) page.add({ key: row.key.slice(valueKey('').length), ...found }, row.bytes);
-      }
-      return { items: page.items, more: page.hasMore, index };
+      const listing = new Listing(after);
+      for (const row of rows.range<ConfigVersion>(valueKey(prefix), listing.afterRow)) if (!listing.add(row)) break;
+      return { items: listing.page.items, more: listing.page.hasMore, index: listing.index };
     },
     /** The newest versions below `before` that fit a page, oldest first. */
     history(fields, rows) {
@@ -95,11 +89,9 @@ export const CONFIG = jsonProgram({
       const before = fields.has('before') ? fields.counter('before') : Infinity;
       fields.end();
       const page = new Page();
-      const newest = rows.get<ConfigVersion>(valueKey(key))?.version ?? 0;
-      for (let version = Math.min(newest, before - 1); !page.hasMore; version--) {
-        const [row] = rows.range<ConfigVersion>(historyKey(key, version));
-        if (row === undefined) break;
+      for (const row of versionsBefore(rows, key, before)) {
         page.add({ ...row.value }, row.bytes);
+        if (page.hasMore) break;
       }
       return { key, versions: page.items.toReversed(), more: page.hasMore };
     },
@@ -111,6 +103,45 @@ export const CONFIG = jsonProgram({
     },
   },
 });
+
+/** Collects one page of values from the rows below a prefix. */
+export class Listing {
+  readonly page = new Page();
+  readonly afterRow: string;
+  index = 0;
+
+  constructor(after: string) {
+    this.afterRow = after === '' ? '' : valueKey(after);
+  }
+
+  /** Returns whether more rows are needed. */
+  add(row: Row<ConfigVersion>): boolean {
+    this.index = Math.max(this.index, row.revision);
+    const found = this.page.hasMore ? null : row.value;
+    if (found?.value !== undefined) this.page.add({ key: row.key.slice(valueKey('').length), ...found }, row.bytes);
+    return !this.page.hasMore || this.afterRow === '';
+  }
+}
+
+/** Finds a version, or the current value for null. `index` is that of the key's last change. */
+export function findVersion(
+  rows: JsonReader,
+  key: string,
+  version: number | null,
+): { readonly found: ConfigVersion | null; readonly index: number } {
+  const found = version === null ? present(rows, key) : rows.get<ConfigVersion>(historyKey(key, version));
+  return { found, index: rows.revisionOf(valueKey(key)) ?? 0 };
+}
+
+/** Yields the kept versions, newest first. */
+export function* versionsBefore(rows: JsonReader, key: string, before: number): Generator<Row<ConfigVersion>> {
+  const newest = rows.get<ConfigVersion>(valueKey(key))?.version ?? 0;
+  for (let version = Math.min(newest, before - 1); ; version--) {
+    const [row] = rows.range<ConfigVersion>(historyKey(key, version));
+    if (row === undefined) return;
+    yield row;
+  }
+}
 
 function refuseUnstorable(what: 'value' | 'schema', json: unknown): Answer | null {
   const problem = whyNotStorable(json);

@@ -33,9 +33,11 @@ interface Owner {
 // An instance is one row, and as JSON a character can take six: all limits together stay below 1 MiB.
 const OUTPUT = { maxBytes: 1024, mayBeEmpty: true };
 const STATUSES: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
-const MAX_ITEMS = 64;
-const MAX_CHECKS = 32;
-const MAX_LISTED = 10_000;
+export const MAX_ITEMS = 64;
+export const MAX_TEXT_BYTES = 512;
+export const MAX_CHECKS = 32;
+export const MIN_TTL_MS = 1000;
+export const MAX_LISTED = 10_000;
 const MAX_LISTED_BYTES = 8 * 1024 * 1024;
 
 /**
@@ -195,7 +197,7 @@ function parseChecks(fields: Fields, instance: string, old: readonly Check[]): C
       throw new FieldError('command: the id is too long to name a check after it: give the check an id');
     const known = old.find((before) => before.id === id);
     const name = check.has('name') ? check.text('name', NAME) : `Service '${instance}' check`;
-    const ttlMs = check.has('ttlMs') ? Math.max(1000, check.counter('ttlMs')) : null;
+    const ttlMs = check.has('ttlMs') ? Math.max(MIN_TTL_MS, check.counter('ttlMs')) : null;
     const status = check.has('status') ? parseStatus(check.value('status')) : (known?.status ?? 'critical');
     check.end();
     return { id, name, status, output: known?.output ?? '', ttlMs };
@@ -220,7 +222,7 @@ function parseMeta(fields: Fields): Record<string, string> {
 }
 
 function parseText(value: unknown, what: string): string {
-  if (typeof value !== 'string' || Buffer.byteLength(value) > 512)
+  if (typeof value !== 'string' || Buffer.byteLength(value) > MAX_TEXT_BYTES)
     throw new FieldError(`command: ${what} is not a short text`);
   return value;
 }
@@ -245,9 +247,14 @@ function parseNamespace(fields: Fields): string {
 const joined = (...parts: readonly string[]): string =>
   parts.map((part) => part.replaceAll('%', '%25').replaceAll('/', '%2F')).join('/');
 const plain = (part: string): string => part.replaceAll('%2F', '/').replaceAll('%25', '%');
-const instanceKey = (ns: string, service: string, id = ''): string => `instance/${joined(ns, service, id)}`;
+export const INSTANCES = 'instance/';
+export const SERVICES = 'service/';
+export const instanceKey = (ns: string, service: string, id = ''): string => INSTANCES + joined(ns, service, id);
+/** The prefix of all instances in a namespace. */
+export const instancesKey = (ns: string): string => INSTANCES + joined(ns, '');
+export const serviceOfKey = (key: string): string => plain(key.split('/')[2] ?? '');
 const idKey = (ns: string, id: string): string => `id/${joined(ns, id)}`;
 const checkKey = (ns: string, id: string): string => `check/${joined(ns, id)}`;
 const leaseName = (ns: string, id: string): string => joined(ns, id);
 /** The key of the row that changes whenever the service does. Long polls watch it. */
-export const serviceKey = (ns: string, service: string): string => `service/${joined(ns, service)}`;
+export const serviceKey = (ns: string, service: string): string => SERVICES + joined(ns, service);

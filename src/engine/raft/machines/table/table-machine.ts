@@ -64,6 +64,11 @@ interface ViewWaiter {
 export class TableMachine implements StateMachine {
   readonly name: string;
   readonly leases?: LeaseBook;
+  /** The current rows, also after a snapshot has replaced them. */
+  readonly rows: TableReader = {
+    get: (key) => this.table.get(key),
+    range: (prefix, from) => this.table.range(prefix, from),
+  };
   private readonly options: TableOptions;
   private state: LayeredState;
   private table: OpenTable;
