@@ -10,6 +10,11 @@ import type { Ready } from '../core/ready.ts';
 import type { RaftState } from '../core/state.ts';
 import { OTHER_FOUNDERS, SUSPECT_FOUNDERS, OTHER_LINEAGE, OTHER_MACHINE } from '../adapters/grpc/peer-match.ts';
 import { BAD_ADDRESS } from '../adapters/grpc/lane.ts';
+import { REGISTRY } from '../machines/registry/registry-program.ts';
+import { countRegistry } from '../machines/registry/registry-reads.ts';
+import { SteppedReads } from '../machines/table/stepped-reads.ts';
+import { TableMachine } from '../machines/table/table-machine.ts';
+import type { StateMachine } from '../ports/state-machine.ts';
 
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;
@@ -141,6 +146,14 @@ export async function openTelemetry(
     },
   };
   return { metrics, traces, observer };
+}
+
+/** Adds the metrics of an open state machine. Only the registry has any. */
+export function measureMachine(metrics: MemberMetrics | null, machine: StateMachine, closers: Closers): void {
+  if (metrics === null || !(machine instanceof TableMachine) || machine.name !== REGISTRY.name) return;
+  const reads = new SteppedReads(machine.rows);
+  closers.push(() => reads.close());
+  metrics.measureRegistry(() => reads.run(countRegistry));
 }
 
 async function openMetrics(config: NodeConfig, facts: MemberFacts, closers: Closers): Promise<MemberMetrics | null> {

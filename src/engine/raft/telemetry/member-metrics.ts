@@ -7,6 +7,7 @@ import type { MemberId } from '../core/types.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type { NodeObserver, NodePorts } from '../runtime/contract.ts';
+import { type Counts, registerRegistryGauges } from './registry-metrics.ts';
 import { type MemberFacts, registerGauges, Vitals } from './vitals.ts';
 
 let ofProcess: Registry | null = null;
@@ -167,6 +168,10 @@ export class MemberMetrics implements NodeObserver {
         pending.dec();
       }
     };
+  }
+
+  measureRegistry(count: () => Promise<Counts>): void {
+    registerRegistryGauges(this.registry, count);
   }
 
   private counter(name: string, help: string, ...labelNames: string[]): Counter {
