@@ -5,9 +5,11 @@ import { askGateway, CALL, EmbeddedMembers } from '../../helpers/embedded-member
 import { ISSUER, tokenIssuer } from '../../helpers/token-issuer.ts';
 import { until } from '../../helpers/until.ts';
 
-const OPEN_ROUTES = ['/v1/status/leader', '/v1/status/peers', '/v1/raft/stats'];
-/** A body that every route accepts. */
-const BODY = { Name: 'web', Status: 'passing', ID: 'n2', Addr: '127.0.0.1:9' };
+const OPEN_ROUTES = ['/v1/status/leader', '/v1/status/peers', '/v1/raft/stats', '/v1/agent/self'];
+const BODIES: Readonly<Record<string, object>> = {
+  '/v1/agent/service/register': { Name: 'web' },
+  '/v1/raft/join': { ID: 'n2', Addr: '127.0.0.1:9' },
+};
 
 describe('library: mayCall at the HTTP gateway', () => {
   let members: EmbeddedMembers;
@@ -36,7 +38,8 @@ describe('library: mayCall at the HTTP gateway', () => {
       for (const [route, methods] of Object.entries(paths))
         for (const method of Object.keys(methods)) {
           const line = `${method.toUpperCase()} ${route.replace(/\{\w+\}/, 'a')}`;
-          const { status, text } = await guest(line, ['put', 'post'].includes(method) ? { body: BODY } : {});
+          const body = BODIES[route] ?? { Status: 'passing' };
+          const { status, text } = await guest(line, ['put', 'post'].includes(method) ? { body } : {});
           if (OPEN_ROUTES.includes(route)) assert.equal(status, 200, line);
           else assert.deepEqual([status, text], [403, 'guests may do nothing\n'], line);
         }

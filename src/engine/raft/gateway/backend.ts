@@ -2,13 +2,23 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { decodeAnswer, encodeJson, type JsonObject, RefusedCommandError } from '../client/json-client.ts';
 import { Deadline, mayRetry, withRetries, realTiming } from '../client/retry.ts';
 import type { RaftClient } from '../client/raft-client.ts';
-import type { Program, Table } from '../machines/table/program.ts';
+import type { Program, Table, TableReader } from '../machines/table/program.ts';
+import { SteppedReads, type Steps } from '../machines/table/stepped-reads.ts';
 import { decodeKvEvents, encodeKvWatch } from '../native/kv-messages.ts';
-import type { NodeApi } from '../ports/node-api.ts';
+import { StorageDamagedError } from '../ports/damage.ts';
+import { CallError, type NodeApi, type ReadAnswer } from '../ports/node-api.ts';
+import { HttpError } from './http-server.ts';
+import { LeaderWatch } from './leader-watch.ts';
+import { LongPolls } from './long-polls.ts';
+import { type Rendered, ReplyCache } from './reply-cache.ts';
 import type { Reading, Incoming, LeaderContact, Reply } from './route.ts';
 import { SchemaValidator } from './schema-validator.ts';
 
 export const TIMEOUT_MS = 10_000;
+/** A long poll outlasts an election that is shorter than this. */
+const LEADERLESS_MS = 3000;
+/** Fewer than the connections, so that polls leave room for other calls. */
+const MAX_POLLS = 20_000;
 const MAX_WAIT_MS = 600_000;
 const WAIT_MS = 300_000;
 const NO_ROWS: Table = { get: () => null, range: () => [], put: () => undefined, delete: () => undefined };
@@ -17,11 +27,20 @@ const NO_ROWS: Table = { get: () => null, range: () => [], put: () => undefined,
 export interface View {
   /** Distinguishes views of the same query. */
   readonly name: string;
-  /** A query whose answer has an `index`. */
+  /** The query by which the caller is authorized, and whose limits apply. */
   readonly question: JsonObject;
   /** The prefix of those rows' keys. Use `markOfRow` for a single row. */
   readonly mark: string;
-  readonly render: (answer: JsonObject) => Reply;
+  /** `startIndex` is the entry that was applied when the first step began. */
+  readonly render: (steps: Steps, startIndex: number) => Promise<Rendered>;
+}
+
+export interface ServedMachine {
+  readonly program: Program;
+  /** The prefix of every mark. */
+  readonly marks: string;
+  /** Marks for which this gives the same text count as one. */
+  readonly foldMark: (mark: string) => string;
 }
 
 /** The request that the backend is serving. Each call is authorized by the bytes that the state machine receives. */
@@ -36,18 +55,22 @@ export class Backend {
   readonly schemas = new SchemaValidator();
   private readonly polls = new LongPolls();
   private readonly cache = new ReplyCache();
-  private nextRead: Promise<unknown> | null = null;
+  private readonly reads: SteppedReads;
+  /** Resolves when this member has applied every write acknowledged so far. */
+  private readonly caughtUp = oncePerTurn(() => this.query({}, 'linearizable'));
+  private readonly stillCurrent = oncePerTurn(() => this.confirmLeader());
+  private readonly leaderWatch = new LeaderWatch(this.stillCurrent);
+  private openPolls = 0;
   private contact: Promise<LeaderContact> | null = null;
-  private lastTurn = Promise.resolve();
   private stopWatching: () => void = () => undefined;
 
   constructor(
     readonly node: NodeApi,
     readonly cluster: RaftClient,
-    private readonly program: Program,
-    /** The prefix of every mark. */
-    private readonly marks: string,
+    private readonly machine: ServedMachine,
+    table: TableReader,
   ) {
+    this.reads = new SteppedReads(table);
     this.watch();
   }
 
@@ -75,47 +98,36 @@ export class Backend {
 
   /** Queries on the gateway's own behalf. The answer must not reach a caller who has not been authorized. */
   async askUnjudged(question: JsonObject, { stale }: Pick<Reading, 'stale'>): Promise<JsonObject> {
-    return decodeAnswer(await this.query(question, stale ? 'stale' : 'linearizable'), 'question');
+    return decodeAnswer((await this.query(question, stale ? 'stale' : 'linearizable')).result, 'question');
   }
 
   /** Returns the view once its index is above that of `reading`, the wait has ended, or the caller has disconnected. */
-  async show(view: View, reading: Reading, { authorize, gone }: OnBehalf): Promise<Reply> {
-    const request = encodeJson(view.question);
-    authorize('query', request);
-    const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.wait ?? WAIT_MS);
+  async show(view: View, reading: Reading, request: OnBehalf): Promise<Reply> {
+    request.authorize('query', encodeJson(view.question));
     if (!reading.stale) await this.caughtUp();
-    if (reading.index === 0) return await this.rendered(view);
-    const signal = gone();
-    for (;;) {
-      // Subscribe before reading, so that a change in between is not missed.
-      const change = this.polls.expect(view.mark);
-      try {
-        const reply = await this.rendered(view);
-        const leftMs = endsAtMs - performance.now();
-        if (reply.index > reading.index || leftMs <= 0 || signal.aborted) return reply;
-        await change.within(leftMs, signal);
-        // The caller may have lost the right during the wait.
-        authorize('query', request);
-      } finally {
-        change.forget();
-      }
-    }
+    let reply: Rendered = { ...(await this.rendered(view)), isConfirmed: !reading.stale };
+    if (reply.index <= reading.index) reply = await this.poll(view, reading, request);
+    for (const question of reply.reveals ?? []) request.authorize('query', question);
+    return reply;
   }
 
-  /** Looked up once in a turn of the event loop. */
+  /** Looked up once in a turn of the event loop. It never fails: a member that cannot be asked knows no leader. */
   leaderContact(): Promise<LeaderContact> {
     if (this.contact !== null) return this.contact;
     void nextTurn().then(() => (this.contact = null));
     const asked = this.node.query(encodeJson({}), { level: { kind: 'stale' }, timeoutMs: TIMEOUT_MS });
-    return (this.contact = asked.then(({ leaderContactMs }) => ({
-      isKnown: this.node.status().leader !== null,
-      // A member that has never had a leader is at least as stale as its uptime.
-      agoMs: leaderContactMs ?? performance.now(),
-    })));
+    return (this.contact = asked
+      .then(({ leaderContactMs }) => ({
+        isKnown: this.node.status().leader !== null,
+        // A member that has never had a leader is at least as stale as its uptime.
+        agoMs: leaderContactMs ?? performance.now(),
+      }))
+      .catch(() => ({ isKnown: false, agoMs: performance.now() })));
   }
 
   async close(): Promise<void> {
     this.stopWatching();
+    this.reads.close();
     this.cluster.close();
     await this.schemas.close();
   }
@@ -123,57 +135,102 @@ export class Backend {
   /** Syntax and size do not depend on the state, so a trial on an empty table keeps invalid commands out of the log. */
   private checkLimits(payload: Uint8Array): void {
     try {
-      decodeAnswer(this.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS), 'question');
+      decodeAnswer(this.machine.program.apply({ index: 0, term: 0, wallClockMs: 0, payload }, NO_ROWS), 'question');
     } catch (error) {
       if (!(error instanceof RefusedCommandError) || ['bad-request', 'too-large'].includes(error.rule)) throw error;
     }
   }
 
-  /**
-   * Resolves when this member has applied every write acknowledged so far. Callers in the same turn of the event loop
-   * share one linearizable read, which starts after the last of them arrived.
-   */
-  private caughtUp(): Promise<unknown> {
-    return (this.nextRead ??= nextTurn().then(() => {
-      this.nextRead = null;
-      return this.query({}, 'linearizable');
-    }));
+  private async poll(view: View, reading: Reading, { authorize, gone }: OnBehalf): Promise<Rendered> {
+    if (this.openPolls >= MAX_POLLS)
+      throw new HttpError(429, `${MAX_POLLS} long polls are waiting at this member already: ask another member`);
+    const endsAtMs = performance.now() + Math.min(MAX_WAIT_MS, reading.wait ?? WAIT_MS);
+    const signal = gone();
+    for (;;) {
+      // Subscribe before reading, so that a change in between is not missed.
+      const change = this.polls.expect(this.machine.foldMark(view.mark));
+      let lost: Error | undefined;
+      const interrupt = (error: Error): void => {
+        lost = error;
+        change.interrupt();
+      };
+      const stopListening = reading.stale ? null : this.leaderWatch.onLost(interrupt);
+      this.openPolls += 1;
+      try {
+        const isOver = performance.now() >= endsAtMs;
+        // Only the leader can confirm that nothing has changed.
+        const isConfirmed = isOver && !reading.stale;
+        if (isConfirmed) await this.stillCurrent();
+        const reply = await this.rendered(view);
+        if (reply.index > reading.index || isOver || signal.aborted) return { ...reply, isConfirmed };
+        await change.within(Math.max(1, endsAtMs - performance.now()), signal);
+        if (lost !== undefined) throw lost;
+        // The caller may have lost the right during the wait.
+        authorize('query', encodeJson(view.question));
+      } finally {
+        this.openPolls -= 1;
+        stopListening?.();
+        change.forget();
+      }
+    }
   }
 
-  private async query(question: JsonObject, kind: 'stale' | 'linearizable'): Promise<Uint8Array> {
+  private async confirmLeader(): Promise<void> {
+    try {
+      await this.query({}, 'linearizable', LEADERLESS_MS);
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+      throw new HttpError(503, `no leader confirms that this member is current (${error.message}): ask another member`);
+    }
+  }
+
+  private async query(
+    question: JsonObject,
+    kind: 'stale' | 'linearizable',
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<ReadAnswer> {
     const request = encodeJson(question);
-    const deadline = new Deadline(realTiming, TIMEOUT_MS);
+    const deadline = new Deadline(realTiming, timeoutMs);
     // While a leader is elected, the answer only takes longer.
     const attempt = () => this.node.query(request, { level: { kind }, timeoutMs: Math.max(1, deadline.remainingMs) });
-    const { result } = await withRetries(deadline, realTiming, attempt, (error) =>
-      mayRetry(error, 'read') ? 'again' : 'give-up',
-    );
-    return result;
+    return await withRetries(deadline, realTiming, attempt, (error) => (mayRetry(error, 'read') ? 'again' : 'give-up'));
   }
 
-  private rendered({ name, question, mark, render }: View): Promise<Rendered> {
-    return this.cache.get(mark, name + JSON.stringify(question), async () => {
-      // One in each turn of the event loop: a burst of them must not hold up heartbeats.
-      await (this.lastTurn = this.lastTurn.then(() => nextTurn()));
-      const answer = await this.askUnjudged(question, { stale: true });
-      const reply = render(answer);
-      return { ...reply, index: Math.max(1, Number(answer['index'])), body: Buffer.from(JSON.stringify(reply.body)) };
-    });
+  private rendered(view: View): Promise<Rendered> {
+    const key = view.name + JSON.stringify(view.question);
+    return this.cache.get(this.machine.foldMark(view.mark), key, () => this.render(view));
+  }
+
+  private async render({ question, render }: View): Promise<Rendered> {
+    // A trial on an empty table checks the limits of the query.
+    decodeAnswer(this.machine.program.query(encodeJson(question), NO_ROWS), 'question');
+    try {
+      return await this.reads.run(async (steps) => {
+        const start = await this.query({}, 'stale');
+        const reply = await render(steps, start.index);
+        // A change between two steps may be missing from the reply, so the index must not cover it.
+        return { ...reply, index: Math.max(1, Math.min(start.index, reply.index)) };
+      });
+    } catch (error) {
+      // The member ends when it meets the damage itself.
+      if (error instanceof StorageDamagedError) await this.query(question, 'stale');
+      throw error;
+    }
   }
 
   /** One watch serves all callers. It is notified while a change is applied, so the cache is never behind the state. */
   private watch(): void {
-    const request = encodeKvWatch({ prefix: Buffer.from(this.marks), fromRevision: null });
+    const request = encodeKvWatch({ prefix: Buffer.from(this.machine.marks), fromRevision: null });
     this.stopWatching = this.node.watch(request, (bytes) => {
       for (const event of decodeKvEvents(bytes)) {
         if (event.kind === 'lost') this.replaced();
-        else this.changed(markOfRow(Buffer.from(event.key).toString()));
+        else this.changed(this.machine.foldMark(markOfRow(Buffer.from(event.key).toString())));
       }
     });
   }
 
   private changed(row: string): void {
-    for (let length = this.marks.length; length <= row.length; length++) {
+    for (let length = this.machine.marks.length; length <= row.length; length++) {
       const mark = row.slice(0, length);
       this.cache.drop(mark);
       this.polls.wake(mark);
@@ -188,101 +245,12 @@ export class Backend {
   }
 }
 
-/** The number of callers answered per turn of the event loop, so that heartbeats get through in between. */
-const WAKES_A_TURN = 64;
-
-/** The callers that wait for a change, by the mark of the rows that they watch. */
-class LongPolls {
-  private readonly waiting = new Map<string, Set<() => void>>();
-  private readonly due: (() => void)[] = [];
-
-  /** Notices changes from now on; `within` waits for one. */
-  expect(mark: string): { within(ms: number, signal: AbortSignal): Promise<void>; forget(): void } {
-    let wake = (): void => undefined;
-    const changed = new Promise<void>((resolve) => (wake = resolve));
-    const waiting = this.waiting.get(mark) ?? new Set();
-    this.waiting.set(mark, waiting.add(wake));
-    return {
-      within: async (ms, signal) => {
-        const timer = setTimeout(() => this.queue(wake), ms);
-        signal.addEventListener('abort', wake, { once: true });
-        await changed;
-        clearTimeout(timer);
-        signal.removeEventListener('abort', wake);
-      },
-      forget: () => {
-        waiting.delete(wake);
-        if (waiting.size === 0 && this.waiting.get(mark) === waiting) this.waiting.delete(mark);
-      },
-    };
-  }
-
-  wake(mark: string): void {
-    for (const wake of this.waiting.get(mark) ?? []) this.queue(wake);
-    this.waiting.delete(mark);
-  }
-
-  wakeAll(): void {
-    for (const mark of this.waiting.keys()) this.wake(mark);
-  }
-
-  private queue(wake: () => void): void {
-    if (this.due.push(wake) === 1) setImmediate(() => this.turn());
-  }
-
-  private turn(): void {
-    for (const wake of this.due.splice(0, WAKES_A_TURN)) wake();
-    if (this.due.length > 0) setImmediate(() => this.turn());
-  }
-}
-
-const MAX_BYTES = 32 * 1024 * 1024;
-/** What a reply costs beside its text, so that many empty ones count too. */
-const OVERHEAD_BYTES = 512;
-
-/** A reply whose body is JSON text already. */
-export type Rendered = Reply & { readonly index: number; readonly body: Buffer };
-
-/** Cached replies, by the mark that invalidates them. Each is rendered once for all callers. */
-class ReplyCache {
-  /** The oldest first. */
-  private readonly byMark = new Map<string, { readonly replies: Map<string, Promise<Rendered>>; bytes: number }>();
-  private bytes = 0;
-
-  get(mark: string, key: string, render: () => Promise<Rendered>): Promise<Rendered> {
-    const group = this.byMark.get(mark) ?? { replies: new Map<string, Promise<Rendered>>(), bytes: 0 };
-    const known = group.replies.get(key);
-    if (known !== undefined) return known;
-    const reply = render();
-    group.replies.set(key, reply);
-    this.byMark.set(mark, group);
-    reply.then(
-      ({ body }) => {
-        if (this.byMark.get(mark) !== group) return;
-        const bytes = body.length + key.length + OVERHEAD_BYTES;
-        group.bytes += bytes;
-        this.bytes += bytes;
-        this.shrink();
-      },
-      () => this.drop(mark),
-    );
-    return reply;
-  }
-
-  drop(mark: string): void {
-    this.bytes -= this.byMark.get(mark)?.bytes ?? 0;
-    this.byMark.delete(mark);
-  }
-
-  clear(): void {
-    this.byMark.clear();
-    this.bytes = 0;
-  }
-
-  private shrink(): void {
-    for (const mark of this.byMark.keys()) {
-      if (this.bytes <= MAX_BYTES) return;
-      this.drop(mark);
-    }
-  }
+/** Callers in the same turn of the event loop share one call, which starts after the last of them arrived. */
+function oncePerTurn(call: () => Promise<unknown>): () => Promise<unknown> {
+  let next: Promise<unknown> | null = null;
+  return () =>
+    (next ??= nextTurn().then(() => {
+      next = null;
+      return call();
+    }));
 }

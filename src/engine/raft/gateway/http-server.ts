@@ -1,5 +1,6 @@
 import http from 'node:http';
 import https from 'node:https';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { z } from 'zod';
 import { type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
@@ -9,9 +10,11 @@ import { CallError } from '../ports/node-api.ts';
 import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
-/** Also the number of long polls. */
-const MAX_CONNECTIONS = 20_000;
-/** The leader contact of every answer that is not stale. */
+/** A body up to this size is never refused or delayed because of others. */
+const SMALL_BODY_BYTES = 16 * 1024;
+const MAX_LARGE_BODIES_BYTES = 64 * 1024 * 1024;
+const MAX_PRETTY_BYTES = 1024 * 1024;
+const MAX_CONNECTIONS = 24_000;
 const CONFIRMED: LeaderContact = { isKnown: true, agoMs: 0 };
 const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
 /** Refusals of the cluster that a retry does not change; all others are 503. */
@@ -35,6 +38,12 @@ export interface HttpOptions {
   readonly onBug: (error: unknown) => void;
   readonly refused: (rule: string, from: string) => void;
   readonly leaderContact: () => Promise<LeaderContact>;
+  /** The headers that stand for query parameters, by parameter. */
+  readonly queryHeaders: Readonly<Record<string, string>>;
+  /** Paths that get 501, because their clients would take 404 for an answer. */
+  readonly unserved: readonly string[];
+  /** Whether `?pretty` is followed. Indenting deeply nested values would multiply their size. */
+  readonly mayIndent: boolean;
 }
 
 /** A request that cannot be served. The message is sent to the caller. */
@@ -53,8 +62,9 @@ export class HttpServer {
 
   static async start(routes: readonly Route[], options: HttpOptions): Promise<HttpServer> {
     const all = [...routes, describing(routes)];
+    const bodies = new Bodies();
     const listener = (request: http.IncomingMessage, response: http.ServerResponse): void =>
-      void answer(all, options, request, response);
+      void answer(all, options, bodies, request, response);
     const { tls } = options;
     const server = tls === null ? http.createServer(listener) : https.createServer(serverOptions(tls), listener);
     server.on('tlsClientError', (_error, socket: TLSSocket) =>
@@ -90,6 +100,7 @@ function serverOptions({ ca, certificate, key }: TlsMaterial): https.ServerOptio
 async function answer(
   routes: readonly Route[],
   options: HttpOptions,
+  bodies: Bodies,
   request: http.IncomingMessage,
   response: http.ServerResponse,
 ): Promise<void> {
@@ -100,14 +111,17 @@ async function answer(
     return caller.signal;
   };
   try {
-    const reply = await serve(routes, request, identifyCaller(options, request), gone);
-    send(response, reply, /[?&]stale\b/.test(request.url ?? '') ? await options.leaderContact() : CONFIRMED);
+    const reply = await serve(routes, options, bodies, request, gone);
+    send(response, reply, reply.isConfirmed === true ? CONFIRMED : await options.leaderContact());
   } catch (error) {
     if (response.destroyed) return;
     const { status, message } = toHttp(error, options.onBug);
     if (status === 401) response.setHeader('www-authenticate', 'Bearer');
     if (status === 413) options.refused('http:too-large', (admitted.get(response.socket ?? request) ?? LOOPBACK).name);
-    response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
+    const headers = leaderHeaders(await options.leaderContact());
+    response.writeHead(status, { ...headers, 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
+  } finally {
+    bodies.release(request);
   }
 }
 
@@ -129,10 +143,13 @@ function identifyCaller({ tls, clusterId, refused }: HttpOptions, { socket }: ht
 
 async function serve(
   routes: readonly Route[],
+  options: HttpOptions,
+  bodies: Bodies,
   request: http.IncomingMessage,
-  caller: Caller,
   gone: () => AbortSignal,
 ): Promise<Reply> {
+  const caller = identifyCaller(options, request);
+  const from = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
   const url = URL.parse(request.url ?? '/', 'http://gateway');
   if (url === null) throw new HttpError(400, 'the path is not well formed');
   const parts = url.pathname.split('/');
@@ -140,17 +157,28 @@ async function serve(
     const params = matchPath(route, parts);
     return params === null ? [] : [{ route, params }];
   });
-  if (there.length === 0) throw new HttpError(404, `there is no ${url.pathname}: see /v1/openapi.json`);
+  if (there.length === 0) {
+    const status = options.unserved.some((path) => url.pathname.startsWith(path)) ? 501 : 404;
+    throw new HttpError(status, `there is no ${url.pathname}: see /v1/openapi.json`);
+  }
   const found = there.find(({ route }) => route.method === request.method);
   if (found === undefined)
     throw new HttpError(405, `${url.pathname} takes ${there.map(({ route }) => route.method).join(', ')}`);
   const { route, params } = found;
-  const query = parsed(route.query, parseQuery(url), 'query');
-  const body = route.body === null ? null : parsed(route.body, await readBody(request), 'body');
+  const query = parsed(route.query, parseQuery(url, request, options), 'query');
+  const body = route.body === null ? null : parsed(route.body, await bodies.read(request), 'body');
   const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
   const token = parseBearerToken(authorization) ?? consulToken?.toString();
-  const incoming = { params, query, body, gone, caller, token, traceparent: traceparent?.toString() };
-  return await route.handle({ ...incoming, authorize: refuseUnguarded });
+  const incoming = { params, query, body, gone, caller, from, token, traceparent: traceparent?.toString() };
+  const reply = await route.handle({ ...incoming, authorize: refuseUnguarded });
+  return url.searchParams.has('pretty') && options.mayIndent ? indented(reply) : reply;
+}
+
+function indented(reply: Reply): Reply {
+  const { body } = reply;
+  if (body === undefined || (Buffer.isBuffer(body) && body.length > MAX_PRETTY_BYTES)) return reply;
+  const value: unknown = Buffer.isBuffer(body) ? JSON.parse(body.toString()) : body;
+  return { ...reply, body: Buffer.from(`${JSON.stringify(value, null, 4)}\n`) };
 }
 
 /** `guarded` replaces it. A route that was served without a guard cannot reach the state. */
@@ -158,9 +186,16 @@ function refuseUnguarded(): never {
   throw new Error('a route without a guard tried to use the state');
 }
 
-/** `tag` may be repeated; of any other name the last value counts. */
-function parseQuery({ searchParams }: URL): Record<string, unknown> {
+/** Only `tag` may have several values. */
+function parseQuery(
+  { searchParams }: URL,
+  { headers }: http.IncomingMessage,
+  { queryHeaders }: HttpOptions,
+): Record<string, unknown> {
   const query: Record<string, unknown> = Object.fromEntries(searchParams);
+  for (const [name, value] of searchParams)
+    if (name !== 'tag' && query[name] !== value) throw new HttpError(400, `query: ${name}: has two different values`);
+  for (const [name, header] of Object.entries(queryHeaders)) query[name] ||= headers[header];
   if (searchParams.has('tag')) query['tag'] = searchParams.getAll('tag');
   return query;
 }
@@ -180,15 +215,41 @@ function parsed(schema: Route['query'], value: unknown, what: string): unknown {
   throw new HttpError(400, `${what}: ${[...(issue?.path ?? []).map(String), issue?.message].join(': ')}`);
 }
 
-async function readBody(request: http.IncomingMessage): Promise<unknown> {
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  for await (const piece of request as AsyncIterable<Buffer>) {
-    bytes += piece.length;
-    if (bytes > MAX_BODY_BYTES) throw new HttpError(413, `a body has at most ${MAX_BODY_BYTES} bytes`);
-    pieces.push(piece);
+/** Reads the bodies of one server. The large ones share a budget of memory, and are parsed one in each turn. */
+class Bodies {
+  private readonly held = new Map<http.IncomingMessage, number>();
+  private heldBytes = 0;
+  private lastTurn = Promise.resolve();
+
+  async read(request: http.IncomingMessage): Promise<unknown> {
+    const pieces: Buffer[] = [];
+    let bytes = 0;
+    for await (const piece of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      bytes += piece.length;
+      if (bytes > MAX_BODY_BYTES) throw new HttpError(413, `a body has at most ${MAX_BODY_BYTES} bytes`);
+      if (bytes > SMALL_BODY_BYTES) this.hold(request, bytes);
+      pieces.push(piece);
+    }
+    if (bytes > SMALL_BODY_BYTES) await (this.lastTurn = this.lastTurn.then(() => nextTurn()));
+    return bytes === 0 ? undefined : parseBody(pieces);
   }
-  if (bytes === 0) return undefined;
+
+  /** Also discards the rest of a refused body, so that the connection can carry the next request. */
+  release(request: http.IncomingMessage): void {
+    this.heldBytes -= this.held.get(request) ?? 0;
+    this.held.delete(request);
+    request.resume();
+  }
+
+  private hold(request: http.IncomingMessage, bytes: number): void {
+    const total = this.heldBytes - (this.held.get(request) ?? 0) + bytes;
+    if (total > MAX_LARGE_BODIES_BYTES) throw new HttpError(503, 'too many large requests are open: try again later');
+    this.heldBytes = total;
+    this.held.set(request, bytes);
+  }
+}
+
+function parseBody(pieces: readonly Buffer[]): unknown {
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces)));
   } catch {
@@ -196,11 +257,14 @@ async function readBody(request: http.IncomingMessage): Promise<unknown> {
   }
 }
 
-function send(response: http.ServerResponse, { status = 200, index, body }: Reply, contact: LeaderContact): void {
-  const headers: http.OutgoingHttpHeaders = {
-    'x-consul-knownleader': String(contact.isKnown),
-    'x-consul-lastcontact': String(Math.round(contact.agoMs)),
-  };
+function leaderHeaders({ isKnown, agoMs }: LeaderContact): http.OutgoingHttpHeaders {
+  return { 'x-consul-knownleader': String(isKnown), 'x-consul-lastcontact': String(Math.max(0, Math.round(agoMs))) };
+}
+
+function send(response: http.ServerResponse, reply: Reply, contact: LeaderContact): void {
+  const { status = 200, index, body, isTruncated = false } = reply;
+  const headers = leaderHeaders(contact);
+  if (isTruncated) headers['x-truncated'] = 'true';
   if (index !== undefined) headers['x-index'] = headers['x-consul-index'] = String(Math.max(1, index));
   if (body === undefined) return void response.writeHead(status, { ...headers, 'content-length': 0 }).end();
   const json = Buffer.isBuffer(body) ? body : JSON.stringify(body);

@@ -1,14 +1,22 @@
 import { z } from 'zod';
 import type { Caller, CallMethod } from '../ports/caller.ts';
 
-/** `?stale` and `?stale=1` are true, `?stale=false` is not. */
-export const queryFlag = z.string().transform((text) => !['false', '0'].includes(text));
+/** `?passing` and `?passing=1` are true, `?passing=false` is not. */
+export const queryFlag = z
+  .string()
+  .toLowerCase()
+  .regex(/^(|1|t|true|0|f|false)$/, 'is true or false')
+  .transform((text) => !['0', 'f', 'false'].includes(text));
+
+/** A parameter that would change the answer, and so must not be ignored. */
+export const unsupported = z.literal('', 'is not supported here').optional();
 
 const UNIT_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 } as const;
 
 /** `15s`, `1m30s`; a number alone means seconds. */
 export const duration = z
   .string()
+  .max(64, { abort: true })
   .regex(/^(\d+|(\d+(\.\d+)?(ms|s|m|h))+)$/, 'is a duration such as 15s or 1m30s')
   .transform((text) => {
     if (/^\d+$/.test(text)) return 1000 * Number(text);
@@ -20,7 +28,10 @@ export const duration = z
 
 /** Read options. If `index` is the index of the previous response, the call waits up to `wait` for a change. */
 export const reading = z.object({
-  stale: queryFlag.default(false),
+  stale: z
+    .string()
+    .transform((text) => queryFlag.safeParse(text).data ?? true)
+    .default(false),
   index: z.coerce.number().int().min(0).default(0),
   wait: duration.optional(),
 });
@@ -34,6 +45,8 @@ export interface Incoming<Query, Body> {
   readonly query: Query;
   readonly body: Body;
   readonly caller: Caller;
+  /** The IP address of the caller. */
+  readonly from: string;
   /** Checks with the service's `mayCall` that this caller is authorized. @throws {HttpError} 403 if it is not. */
   readonly authorize: (method: CallMethod, request: Uint8Array) => void;
   readonly token: string | undefined;
@@ -49,9 +62,13 @@ export interface Reply {
   readonly index?: number;
   /** Sent as JSON. A Buffer is taken to be JSON already. */
   readonly body?: unknown;
+  /** The leader has confirmed this reply. Any other one is sent with the member's own contact to the leader. */
+  readonly isConfirmed?: boolean;
+  /** A limit cut the list short. It is sent as `X-Truncated`. */
+  readonly isTruncated?: boolean;
 }
 
-/** The age of a stale answer. */
+/** The age of an answer. */
 export interface LeaderContact {
   readonly isKnown: boolean;
   readonly agoMs: number;

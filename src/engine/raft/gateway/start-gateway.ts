@@ -2,12 +2,15 @@ import { z } from 'zod';
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
 import { RaftClient } from '../client/raft-client.ts';
 import { CONFIG } from '../machines/config/config-program.ts';
-import { REGISTRY } from '../machines/registry/registry-program.ts';
+import { REGISTRY, SERVICES } from '../machines/registry/registry-program.ts';
+import { foldCase } from '../machines/registry/registry-reads.ts';
+import type { TableReader } from '../machines/table/program.ts';
 import { type NodeApi, CallError, type NodeStatus } from '../ports/node-api.ts';
 import { Backend, TIMEOUT_MS } from './backend.ts';
 import { requestedConfigKey, configMarks, configRoutes } from './config-routes.ts';
 import { HttpServer, HttpError, type HttpOptions } from './http-server.ts';
-import { requestedRegistryKey, registryMarks, registryRoutes } from './registry-routes.ts';
+import { DATACENTER } from './registry-entries.ts';
+import { inDatacenter, requestedRegistryKey, registryRoutes } from './registry-routes.ts';
 import { memberFieldsProblem } from '../core/member-fields.ts';
 import { route, type Route, type Incoming, type Reply } from './route.ts';
 import { wallClockAlarm } from '../adapters/wall-clock-alarm.ts';
@@ -32,11 +35,19 @@ function clusterRoutes(backend: Backend): Route[] {
   const status = (): NodeStatus => backend.node.status();
   const addressOf = (id: string | null): string => status().members.find((member) => member.id === id)?.address ?? '';
   return [
-    route('GET', '/v1/status/leader', 'Address of the leader', {}, () =>
+    route('GET', '/v1/status/leader', 'Address of the leader', { query: inDatacenter }, () =>
       Promise.resolve({ body: addressOf(status().leader) }),
     ),
-    route('GET', '/v1/status/peers', 'Addresses of the voters', {}, () =>
+    route('GET', '/v1/status/peers', 'Addresses of the voters', { query: inDatacenter }, () =>
       Promise.resolve({ body: status().members.flatMap(({ role, address }) => (role === 'voter' ? [address] : [])) }),
+    ),
+    route('GET', '/v1/agent/self', 'The name and datacenter of this member', {}, () =>
+      Promise.resolve({
+        body: {
+          Config: { Datacenter: DATACENTER, NodeName: status().memberId, Server: true },
+          Stats: { raft: toRaftStats(status()) },
+        },
+      }),
     ),
     route('GET', '/v1/raft/stats', 'How far this member is', {}, () =>
       Promise.resolve({ body: toRaftStats(status()) }),
@@ -105,7 +116,10 @@ function toRaftStats(status: NodeStatus): Record<string, string> {
   );
 }
 
-export interface GatewayOptions extends RouteGuard, Omit<HttpOptions, 'leaderContact'> {
+export interface GatewayOptions
+  extends RouteGuard, Omit<HttpOptions, 'leaderContact' | 'queryHeaders' | 'unserved' | 'mayIndent'> {
+  /** The rows of this member's state machine. */
+  readonly table: TableReader;
   /** This member's own gRPC port, from which the others are learned. */
   readonly member: string;
   /** HTTP is plain text even where the member has certificates. */
@@ -114,8 +128,26 @@ export interface GatewayOptions extends RouteGuard, Omit<HttpOptions, 'leaderCon
 
 /** The machines that speak HTTP, and the rows whose changes wake long polls. */
 const MACHINES = {
-  registry: { program: REGISTRY, marks: registryMarks, routes: registryRoutes, keyOf: requestedRegistryKey },
-  config: { program: CONFIG, marks: configMarks, routes: configRoutes, keyOf: requestedConfigKey },
+  registry: {
+    program: REGISTRY,
+    marks: SERVICES,
+    foldMark: foldCase,
+    routes: registryRoutes,
+    keyOf: requestedRegistryKey,
+    http: {
+      queryHeaders: { ns: 'x-consul-namespace', partition: 'x-consul-partition' },
+      unserved: ['/v1/kv/'],
+      mayIndent: true,
+    },
+  },
+  config: {
+    program: CONFIG,
+    marks: configMarks,
+    foldMark: (mark: string) => mark,
+    routes: configRoutes,
+    keyOf: requestedConfigKey,
+    http: { queryHeaders: {}, unserved: [], mayIndent: false },
+  },
 } as const;
 
 export type GatewayMachine = keyof typeof MACHINES;
@@ -129,13 +161,13 @@ export interface Gateway {
 export async function startGateway(
   machine: GatewayMachine,
   node: NodeApi,
-  { member, tls, insecureLoopback, ...options }: GatewayOptions,
+  { member, table, tls, insecureLoopback, ...options }: GatewayOptions,
 ): Promise<Gateway> {
   const security = tls === null ? { insecureLoopback: true } : { tls };
   const isJudged = options.mayCall !== undefined;
   const client = new RaftClient({ endpoints: [member], ...security, exactlyOnce: true, name: 'gateway', isJudged });
-  const { program, marks, routes, keyOf } = MACHINES[machine];
-  const backend = new Backend(node, client, program, marks);
+  const { routes, keyOf, http } = MACHINES[machine];
+  const backend = new Backend(node, client, MACHINES[machine], table);
   try {
     const served = [
       ...routes(backend).map((route) => guarded(route, route.method === 'GET' ? 'query' : 'propose', keyOf, options)),
@@ -146,6 +178,7 @@ export async function startGateway(
     ];
     const server = await HttpServer.start(served, {
       ...options,
+      ...http,
       tls: insecureLoopback ? null : tls,
       leaderContact: () => backend.leaderContact(),
     });

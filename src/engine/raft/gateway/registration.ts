@@ -1,0 +1,132 @@
+import { z } from 'zod';
+import type { JsonObject } from '../client/json-client.ts';
+import { NAME } from '../machines/json/json-program.ts';
+import { type Instance, MAX_CHECKS, MAX_ITEMS, MIN_TTL_MS } from '../machines/registry/registry-program.ts';
+import { splitDetails, withDetails } from './instance-details.ts';
+import { duration } from './route.ts';
+
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
+const isZero = (value: unknown): boolean => !value || value === '0s';
+
+/** Counts the items first, because checking a megabyte of them would hold up the member. */
+function atMost<Schema extends z.ZodType>(limit: number, schema: Schema) {
+  return z.preprocess((given, context) => {
+    if (isObject(given) && (Array.isArray(given) ? given : Object.keys(given)).length > limit)
+      context.addIssue({ code: 'custom', message: `has at most ${limit} items`, continue: false });
+    return given;
+  }, schema);
+}
+
+/**
+ * An object as Consul reads it: names match in any case and with underscores, and null or empty text is the same as no
+ * field. Any other field is refused, unless it has the empty value that clients send for what they do not use.
+ */
+function fields<Shape extends z.ZodRawShape>(shape: Shape, advice = '') {
+  const names = new Map(Object.keys(shape).map((name) => [name.toLowerCase(), name]));
+  const named = z.preprocess((given, context) => {
+    if (!isObject(given) || Array.isArray(given)) return given;
+    const known: Record<string, unknown> = {};
+    for (const [written, value] of Object.entries(given) as [string, unknown][]) {
+      const name = names.get(written.toLowerCase().replaceAll('_', ''));
+      if (name !== undefined && value !== null && value !== '') known[name] = value;
+      else if (!(isObject(value) ? Object.values(value).every(isZero) : isZero(value)))
+        context.addIssue({ code: 'custom', path: [written], message: `is not supported by this registry${advice}` });
+    }
+    return known;
+  }, z.object(shape));
+  return atMost(MAX_ITEMS, named);
+}
+
+const status = z.enum(['passing', 'warning', 'critical']);
+const uint16 = z.number().int().min(0).max(65_535);
+/** Go writes a duration as a number of nanoseconds. */
+const time = z.union([duration, z.number().transform((ns) => Math.round(ns / 1e6))], 'is a duration such as 15s');
+
+const check = fields(
+  {
+    CheckID: z.string().optional(),
+    Name: z.string().optional(),
+    Status: status.optional(),
+    Notes: z.string().optional(),
+    TTL: time.refine((ms) => ms >= MIN_TTL_MS, `is at least ${MIN_TTL_MS / 1000}s`).optional(),
+    // In Consul too, these have no effect on a check with a TTL.
+    Timeout: time.optional(),
+    SuccessBeforePassing: z.number().optional(),
+    FailuresBeforeCritical: z.number().optional(),
+  },
+  ', which runs no checks and removes no instances: give a TTL, and report from the service or its agent',
+).refine((given) => given.TTL !== undefined || Object.values(given).every(isZero), {
+  message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
+});
+
+const taggedAddress = fields({ Address: z.string().default(''), Port: uint16.default(0) });
+
+export const registration = fields({
+  Name: z.string(),
+  ID: z.string().optional(),
+  Address: z
+    .string()
+    .refine((address) => !['0.0.0.0', '::', '[::]'].includes(address), 'must be an address that others can reach')
+    .default(''),
+  Port: uint16.default(0),
+  Tags: atMost(MAX_ITEMS, z.array(z.string())).optional(),
+  Meta: atMost(MAX_ITEMS, z.record(z.string(), z.string())).optional(),
+  TaggedAddresses: atMost(MAX_ITEMS, z.record(z.string(), taggedAddress)).optional(),
+  Weights: fields({ Passing: uint16.min(1), Warning: uint16.default(0) }).optional(),
+  EnableTagOverride: z.boolean().optional(),
+  Namespace: z.string().optional(),
+  Partition: z.literal('default').optional(),
+  Check: check.optional(),
+  Checks: atMost(MAX_CHECKS, z.array(check)).optional(),
+});
+
+export const checkUpdate = fields({ Status: status, Output: z.string().default('') });
+
+interface Circumstances {
+  readonly ns: string;
+  /** The caller's address. It stands for that of Consul's agent, which runs on the host of the service. */
+  readonly from: string;
+  /** The instance as it is registered now. */
+  readonly old: Instance | null;
+  readonly replacesChecks: boolean;
+}
+
+/** As in Consul, a check keeps its status, and one that is not named again stays unless the caller says otherwise. */
+export function toRegisterCommand(
+  body: z.output<typeof registration>,
+  { ns, from, old, replacesChecks }: Circumstances,
+): JsonObject {
+  const { Name: service, ID: id = service, Address: address, Port: port, Tags: tags = [] } = body;
+  const oldChecks = old?.checks ?? [];
+  const oldNotes = new Map(splitDetails(old?.meta ?? {}).details.notes);
+  const defaultName = `Service '${service}' check`;
+  const named = [body.Check ?? {}, ...(body.Checks ?? [])]
+    .filter(({ TTL }) => TTL !== undefined)
+    .map(({ CheckID, Name, Status, TTL, Notes }, at, all) => {
+      const checkId = CheckID ?? `service:${id}${all.length === 1 ? '' : `:${at + 1}`}`;
+      const name = Name ?? storableName(defaultName);
+      const isKnown = oldChecks.some((known) => known.id === checkId);
+      return { check: { id: checkId, name, status: isKnown ? undefined : Status, ttlMs: TTL }, note: Notes };
+    });
+  const kept = oldChecks
+    .filter((known) => !replacesChecks && !named.some(({ check }) => check.id === known.id))
+    .map(({ id, name, ttlMs }) => ({
+      check: { id, name: storableName(name), ttlMs: ttlMs ?? undefined },
+      note: oldNotes.get(id),
+    }));
+  const checks = [...named, ...kept];
+  const notes = checks.flatMap(({ check, note }): [string, string][] => (note === undefined ? [] : [[check.id, note]]));
+  const meta = withDetails(body.Meta ?? {}, {
+    nodeAddress: address === '' ? from : undefined,
+    weights: body.Weights,
+    enableTagOverride: body.EnableTagOverride || undefined,
+    taggedAddresses: body.TaggedAddresses,
+    notes: notes.length > 0 ? notes : undefined,
+  });
+  return { op: 'register', ns, service, id, address, port, tags, meta, checks: checks.map(({ check }) => check) };
+}
+
+/** A default name can exceed the limit. The state machine then chooses its own. */
+function storableName(name: string): string | undefined {
+  return Buffer.byteLength(name) <= NAME.maxBytes ? name : undefined;
+}

@@ -1,0 +1,88 @@
+// An instance in the shapes of Consul's answers.
+import { isIP } from 'node:net';
+import type { Instance } from '../machines/registry/registry-program.ts';
+import { type Details, splitDetails } from './instance-details.ts';
+
+export const DATACENTER = 'dc1';
+
+export interface Entry extends Instance {
+  readonly service: string;
+  readonly details: Details;
+  /** The index at which the instance or one of its checks changed last. */
+  readonly modified: number;
+}
+
+export function toEntry(service: string, instance: Instance, modified = instance.created): Entry {
+  return { ...instance, ...splitDetails(instance.meta), service, modified };
+}
+
+/** The registry has no nodes of its own. Every address counts as one. */
+export function toNode({ id, address, details }: Entry) {
+  const Address = address || (details.nodeAddress ?? '');
+  return { ID: '', Node: Address || id, Address, Datacenter: DATACENTER, TaggedAddresses: null, Meta: {} };
+}
+
+export function toService({ id, service, tags, address, port, meta, details, created }: Entry) {
+  const [family, own] = [isIP(address), { Address: address, Port: port }];
+  return {
+    ID: id,
+    Service: service,
+    Tags: tags,
+    Address: address,
+    TaggedAddresses:
+      family === 0
+        ? details.taggedAddresses
+        : { [`lan_ipv${family}`]: own, [`wan_ipv${family}`]: own, ...details.taggedAddresses },
+    Port: port,
+    Meta: meta,
+    Weights: details.weights ?? { Passing: 1, Warning: 1 },
+    EnableTagOverride: details.enableTagOverride ?? false,
+    CreateIndex: created,
+  };
+}
+
+export function toChecks(entry: Entry) {
+  const [{ Node }, notes] = [toNode(entry), new Map(entry.details.notes)];
+  return entry.checks.map((check) => ({
+    Node,
+    CheckID: check.id,
+    Name: check.name,
+    Status: check.status,
+    Notes: notes.get(check.id) ?? '',
+    Output: check.output,
+    ServiceID: entry.id,
+    ServiceName: entry.service,
+    ServiceTags: entry.tags,
+    Type: check.ttlMs === null ? '' : 'ttl',
+    CreateIndex: entry.created,
+    ModifyIndex: entry.modified,
+  }));
+}
+
+export function toHealthEntry(entry: Entry): object {
+  return {
+    Node: toNode(entry),
+    Service: { ...toService(entry), ModifyIndex: entry.modified },
+    Checks: toChecks(entry),
+  };
+}
+
+export function toCatalogEntry(entry: Entry): object {
+  const { TaggedAddresses, Weights, EnableTagOverride } = toService(entry);
+  return {
+    ...toNode(entry),
+    NodeMeta: {},
+    ServiceKind: '',
+    ServiceID: entry.id,
+    ServiceName: entry.service,
+    ServiceAddress: entry.address,
+    ServiceTaggedAddresses: TaggedAddresses,
+    ServicePort: entry.port,
+    ServiceTags: entry.tags,
+    ServiceMeta: entry.meta,
+    ServiceWeights: Weights,
+    ServiceEnableTagOverride: EnableTagOverride,
+    CreateIndex: entry.created,
+    ModifyIndex: entry.modified,
+  };
+}

@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict';
+import http from 'node:http';
+import { JsonClient } from '../../../../src/engine/raft/client/json-client.ts';
+import { addLearner, CALL, EmbeddedMembers, promote } from '../../../helpers/embedded-members.ts';
+import { until } from '../../../helpers/lab.ts';
+import { httpAt, startPlainGateway } from '../../../helpers/plain-gateway.ts';
+
+const REGISTER = 'PUT agent/service/register';
+
+describe('gateway', () => {
+  let members: EmbeddedMembers;
+  beforeEach(async () => (members = await EmbeddedMembers.create()));
+  afterEach(() => members.end());
+
+  it('checks a long list for duplicates', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'config' });
+    await ask('PUT config-schema/list', { type: 'array', uniqueItems: true });
+    assert.equal(
+      (
+        await ask(
+          'PUT config/list',
+          Array.from({ length: 38_000 }, (_, id) => ({ id })),
+        )
+      ).status,
+      200,
+    );
+    assert.equal((await ask('PUT config/list', [1, '1', [1], { 0: 1 }, null, 'null', [], {}])).status, 200);
+    const { status, text } = await ask('PUT config/list', [{ a: 1, b: 2 }, 3, { b: 2, a: 1 }]);
+    assert.deepEqual(
+      [status, text],
+      [400, 'the value must NOT have duplicate items (items ## 0 and 2 are identical)\n'],
+    );
+  });
+
+  const twice = { type: 'array', items: { $ref: '#' } };
+  for (const [what, schema, costly, cheap] of [
+    ['time', { pattern: '^(a+)+$' }, `${'a'.repeat(60)}!`, 'aa'],
+    ['memory', { anyOf: [twice, twice] }, JSON.parse(`${'['.repeat(60)}1${']'.repeat(60)}`), []],
+  ])
+    it(`fails only the write whose validation takes too much ${what}`, async () => {
+      const { ask } = await startPlainGateway(members, { machine: 'config' });
+      assert.equal((await ask('PUT config-schema/a/', schema)).status, 200);
+      const answers = await Promise.all([ask('PUT config/a/costly', costly), ask('PUT config/a/cheap', cheap)]);
+      answers.push(await ask('PUT config/a/later', cheap), await ask('GET config/a/costly'));
+      assert.deepEqual(
+        answers.map(({ status }) => status),
+        [422, 200, 200, 404],
+      );
+    });
+
+  it('takes small requests while large ones have used up their memory', async () => {
+    const { ask, listen } = await startPlainGateway(members, { machine: 'config' });
+    const piece = Buffer.alloc(1024 * 1024, ' ');
+    const statuses: unknown[] = [];
+    const uploads = Array.from({ length: 65 }, () =>
+      http.request(`http://${listen}/v1/config/a`, { method: 'PUT' }, ({ statusCode }) => statuses.push(statusCode)),
+    );
+    for (const upload of uploads) upload.on('error', () => undefined).write(piece);
+    await until('a refusal', () => statuses.includes(503));
+    assert.equal((await ask('PUT config/a', 1)).status, 200);
+    for (const upload of uploads) upload.destroy();
+    await until('room again', async () => (await ask('PUT config/a', 'x'.repeat(500_000))).status === 200);
+  });
+
+  for (const role of ['leader', 'follower', 'learner'])
+    it(`ends the long polls of a ${role} that is left alone, and claims no leader on any route`, async () => {
+      const first = await startPlainGateway(members, { machine: 'config' });
+      const listen = await members.address();
+      const config = await members.config('n2', {
+        machine: 'config',
+        join: true,
+        http: { listen, insecureLoopback: true },
+      });
+      const client = await members.client('admin', [first.config]);
+      await addLearner(client, config);
+      const second = { member: await members.start(config), ask: httpAt(listen) };
+      if (role !== 'learner') await until('a vote', () => promote(client, 'n2').catch(() => null));
+      const [{ ask }, other] = role === 'leader' ? [first, second] : [second, first];
+      const { index } = (await first.ask('PUT config/a', 1)).body;
+      const polls = ['config/a', 'config', 'config-history/a'].map((route) =>
+        ask(`GET ${route}?index=${index}&wait=30s`),
+      );
+      const quiet = await ask(`GET config/a?index=${index}&wait=200ms`);
+      assert.deepEqual([quiet.status, quiet.headers.get('x-consul-knownleader')], [200, 'true']);
+      await members.stop(other.member);
+      assert.deepEqual(
+        (await Promise.all(polls)).map(({ status }) => status),
+        [503, 503, 503],
+      );
+      await until('no leader', async () => (await ask('GET status/leader')).body === '');
+      for (const route of [
+        'status/leader',
+        'status/peers',
+        'raft/stats',
+        'openapi.json',
+        'nothing',
+        'config/a?%73tale',
+      ]) {
+        const { headers } = await ask(`GET ${route}`);
+        assert.equal(headers.get('x-consul-knownleader'), 'false', route);
+        assert.ok(Number(headers.get('x-consul-lastcontact')) > 0, route);
+      }
+    });
+
+  it('wakes the poll of a service that is registered in another case', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    const poll = ask('GET health/service/WEB?index=1');
+    assert.deepEqual((await ask('GET health/service/WEB')).body, []);
+    await ask(REGISTER, { Name: 'Web' });
+    assert.equal((await poll).body[0].Service.Service, 'Web');
+  });
+
+  it('asks mayCall about every service that an answer shows', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' }, (_caller, method, request) =>
+      method === 'query' && Buffer.from(request).includes('"secret"') ? 'not yours' : null,
+    );
+    await ask(REGISTER, { Name: 'secret', Check: { TTL: '1h' } });
+    for (const route of ['health/service/SECRET', 'health/checks/Secret', 'health/state/any', 'catalog/nodes'])
+      assert.equal((await ask(`GET ${route}`)).status, 403, route);
+  });
+
+  it('refuses by name what it would otherwise ignore', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    const full = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`k${at}`, '']));
+    for (const [more, says] of [
+      [{ Kind: 'mesh-gateway' }, /Kind/],
+      [{ Connect: { SidecarService: {} } }, /Connect/],
+      [{ Check: { TTL: '1m', DeregisterCriticalServiceAfter: '1m' } }, /DeregisterCriticalServiceAfter/],
+      [{ Check: { TTL: '100ms' } }, /TTL: is at least/],
+      [{ Meta: { 'consul-gateway-0': '{}' } }, /reserved/],
+      [{ Meta: full, Weights: { Passing: 2 } }, /at most 64/],
+      [{ Checks: Array.from({ length: 400_000 }, () => 1) }, /at most 32/],
+    ] as const) {
+      const { status, text } = await ask(REGISTER, { Name: 'web', ...more });
+      assert.equal(status, 400, text);
+      assert.match(text, says);
+    }
+    for (const query of ['near=_agent', 'peer=a', 'partition=a', 'hash=a', 'ns=*', 'passing=1&passing=0'])
+      assert.equal((await ask(`GET health/service/web?${query}`)).status, 400, query);
+    assert.equal((await ask(`${REGISTER}?dc=other`, { Name: 'web' })).status, 400);
+    assert.equal((await ask('GET kv/a')).status, 501);
+    await ask(REGISTER, { Name: 'web' }, { 'x-consul-namespace': 'team' });
+    assert.deepEqual((await ask('GET catalog/services')).body, {});
+    assert.deepEqual((await ask('GET catalog/services?ns=team')).body, { web: [] });
+  });
+
+  it('marks a list that it cuts short', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    // Every check repeats the tags, so each instance takes a megabyte of the answer.
+    const Tags = Array.from({ length: 64 }, (_, at) => String(at).padEnd(512));
+    const Checks = Array.from({ length: 32 }, () => ({ TTL: '1h' }));
+    for (let at = 0; at < 30; at++) await ask(REGISTER, { Name: 'web', ID: `w${at}`, Tags, Checks });
+    const [health, catalog] = [await ask('GET health/service/web'), await ask('GET catalog/service/web')];
+    assert.deepEqual([health.body.length < 30, health.headers.get('x-truncated')], [true, 'true']);
+    assert.deepEqual([catalog.body.length, catalog.headers.get('x-truncated')], [30, null]);
+  });
+
+  it('has metrics of the registry without a gateway too, and after a restart', async () => {
+    const listen = await members.address();
+    const config = await members.founder({ machine: 'registry', metrics: { listen } });
+    const member = await members.start(config);
+    const client = new JsonClient(await members.client('admin', [config]));
+    const register = { op: 'register', service: 'web', address: '', checks: [{ status: 'passing' }, {}] };
+    for (const more of [{ id: 'a' }, { id: 'b' }, { id: 'a', ns: 'team' }, { id: 'c', service: 'gone' }])
+      await client.do({ ...register, ...more }, CALL);
+    await client.do({ op: 'report', check: 'service:a:2', status: 'warning' }, CALL);
+    const { index } = await client.do({ op: 'deregister', id: 'c' }, CALL);
+    const scrape = async () => {
+      const text = await (await fetch(`http://${listen}/metrics`, { headers: { connection: 'close' } })).text();
+      const samples = [...text.matchAll(/^raft_registry_(\w+)\{(?:status="(\w+)")?.* (\d+)$/gm)];
+      return (
+        samples.length > 0 && Object.fromEntries(samples.map(([, name, status, n]) => [status ?? name, Number(n)]))
+      );
+    };
+    const expected = { index, services: 2, instances: 3, passing: 3, warning: 1, critical: 2 };
+    assert.deepEqual(await until('a count', scrape), expected);
+    await members.stop(member);
+    const again = await members.start(config);
+    await until('the log is applied', () => again.status().appliedIndex >= Number(index));
+    assert.deepEqual(await until('a count', scrape), expected);
+  });
+});
