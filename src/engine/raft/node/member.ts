@@ -39,7 +39,7 @@ import { type NodeConfig, splitAddress } from './config.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
 import type { Log } from './line-log.ts';
-import { type Closers, openTelemetry } from './member-telemetry.ts';
+import { type Closers, measureMachine, openTelemetry } from './member-telemetry.ts';
 import type { OwnLineage } from '../adapters/grpc/peer-match.ts';
 import { decodeIdentity, encodeIdentity } from '../native/named-records.ts';
 import { decodeHardState } from '../native/position-records.ts';
@@ -215,9 +215,10 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
       }),
   });
   metrics?.measureCalls(node);
+  measureMachine(metrics, machine, closers);
   transport.serve(node);
   const guard = { tls, tokens, mayCall, refused };
-  const gateway = config.http && (await serveHttp(config, config.http, node, guard, log));
+  const gateway = config.http && (await serveHttp(config, config.http, node, machine, guard, log));
   const stopWatching = certificate?.watch((renewed) => {
     transport.renewCertificate(renewed);
     gateway?.renewCertificate(renewed);
@@ -269,9 +270,12 @@ async function serveHttp(
   config: NodeConfig,
   { listen, insecureLoopback }: NonNullable<NodeConfig['http']>,
   node: RaftNode,
+  state: StateMachine,
   guard: Pick<GatewayOptions, 'tls' | 'tokens' | 'mayCall' | 'refused'>,
   log: Log,
 ): Promise<Gateway> {
+  if (!(state instanceof TableMachine))
+    throw new ConfigError(config.file, 'http', 'only the built-in machines are served by HTTP', 'Remove http');
   const { startGateway } = await import('../gateway/start-gateway.ts');
   const own = splitAddress(config.listen);
   // A member that listens on all addresses is dialled on loopback.
@@ -284,6 +288,7 @@ async function serveHttp(
     clusterId: config.clusterId,
     ...splitAddress(listen),
     member,
+    table: state.rows,
     ...guard,
     insecureLoopback,
     onBug,
