@@ -126,6 +126,7 @@ describe('live: configuration by HTTP', function () {
       ['PUT', 'config/a', undefined, 400, /the value, as JSON/],
       ['PUT', 'config/a?expected=x', 1, 400, /expected/],
       ['PUT', 'config/a?expect=5', 1, 400, /expect/],
+      ['PUT', 'config-schema/a?expected=5', {}, 400, /expected/],
       ['PUT', 'config/a', JSON.parse('['.repeat(300) + ']'.repeat(300)), 400, /nested/],
       ['PUT', 'config-schema/a', { $async: true, type: 'integer' }, 400, /\$async/],
       ['PUT', 'config-schema/a', { $ref: '#' }, 400, /cannot be used/],

@@ -12,7 +12,7 @@ import { Page } from '../machines/json/json-program.ts';
 import type { Steps } from '../machines/table/stepped-reads.ts';
 import { whyNotStorable } from '../native/json-fields.ts';
 import { type Backend, markOfRow, type OnBehalf, type View } from './backend.ts';
-import { reading, type Incoming, route, type Route } from './route.ts';
+import { reading, type Incoming, route, type Route, unsupported } from './route.ts';
 
 const ATTEMPTS = 5;
 // Strict: a mistyped condition must not turn into a write without one.
@@ -74,7 +74,7 @@ export function configRoutes(backend: Backend): Route[] {
       'PUT',
       '/v1/config-schema/*prefix',
       'Set the JSON schema of all values below a prefix; null removes it',
-      { query: z.strictObject({}), body: any },
+      { query: z.object({ expected: unsupported }), body: any },
       async ({ params, body, ...request }) => {
         const command = { op: 'schema', prefix: params['prefix'], schema: body };
         if (body !== null) {
