@@ -8,12 +8,15 @@ export const DATACENTER = 'dc1';
 export interface Entry extends Instance {
   readonly service: string;
   readonly details: Details;
-  /** The index at which the instance or one of its checks changed last. */
-  readonly modified: number;
+  /** The index at which the instance or one of its checks changed last. Only listings know it. */
+  readonly modified: number | undefined;
 }
 
-export function toEntry(service: string, instance: Instance, modified = instance.created): Entry {
-  return { ...instance, ...splitDetails(instance.meta), service, modified };
+export function toEntry(service: string, instance: Instance, modified?: number): Entry {
+  // Spreading is several times slower, and this runs for every instance of a listing.
+  const { id, address, port, tags, checks, created } = instance;
+  const { meta, details } = splitDetails(instance.meta);
+  return { id, address, port, tags, checks, created, meta, details, service, modified };
 }
 
 /** The registry has no nodes of its own. Every address counts as one. */
@@ -22,22 +25,28 @@ export function toNode({ id, address, details }: Entry) {
   return { ID: '', Node: Address || id, Address, Datacenter: DATACENTER, TaggedAddresses: null, Meta: {} };
 }
 
-export function toService({ id, service, tags, address, port, meta, details, created }: Entry) {
+/** An IP address is also the default for the LAN and the WAN. */
+function toTaggedAddresses({ address, port, details }: Entry): object | undefined {
   const [family, own] = [isIP(address), { Address: address, Port: port }];
+  if (family === 0) return details.taggedAddresses;
+  const defaults = family === 4 ? { lan_ipv4: own, wan_ipv4: own } : { lan_ipv6: own, wan_ipv6: own };
+  return Object.assign(defaults, details.taggedAddresses);
+}
+
+export function toService(entry: Entry) {
+  const { id, service, tags, address, port, meta, details, created, modified } = entry;
   return {
     ID: id,
     Service: service,
     Tags: tags,
     Address: address,
-    TaggedAddresses:
-      family === 0
-        ? details.taggedAddresses
-        : { [`lan_ipv${family}`]: own, [`wan_ipv${family}`]: own, ...details.taggedAddresses },
+    TaggedAddresses: toTaggedAddresses(entry),
     Port: port,
     Meta: meta,
     Weights: details.weights ?? { Passing: 1, Warning: 1 },
     EnableTagOverride: details.enableTagOverride ?? false,
     CreateIndex: created,
+    ModifyIndex: modified,
   };
 }
 
@@ -62,7 +71,7 @@ export function toChecks(entry: Entry) {
 export function toHealthEntry(entry: Entry): object {
   return {
     Node: toNode(entry),
-    Service: { ...toService(entry), ModifyIndex: entry.modified },
+    Service: toService(entry),
     Checks: toChecks(entry),
   };
 }

@@ -63,7 +63,7 @@ export class SteppedReads {
         }
         for (const row of batch.rows) {
           yield row;
-          await pause();
+          if (performance.now() >= stepEndsMs) await pause();
         }
         from = batch.next;
       }
