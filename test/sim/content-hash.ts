@@ -8,7 +8,8 @@ function join(high: number, low: number): number {
 
 /** 53 bits over some bytes. Quick, not cryptographic: it compares what one run made, and needs no secret. */
 export function bytesHash(bytes: Uint8Array, seed: number): number {
-  let [high, low] = [0x811c9dc5 ^ seed, 0x1b873593 + seed];
+  let high = 0x811c9dc5 ^ seed;
+  let low = (0x1b873593 + seed) | 0;
   for (let at = 0; at < bytes.length; at += 1) {
     const byte = bytes[at] as number;
     high = Math.imul(high ^ byte, 0x01000193);

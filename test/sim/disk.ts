@@ -147,7 +147,7 @@ export class SimDisk {
           return file.read(position, length);
         }),
       write: async (position, bytes) => {
-        const copy = Uint8Array.from(bytes);
+        const copy = new Uint8Array(bytes);
         this.openWrites += 1;
         return this.call(process, () => {
           this.openWrites -= 1;

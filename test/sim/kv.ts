@@ -15,7 +15,7 @@ function reader(tables: () => Tables): KvReader {
   return {
     get: (database, key) => {
       const value = tables().get(database)?.get(keyText(key));
-      return value === undefined ? undefined : Uint8Array.from(value);
+      return value === undefined ? undefined : new Uint8Array(value);
     },
     range: (database: string, range?: KvRange) => tables().get(database)?.range(range) ?? [],
     databases: () =>
@@ -92,7 +92,7 @@ export class KvEnvironment {
         if (!process.isAlive) return new Promise<void>(() => undefined); // what a dead process asks reaches no disk
         if (isClosed) throw new Error(`${this.name} is closed`);
         const copy = operations.map((operation) =>
-          operation.kind === 'put' ? { ...operation, value: Uint8Array.from(operation.value) } : operation,
+          operation.kind === 'put' ? { ...operation, value: new Uint8Array(operation.value) } : operation,
         );
         const done = last.then(() => this.commit(process, copy));
         last = done.catch(() => undefined);

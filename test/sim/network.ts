@@ -131,6 +131,7 @@ export class Network {
 
   /** The answer to an earlier process comes again, before anybody can answer this one. */
   private answerAgain(from: string, to: string, question: Envelope, process: SimProcess): void {
+    if (!this.world.faults.isOn('old-answers')) return;
     const answer = this.oldAnswers.to(question, process);
     const back = this.link(to, from);
     if (answer !== null && this.world.faults.fires('old-answers', back.stream, 0.5, 'old-answer-again'))
@@ -240,7 +241,7 @@ export class Network {
     );
     const isForeign = envelope.to !== link.to || fate === 'foreign';
     this.watcher.arriving(link.to, envelope, isForeign);
-    if (!isForeign) this.oldAnswers.arrived(envelope, station.process);
+    if (!isForeign && this.world.faults.isOn('old-answers')) this.oldAnswers.arrived(envelope, station.process);
     station.receive(envelope);
     this.watcher.arrived(link.to);
   }

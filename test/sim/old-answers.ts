@@ -29,13 +29,14 @@ function numberOf(body: PeerBody): string | null {
  */
 export class OldAnswers {
   private readonly kept = new Map<string, { readonly answer: Envelope; readonly process: SimProcess }>();
+  /** One iterator for the whole run: a new one would have to skip all deleted places again. */
+  private readonly oldest = this.kept.keys();
 
   arrived(answer: Envelope, process: SimProcess): void {
     const number = answer.body.kind.endsWith('-reply') ? numberOf(answer.body) : null;
     if (number === null) return;
     this.kept.set(`${answer.to}>${answer.from} ${number}`, { answer, process });
-    const [oldest] = this.kept.keys();
-    if (this.kept.size > MOST_KEPT && oldest !== undefined) this.kept.delete(oldest);
+    if (this.kept.size > MOST_KEPT) this.kept.delete(this.oldest.next().value ?? '');
   }
 
   /** What an earlier process of the same member was answered to such a question; null: nothing. */
