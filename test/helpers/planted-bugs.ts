@@ -23,7 +23,8 @@ function plant(edits: readonly Edit[], planted: Set<Edit>): Plugin {
   return {
     name: 'planted-bugs',
     setup({ onLoad }) {
-      onLoad({ filter: /\.ts$/ }, (source) => {
+      if (edits.length === 0) return;
+      onLoad({ filter: new RegExp(edits.map(({ file }) => path.basename(file)).join('|')) }, (source) => {
         const own = edits.filter(({ file }) => path.join(ENGINE, file) === source.path);
         if (own.length === 0) return undefined;
         let contents = fs.readFileSync(source.path, 'utf8');
@@ -37,13 +38,17 @@ function plant(edits: readonly Edit[], planted: Set<Edit>): Plugin {
   };
 }
 
+/** A module with all that it imports, in one temporary file. */
+export interface Bundle extends Disposable {
+  readonly file: string;
+}
+
 /**
- * Imports a module of the tests. It and all it imports are bundled with those changes; the sources stay as they are. A
- * bundle also runs faster than what the loader makes of single files.
- * @param file From the root of the repository.
+ * Bundles a module of the tests with these bugs in the engine; the sources stay as they are. A bundle also runs faster
+ * than what the loader makes of single files.
+ * @param files From the root of the repository. The bundle has the exports of all of them.
  */
-export async function importWithBugs<Module>(file: string, ids: readonly string[]): Promise<Module> {
-  const source = path.join(ROOT, file);
+export async function bundleWithBugs(files: readonly string[], ids: readonly string[]): Promise<Bundle> {
   const edits = ids.flatMap((id) => {
     const bug = PLANTED_BUGS[id];
     assert.ok(bug !== undefined, `there is no bug ${id}; there are ${Object.keys(PLANTED_BUGS).join(', ')}`);
@@ -52,10 +57,11 @@ export async function importWithBugs<Module>(file: string, ids: readonly string[
   const planted = new Set<Edit>();
   fs.mkdirSync(path.join(ROOT, 'build'), { recursive: true });
   const directory = temporaryDirectory('planted-', path.join(ROOT, 'build')); // inside the repository: packages are found from there
+  const remove = (): void => fs.rmSync(directory, { recursive: true, force: true });
   try {
     const outfile = path.join(directory, 'module.mjs');
     await build({
-      entryPoints: [source],
+      stdin: { contents: files.map((file) => `export * from './${file}';`).join('\n'), resolveDir: ROOT },
       outfile,
       bundle: true,
       packages: 'external',
@@ -66,9 +72,15 @@ export async function importWithBugs<Module>(file: string, ids: readonly string[
       plugins: [plant(edits, planted)],
     });
     const missed = edits.filter((edit) => !planted.has(edit)).map((edit) => edit.file);
-    assert.deepEqual(missed, [], `${file} does not import the files of these bugs`);
-    return (await import(pathToFileURL(outfile).href)) as Module;
-  } finally {
-    fs.rmSync(directory, { recursive: true, force: true });
+    assert.deepEqual(missed, [], `the files of these bugs are not imported by ${files.join(', ')}`);
+    return { file: outfile, [Symbol.dispose]: remove };
+  } catch (error) {
+    remove();
+    throw error;
   }
+}
+
+export async function importWithBugs<Module>(file: string, ids: readonly string[]): Promise<Module> {
+  using bundle = await bundleWithBugs([file], ids);
+  return (await import(pathToFileURL(bundle.file).href)) as Module;
 }

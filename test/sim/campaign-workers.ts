@@ -1,19 +1,23 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import path from 'node:path';
-import { ROOT } from '../helpers/cli.ts';
+import { type Bundle, bundleWithBugs } from '../helpers/planted-bugs.ts';
 import type { CampaignPart } from './campaign-part.ts';
 import { mergeReports, type CampaignReport } from './campaign.ts';
 
 /** Runs make much short-lived garbage, and every core has a worker already. */
-const NODE_FLAGS = ['--import', 'tsx', '--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+const NODE_FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
 const SLICE_SEEDS = 100;
 
 /** A process that runs seeds, with these bugs planted in its engine. */
 export class SimWorker {
   private readonly child: ChildProcess;
 
-  constructor(bugs: readonly string[]) {
-    this.child = fork(path.join(ROOT, 'test/sim/worker.ts'), bugs, { execArgv: NODE_FLAGS });
+  private constructor(private readonly bundle: Bundle, flags: readonly string[]) {
+    this.child = fork(bundle.file, { execArgv: [...NODE_FLAGS, ...flags] });
+  }
+
+  /** For a single seed, V8's optimising compiler costs more than it gains. */
+  static async start(bugs: readonly string[], use: 'one-seed' | 'many-seeds' = 'many-seeds'): Promise<SimWorker> {
+    return new SimWorker(await bundleWithBugs(['test/sim/worker.ts'], bugs), use === 'one-seed' ? ['--no-opt'] : []);
   }
 
   run(from: number, seeds: number): Promise<CampaignReport> {
@@ -30,6 +34,7 @@ export class SimWorker {
 
   end(): void {
     this.child.kill('SIGKILL');
+    this.bundle[Symbol.dispose]();
   }
 }
 
@@ -55,7 +60,7 @@ export async function runInWorkers(part: CampaignPart, jobs: number, slices?: Sl
       reports.push(report);
     }
   };
-  const workers = Array.from({ length: jobs }, () => new SimWorker(part.bugs));
+  const workers = await Promise.all(Array.from({ length: jobs }, () => SimWorker.start(part.bugs)));
   await Promise.all(workers.map(work)).finally(() => workers.forEach((worker) => worker.end()));
   return mergeReports(reports);
 }

@@ -3,7 +3,8 @@ import fs from 'node:fs';
 import process from 'node:process';
 import { importWithBugs } from '../helpers/planted-bugs.ts';
 import { PLANTED_BUGS } from './bugs/all.ts';
-import { huntAll } from './bugs/findings.ts';
+import { readFindings, renderFinding, writeFinding } from './bugs/findings.ts';
+import { confirm, hunt, nearestTests } from './bugs/hunt.ts';
 import { missingCounters, renderReport } from './campaign.ts';
 import { parseHistory } from '../../src/engine/workflows/histories/history.ts';
 import { renderHistory } from './history-recorder.ts';
@@ -66,15 +67,35 @@ async function replay(seed: string, lines: number): Promise<number> {
   return result.violations.length > 0 ? 1 : 0;
 }
 
+/** Returns what catches a bug. @throws {Error} When nothing does. */
+async function catchBug(id: string): Promise<string> {
+  if (!(id in PLANTED_BUGS)) throw new Error('there is no such bug');
+  const isAnew = process.argv.includes('--anew');
+  const recorded = isAnew ? undefined : readFindings()[id];
+  let finding = recorded === undefined ? null : await confirm(id, recorded);
+  if (isAnew || process.argv.includes('--find')) {
+    const from = Number(option('from', '1'));
+    const seeds = Array.from({ length: Number(option('seeds', '20')) }, (_, at) => from + at);
+    finding ??= await hunt(id, { seeds, directories: option('tests', nearestTests(id)).split(',').filter(Boolean) });
+    if (finding === null) throw new Error('try more --seeds or other --tests, or write a test');
+    writeFinding(id, finding);
+  }
+  if (finding === null) throw new Error('--find looks for another seed or test');
+  return renderFinding(finding);
+}
+
 /** Exit 1: a bug was neither caught nor shown to be harmless. */
 async function plantedBugs(): Promise<number> {
-  const only = option('only', '');
-  const open = await huntAll({
-    ids: only === '' ? Object.keys(PLANTED_BUGS) : only.split(','),
-    seeds: Number(option('seeds', '300')),
-    anew: process.argv.includes('--anew'),
-    tell: (line) => void process.stdout.write(`${line}\n`),
-  });
+  const ids = option('only', Object.keys(PLANTED_BUGS).join(',')).split(',');
+  let open = 0;
+  for (const id of ids) {
+    const verdict = await catchBug(id).catch((error: Error) => {
+      open += 1;
+      return `NOT CAUGHT: ${error.message}`;
+    });
+    process.stdout.write(`${id}: ${verdict}\n`);
+  }
+  process.stdout.write(`${ids.length} bugs, ${open} not caught\n`);
   return open === 0 ? 0 : 1;
 }
 

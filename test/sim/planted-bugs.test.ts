@@ -3,9 +3,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { carryOut, ENGINE, importWithBugs } from '../helpers/planted-bugs.ts';
 import { PLANTED_BUGS } from './bugs/all.ts';
-import { PAGE, readFindings, renderFindings } from './bugs/findings.ts';
+import { PAGE, readFindings, renderResult } from './bugs/findings.ts';
+import { confirm } from './bugs/hunt.ts';
 
-/** One of each kind of rule, and the invariant it breaks. `npm run sim:bugs` hunts all. */
+/** One of each kind of rule, and the invariant it breaks. long/planted-bugs.test.ts plants all. */
 const SAMPLE = {
   'votes-for-any-log': 'I4',
   'commits-older-terms': 'I6',
@@ -20,7 +21,8 @@ describe('bugs planted in the engine', () => {
   for (const [bug, rule] of Object.entries(SAMPLE)) {
     it(`${bug}: caught as ${rule}`, async () => {
       const { runSeed } = await importWithBugs<typeof import('./simulation.ts')>('test/sim/simulation.ts', [bug]);
-      let seed = readFindings()[bug]?.caught?.seed ?? 1;
+      const finding = readFindings()[bug];
+      let seed = finding !== undefined && 'seed' in finding ? finding.seed : 1;
       let caught = (await runSeed({ seed: `${seed}` })).violations[0];
       for (seed = 1; caught === undefined && seed <= MOST_SEEDS; seed += 1)
         caught = (await runSeed({ seed: `${seed}` })).violations[0];
@@ -39,6 +41,17 @@ describe('bugs planted in the engine', () => {
       /core\/commit\.ts holds this text 0 times/,
     ));
 
-  it('have their findings in docs/planted-bugs.md', () =>
-    assert.equal(fs.readFileSync(PAGE, 'utf8'), renderFindings(readFindings())));
+  it('each have a recorded seed or test, and the harmless ones a reason', () => {
+    const findings = readFindings();
+    assert.deepEqual(Object.keys(findings), Object.keys(PLANTED_BUGS));
+    for (const [id, { isHarmless }] of Object.entries(findings)) if (isHarmless) assert.ok(PLANTED_BUGS[id]?.harmless, id);
+  });
+
+  it('are not confirmed by a test that passes or is gone', async () => {
+    for (const test of ['core: golden scripts are there', 'a test that was deleted'])
+      assert.equal(await confirm('votes-twice', { directory: 'test/engine/raft/core', test }), null);
+  });
+
+  it('are counted in docs/planted-bugs.md', () =>
+    assert.ok(fs.readFileSync(PAGE, 'utf8').includes(renderResult(readFindings()))));
 });

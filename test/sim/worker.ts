@@ -1,8 +1,6 @@
-// The process in which seeds run: takes the names of bugs to plant as arguments, and answers each stretch of seeds with its report.
-import { importWithBugs } from '../helpers/planted-bugs.ts';
-
-const engine = importWithBugs<typeof import('./campaign-part.ts')>('test/sim/campaign-part.ts', process.argv.slice(2));
+// The process of a SimWorker. It is bundled, with any planted bugs, before it is started.
+import { runPart } from './campaign-part.ts';
 
 process.on('message', ({ from, seeds }: { from: number; seeds: number }) => {
-  void engine.then(({ runPart }) => runPart({ from, seeds, bugs: [] })).then((report) => process.send?.(report));
+  void runPart({ from, seeds, bugs: [] }).then((report) => process.send?.(report));
 });

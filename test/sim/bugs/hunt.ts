@@ -1,45 +1,37 @@
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { ROOT } from '../../helpers/cli.ts';
+import { bundleWithBugs } from '../../helpers/planted-bugs.ts';
 import { SimWorker } from '../campaign-workers.ts';
 import { PLANTED_BUGS } from './all.ts';
+import { type Finding, renderFinding, type Witness } from './findings.ts';
 
-/** What caught the bugs that were planted together, and where. */
-export interface Catch {
-  readonly rule: string;
-  readonly seed: number;
-  /** Events of the run up to there: the steps it took to see it. */
-  readonly events: number;
-  readonly message: string;
+/** A process that takes longer is given up. That is an error, and never counts as a catch. */
+const PATIENCE_MS = 170_000;
+const TEST_TIMEOUT_MS = 30_000;
+
+/** Where to look for a witness: first among the seeds, then among the tests of these directories. */
+export interface Search {
+  readonly seeds: readonly number[];
+  readonly directories: readonly string[];
 }
 
-/** What became of one planted bug. */
-export interface Finding {
-  /** Null: nothing caught it, in the seeds up to `seeds`. */
-  readonly caught: Catch | null;
-  readonly seeds: number;
-  /** The same without the second guard, for a bug that is harmless by itself. */
-  readonly unguarded: Catch | null;
+interface MochaReport {
+  readonly tests: readonly { readonly fullTitle: string }[];
+  readonly failures: readonly { readonly fullTitle: string; readonly err: { readonly code?: string } }[];
 }
 
-interface Hunt {
-  readonly bugs: readonly string[];
-  readonly from: number;
-  readonly to: number;
-}
-
-/** A run that does not end is caught as well: its process is given up after this long without a word. */
-const SILENCE_MS = 600_000;
-
-/** Plants bugs in a process of their own and runs seeds one after the other, up to the first violation. */
-async function hunt({ bugs, from, to }: Hunt): Promise<Catch | null> {
-  if (from > to) return null;
-  const worker = new SimWorker(bugs);
+async function findFailingSeed(bugs: readonly string[], seeds: readonly number[]): Promise<Witness | null> {
+  if (seeds.length === 0) return null;
+  const worker = await SimWorker.start(bugs, seeds.length === 1 ? 'one-seed' : 'many-seeds');
   try {
-    for (let seed = from; seed <= to; seed += 1) {
-      const report = await Promise.race([worker.run(seed, 1), setTimeout(SILENCE_MS, null, { ref: false })]);
-      if (report === null) return { rule: 'hangs', seed, events: 0, message: 'the run does not end' };
-      const first = report.failures[0]?.violations[0];
-      if (first !== undefined)
-        return { rule: first.rule, seed, events: first.event, message: first.message.split('\n')[0] ?? '' };
+    for (const seed of seeds) {
+      const report = await Promise.race([worker.run(seed, 1), setTimeout(PATIENCE_MS, null, { ref: false })]);
+      if (report === null) throw new Error(`seed ${seed} does not end`);
+      const violation = report.failures[0]?.violations[0];
+      if (violation !== undefined) return { seed, rule: violation.rule };
     }
     return null;
   } finally {
@@ -47,28 +39,68 @@ async function hunt({ bugs, from, to }: Hunt): Promise<Catch | null> {
   }
 }
 
-/** Begins with the seed that caught it the last time: engine and simulator change, and most often it still does. */
-async function huntAgain(
-  bugs: readonly string[],
-  seeds: number,
-  last: Catch | null | undefined,
-): Promise<Catch | null> {
-  const again = last == null ? null : await hunt({ bugs, from: last.seed, to: last.seed });
-  return again ?? (await hunt({ bugs, from: 1, to: seeds }));
+/** Runs the tests of a directory, or only the one with this title, up to the first failure. */
+async function findFailingTest(bugs: readonly string[], directory: string, title?: string): Promise<Witness | null> {
+  const names = fs.readdirSync(path.join(ROOT, directory)).filter((name) => name.endsWith('.test.ts'));
+  using bundle = await bundleWithBugs(names.map((name) => `${directory}/${name}`), bugs);
+  const output = `${bundle.file}.json`;
+  const words = [
+    ...['node_modules/mocha/bin/mocha.js', bundle.file, '--no-config', '--bail', '--exit'],
+    ...['--timeout', String(TEST_TIMEOUT_MS), '--reporter', 'json', '--reporter-option', `output=${output}`],
+    ...(title === undefined ? [] : ['--grep', `^${title.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')}$`]),
+  ];
+  const options = { cwd: ROOT, timeout: PATIENCE_MS, env: { ...process.env, RAFT_INSPECTOR_QUICK: '' } };
+  const cause = await new Promise((resolve) => execFile(process.execPath, words, options, resolve));
+  if (!fs.existsSync(output)) throw new Error(`the tests of ${directory} ended without a report`, { cause });
+  const { tests, failures } = JSON.parse(fs.readFileSync(output, 'utf8')) as MochaReport;
+  // A failed hook is no verdict on the bug, and a timeout may come from a busy machine.
+  const failure = failures.find(
+    ({ fullTitle, err }) => err.code !== 'ERR_MOCHA_TIMEOUT' && tests.some((test) => test.fullTitle === fullTitle),
+  );
+  return failure === undefined ? null : { directory, test: failure.fullTitle };
 }
 
-/**
- * Goes on with one bug where an earlier hunt left off; `anew`: looks whether what that found is still so. One that does
- * no harm is planted once more without what stands behind it.
- */
-export async function huntOne(id: string, seeds: number, known: Finding | null, anew: boolean): Promise<Finding> {
-  const caught = anew
-    ? await huntAgain([id], seeds, known?.caught)
-    : (known?.caught ?? (await hunt({ bugs: [id], from: (known?.seeds ?? 0) + 1, to: seeds })));
-  const run = caught?.seed ?? Math.max(anew ? 0 : (known?.seeds ?? 0), seeds);
-  const without = caught === null ? PLANTED_BUGS[id]?.harmless?.without : undefined;
-  if (without === undefined) return { caught, seeds: run, unguarded: null };
-  const last = known?.unguarded;
-  const unguarded = !anew && last != null ? last : await huntAgain([id, ...without], seeds, last);
-  return { caught, seeds: run, unguarded };
+async function runWitness(bugs: readonly string[], witness: Witness): Promise<Witness | null> {
+  return 'seed' in witness ? findFailingSeed(bugs, [witness.seed]) : findFailingTest(bugs, witness.directory, witness.test);
+}
+
+const controls = new Map<number | string, Promise<Witness | null>>();
+
+/** @throws {Error} When the witness fails without any bug too, and so proves nothing. */
+async function checkControl(witness: Witness): Promise<void> {
+  const key = 'seed' in witness ? witness.seed : witness.test;
+  if (!controls.has(key)) controls.set(key, runWitness([], witness));
+  if ((await controls.get(key)) !== null) throw new Error(`${renderFinding(witness)} fails without a planted bug`);
+}
+
+function withoutSafeguard(id: string): string[] {
+  return [id, ...(PLANTED_BUGS[id]?.harmless?.without ?? [])];
+}
+
+/** Runs what is recorded for a bug. Returns the finding as it is today, or null if the bug is no longer caught. */
+export async function confirm(id: string, finding: Finding): Promise<Finding | null> {
+  const witness = await runWitness(finding.isHarmless ? withoutSafeguard(id) : [id], finding);
+  if (witness === null) return null;
+  await checkControl(witness);
+  return { ...finding, ...witness };
+}
+
+async function findWitness(bugs: readonly string[], { seeds, directories }: Search): Promise<Witness | null> {
+  let witness = await findFailingSeed(bugs, seeds);
+  for (const directory of directories) witness ??= await findFailingTest(bugs, directory);
+  if (witness !== null) await checkControl(witness);
+  return witness;
+}
+
+/** Looks for what catches a bug. If nothing does and it is declared harmless, looks again without the safeguard. */
+export async function hunt(id: string, search: Search): Promise<Finding | null> {
+  const alone = await findWitness([id], search);
+  if (alone !== null || PLANTED_BUGS[id]?.harmless === undefined) return alone;
+  const together = await findWitness(withoutSafeguard(id), search);
+  return together === null ? null : { ...together, isHarmless: true };
+}
+
+/** The tests of the part of the engine that a bug changes. */
+export function nearestTests(id: string): string {
+  return `test/engine/raft/${PLANTED_BUGS[id]?.edits[0]?.file.split('/')[0]}`;
 }
