@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { randomBytes, createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { failClosed } from '../access/may-call.ts';
@@ -40,11 +40,7 @@ import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
 import type { Log } from './line-log.ts';
 import { type Closers, measureMachine, openTelemetry } from './member-telemetry.ts';
-import type { OwnLineage } from '../adapters/grpc/peer-match.ts';
-import { decodeIdentity, encodeIdentity } from '../native/named-records.ts';
-import { decodeHardState } from '../native/position-records.ts';
-import { planLineage } from '../storage/bootstrap.ts';
-import { putMeta, readMeta } from '../storage/meta.ts';
+import { openLineage } from './lineage.ts';
 import { readPem } from '../../system/pem-file.ts';
 import { certificateEndsMs, contextOf, type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 
@@ -331,43 +327,6 @@ function toStartError(error: unknown, config: NodeConfig): unknown {
     );
   if (typeof code === 'string' && DISK_CODES.has(code)) return toStorageFailure(error, `starting on ${config.dataDir}`);
   return toListenError(error, config.file, 'listen', config.listen);
-}
-
-/**
- * The lineage of a starting member. A recovered or restored member begins a new one. An empty member of a later
- * generation takes that of the first peer that calls it, and stores it before it accepts any message.
- * @param fatal Called when that cannot be stored.
- */
-async function openLineage(raft: KvStore, log: Log, fatal: (error: Error) => void): Promise<OwnLineage> {
-  const drawn = randomBytes(16).toString('hex');
-  const beginning = planLineage(raft, drawn);
-  if (beginning.length > 0) {
-    await raft.transact(beginning).catch((error: unknown) => {
-      throw toStorageFailure(error, 'beginning a lineage');
-    });
-    log.write('info', 'first start after a recovery or restore: a new lineage begins', { lineageId: drawn });
-  }
-  const identity = readMeta(raft, 'identity', decodeIdentity);
-  const isJoining = identity.generation > 1 && readMeta(raft, 'hardState', decodeHardState).term === 0;
-  let id = identity.lineageId ?? (isJoining ? null : '');
-  let isAdopting = false;
-  return {
-    get id() {
-      return id;
-    },
-    adopt(lineageId) {
-      if (id !== null || isAdopting) return;
-      isAdopting = true;
-      if (lineageId === '') return void (id = '');
-      raft.transact([putMeta('identity', encodeIdentity({ ...identity, lineageId }))]).then(
-        () => {
-          id = lineageId;
-          log.write('info', 'joined a lineage', { lineageId });
-        },
-        (error: unknown) => fatal(toStorageFailure(error, 'storing the lineage')),
-      );
-    },
-  };
 }
 
 /** The member's certificate, its key and the cluster's authority, kept up to date with their files. */
