@@ -1,10 +1,19 @@
 import { runCampaign, type CampaignReport } from './campaign.ts';
-import { continueAfter, judgeRecovery } from './recovery-judge.ts';
+import { continueAfter, judgeRecovery, type RecoveryVerdict } from './recovery-judge.ts';
+import { runRestores } from './restore.ts';
 import type { SimulationResult } from './simulation-options.ts';
 import { runSeed } from './simulation.ts';
 
-/** What only happens once a disk was recovered. */
-const SECOND_LIFE_COUNTERS = ['crash-in-bootstrap', 'old-generation-refused'] as const;
+/** What only happens once a disk was recovered or a backup restored. */
+const SECOND_LIFE_COUNTERS = [
+  'crash-in-bootstrap',
+  'old-generation-refused',
+  'restored',
+  'restored-twice',
+  'peer-refused-other-lineage',
+  'peer-refused-storing-lineage',
+  'foreign-client-refused',
+] as const;
 
 /** A stretch of seeds for one process. */
 export interface CampaignPart {
@@ -39,20 +48,33 @@ export async function runPart({ from, seeds }: CampaignPart): Promise<CampaignRe
         atUs: result.virtualUs,
         event: result.events,
       }));
-      const second = complaints.length > 0 ? null : await continueAfter(result, verdict);
-      if (second === null) return complaints;
-      count('second-life');
-      for (const value of SECOND_LIFE_COUNTERS) count(value, second.counters[value] ?? 0);
-      return second.violations.map((violation) => ({ ...violation, rule: `second-life/${violation.rule}` }));
+      if (complaints.length > 0) return complaints;
+      return (await runLaterLives(result, verdict, 0)).flatMap(({ counters, violations }) => {
+        count('second-life');
+        for (const value of SECOND_LIFE_COUNTERS) count(value, counters[value] ?? 0);
+        return violations.map((violation) => ({ ...violation, rule: `second-life/${violation.rule}` }));
+      });
     },
   });
-  return { ...report, counters: { ...report.counters, ...Object.fromEntries(verdicts) } };
+  for (const [name, hits] of verdicts) report.counters[name] = (report.counters[name] ?? 0) + hits;
+  return report;
+}
+
+/** The recovery of the picked disk, and for every other seed that ends in a power cut, two restores of a backup. */
+async function runLaterLives(
+  first: SimulationResult,
+  verdict: RecoveryVerdict,
+  keepLines: number,
+): Promise<SimulationResult[]> {
+  const recovered = await continueAfter(first, verdict, keepLines);
+  const restored = BigInt(first.seed) % 20n === 19n ? await runRestores(first, keepLines) : [];
+  return recovered === null ? restored : [recovered, ...restored];
 }
 
 /** The run of a seed; its second life instead, where only that has a violation. */
 export async function replaySeed(seed: string, keepLines: number): Promise<SimulationResult> {
   const first = await runSeed({ seed, keepLines });
   const verdict = first.plan.endsInQuorumLoss && first.violations.length === 0 ? await judgeRecovery(first) : null;
-  const second = verdict === null ? null : await continueAfter(first, verdict, keepLines);
-  return second !== null && second.violations.length > 0 ? second : first;
+  const later = verdict === null ? [] : await runLaterLives(first, verdict, keepLines);
+  return later.find(({ violations }) => violations.length > 0) ?? first;
 }

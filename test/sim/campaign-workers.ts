@@ -11,7 +11,10 @@ const SLICE_SEEDS = 100;
 export class SimWorker {
   private readonly child: ChildProcess;
 
-  private constructor(private readonly bundle: Bundle, flags: readonly string[]) {
+  private constructor(
+    private readonly bundle: Bundle,
+    flags: readonly string[],
+  ) {
     this.child = fork(bundle.file, { execArgv: [...NODE_FLAGS, ...flags] });
   }
 

@@ -58,6 +58,12 @@ export class CheckBoard {
     for (const checker of this.checkers) checker.booted?.(member);
   }
 
+  /** The member has opened its log. If it begins a lineage, that has rewritten its last entry. */
+  opened(member: MemberTruth): void {
+    const log = (member.view = member.disk.log.clone());
+    if (log.last > log.base) this.truth.learn(member, log.last, log.term(log.last) ?? 0, log.hash(log.last) ?? 0);
+  }
+
   stepped(member: MemberTruth, before: RaftState, input: Input, after: RaftState, ready: Ready): void {
     const { view } = member;
     const viewBefore = { last: view.last, configurationIndex: view.configuration?.index ?? 0 };

@@ -12,6 +12,12 @@ import type { SimProcess } from './sim-process.ts';
 import { StreamCounts } from './stream-counts.ts';
 import type { World } from './world.ts';
 
+/** An earlier run, whose history a cluster continues from an index on. */
+export interface Heritage {
+  readonly cluster: Cluster;
+  readonly upTo: LogIndex;
+}
+
 /** All machines of a run, what connects them and what watches them. */
 export class Cluster {
   readonly truth: GroundTruth;
@@ -21,7 +27,7 @@ export class Cluster {
   readonly hosts = new Map<MemberId, Host>();
   /** An operator changes the membership: nothing may be lost that its outcome might need. */
   isChanging = false;
-  /** Members of an older generation, on the same network: they may speak, and must not be heard. */
+  /** The other cluster on the same network: its members and clients may speak, and must not be heard. */
   guests: Cluster | null = null;
   private readonly streams: StreamCounts;
   private readonly byAddress = new Map<string, MemberId>();
@@ -31,11 +37,12 @@ export class Cluster {
     readonly common: HostSettings,
     /** A process ended and wants to be started again. */
     private readonly wantsRestart: (host: Host) => void,
-    /** What a run goes on with, and the network it shares. */
-    past: { readonly cluster: Cluster; readonly network: Network | null } | null = null,
+    past: Heritage | null = null,
+    /** The network of the cluster whose guest this one is. */
+    network: Network | null = null,
   ) {
     this.truth = new GroundTruth(world);
-    this.model = past?.cluster.model.clone() ?? new ReferenceModel();
+    this.model = new ReferenceModel();
     this.streams = new StreamCounts(world.counters);
     this.board = new CheckBoard(
       this.truth,
@@ -43,19 +50,20 @@ export class Cluster {
       (member, snapshotId) => this.hosts.get(member.id)?.snapshotSize(snapshotId) ?? null,
     );
     if (past !== null) {
-      this.truth.inherit(past.cluster.truth);
-      this.board.applies.inherit(past.cluster.board.applies);
+      this.truth.inherit(past.cluster.truth, past.upTo);
+      this.board.applies.inherit(past.cluster.board.applies, past.upTo);
     }
     this.network =
-      past?.network ??
+      network ??
       new Network(
         world,
         {
           sent: (node, process, envelope) => this.watching(node).sent(node, process, envelope),
+          admits: (node, from) => this.admits(node, from),
           arriving: (node, envelope, isForeign) => {
-            if (this.hosts.has(node) && this.guests?.hosts.has(envelope.from) === true)
-              world.counters.hit('old-generation-refused');
-            this.watching(node).arriving(node, envelope, isForeign);
+            const isOfOthers = this.watching(node) !== this.watching(envelope.from);
+            if (isOfOthers) world.counters.hit('old-generation-refused');
+            this.watching(node).arriving(node, envelope, isForeign || isOfOthers);
           },
           arrived: (node) => {
             const { board, truth } = this.watching(node);
@@ -72,7 +80,18 @@ export class Cluster {
       );
   }
 
-  /** Each generation is judged by its own truth. */
+  private admits(node: MemberId, from: MemberId): boolean {
+    const own = this.watching(node).hosts.get(node)?.doorway;
+    const theirs = this.watching(from).hosts.get(from)?.doorway;
+    const rule = own && theirs ? own.greet(theirs) : null;
+    if (rule === null) return true;
+    this.world.counters.hit(`peer-refused-${rule}`);
+    if (rule !== 'storing-lineage' && this.watching(node) === this.watching(from))
+      this.truth.violate('set-up', node, `refuses ${from}, a member of its own cluster, as ${rule}`);
+    return false;
+  }
+
+  /** Each cluster is judged by its own truth. */
   private watching(node: MemberId): Cluster {
     return this.guests?.hosts.has(node) === true ? this.guests : this;
   }

@@ -5,7 +5,7 @@ import { decodeBatch } from '../../src/engine/raft/native/entry-record.ts';
 import { META_DATABASE, META_KEY, parseIndexKey, parseSegmentName } from '../../src/engine/raft/native/layout.ts';
 import { decodeSnapshotNames } from '../../src/engine/raft/native/named-records.ts';
 import { decodeHardState, decodePosition } from '../../src/engine/raft/native/position-records.ts';
-import type { KvOperation, KvReader } from '../../src/engine/raft/ports/kv-store.ts';
+import type { KvOperation } from '../../src/engine/raft/ports/kv-store.ts';
 import type { NamedSnapshot } from '../../src/engine/raft/ports/storage.ts';
 import { keyText } from './kv-table.ts';
 import { LogCopy } from './log-copy.ts';
@@ -79,14 +79,11 @@ export class DiskTruth {
   }
 
   /** Reads everything anew: after a wipe, a roll-back, or at the start of a run. */
-  reload(content: KvReader): void {
+  reload(operations: readonly KvOperation[]): void {
     this.log = new LogCopy();
     this.batches = new Map();
     this.hardState = { term: 0, vote: '', commit: 0 };
     this.snapshots = [];
-    const operations: KvOperation[] = [];
-    for (const database of content.databases())
-      for (const [key, value] of content.range(database)) operations.push({ kind: 'put', database, key, value });
     const meta = operations.filter((operation) => operation.database === META_DATABASE);
     this.take([...meta, ...operations.filter((operation) => operation.database !== META_DATABASE)]);
     this.adoptSnapshotConfiguration();

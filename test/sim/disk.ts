@@ -28,14 +28,35 @@ export class SimDisk {
   /** Directories are there for good once made: they are made once, before anything is in them. */
   private readonly directories = new Set(['']);
   private readonly stream: FaultStream;
-  /** Calls that have not ended: tells what a crash hits. */
-  openWrites = 0;
+  /** Scales the probability of each fault. */
+  private readonly faultShare: number;
+  private hungUntilUs = 0;
+  /** When the last sync that was made slow ends. */
+  slowUntilUs = 0;
+  onSyncing: () => void = () => undefined;
+  /** Told when the bytes of a file have become durable. */
+  onSync: () => void = () => undefined;
 
+  /**
+   * @param use The write-ahead file takes far more calls, so each of them fails less often. Its sectors are written
+   * whole or not at all, as its format requires.
+   */
   constructor(
     private readonly world: World,
     readonly node: string,
+    private readonly use: 'disk' | 'write-ahead' = 'disk',
   ) {
-    this.stream = world.faults.stream(`${node}/disk`);
+    this.stream = world.faults.stream(`${node}/${use}`);
+    this.faultShare = use === 'disk' ? 1 : 0.1;
+  }
+
+  get isDirty(): boolean {
+    return [...this.names.values()].some((file) => file.isDirty);
+  }
+
+  /** Syncs that begin from now on take until then. */
+  hang(forUs: number): void {
+    this.hungUntilUs = this.world.nowUs + forUs;
   }
 
   open(process: SimProcess): Disk {
@@ -91,6 +112,11 @@ export class SimDisk {
     return this.durableNames.get(path)?.durableSize ?? null;
   }
 
+  /** The bytes of a file that would survive a crash right now, without a copy. */
+  durableView(path: string): Buffer {
+    return this.durableNames.get(path)?.durableView() ?? Buffer.alloc(0);
+  }
+
   durableFiles(): { path: string; bytes: Buffer }[] {
     return [...this.durableNames]
       .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -111,13 +137,12 @@ export class SimDisk {
         );
     }
     for (const file of new Set([...this.names.values(), ...this.durableNames.values()])) {
-      const effect = file.crash(prng);
+      const effect = file.crash(prng, this.use === 'disk' ? 'may-tear' : 'whole');
       if (effect.lostSectors > 0) counters.hit('crash-lost-unsynced-data');
       if (effect.tornWrites > 0) counters.hit('crash-tore-last-write');
     }
     this.changes = [];
     this.names = new Map(this.durableNames);
-    this.openWrites = 0;
   }
 
   damage(kind: 'bit-flip' | 'zeroed' | 'misdirected'): boolean {
@@ -148,28 +173,30 @@ export class SimDisk {
         }),
       write: async (position, bytes) => {
         const copy = new Uint8Array(bytes);
-        this.openWrites += 1;
         return this.call(process, () => {
-          this.openWrites -= 1;
           this.fail('disk-error', PROBABILITY.error, 'disk-write-error', 'EIO');
           this.fail('disk-full', PROBABILITY.full, 'disk-full', 'ENOSPC');
-          if (this.world.faults.fires('short-write', this.stream, PROBABILITY.short, 'short-write')) {
-            file.write(position, copy.subarray(0, this.stream.prng.between(0, copy.length)));
+          if (this.world.faults.fires('short-write', this.stream, PROBABILITY.short * this.faultShare, 'short-write')) {
+            const length = this.stream.prng.between(0, copy.length);
+            file.write(position, copy.subarray(0, this.use === 'disk' ? length : length - (length % 512)));
             throw new SimulatedFault('ENOSPC', 'short write');
           }
           file.write(position, copy);
         });
       },
       truncate: async (bytes) => this.call(process, () => file.truncate(bytes)),
-      sync: async () =>
-        this.call(
+      sync: async () => {
+        this.onSyncing();
+        return this.call(
           process,
           () => {
             this.failSync(() => (this.stream.prng.chance(0.5) ? 'dropped' : 'reverted'), file);
             file.sync();
+            this.onSync();
           },
           this.syncDelay(),
-        ),
+        );
+      },
       size: async () => this.call(process, () => file.size),
       close: async () => this.call(process, () => undefined),
     };
@@ -181,17 +208,23 @@ export class SimDisk {
 
   private syncDelay(): number {
     const { prng } = this.stream;
-    return this.world.faults.fires('slow-sync', this.stream, PROBABILITY.slow, 'slow-sync')
-      ? prng.magnitude(10_000, 2_000_000)
-      : prng.between(100, 1_500);
+    const { faults, nowUs } = this.world;
+    const isSlow = faults.fires('slow-sync', this.stream, PROBABILITY.slow * this.faultShare, 'slow-sync');
+    const delayUs = isSlow ? prng.magnitude(10_000, 2_000_000) : prng.between(100, 1_500);
+    if (isSlow) this.slowUntilUs = nowUs + delayUs;
+    return Math.max(delayUs, this.hungUntilUs - nowUs);
   }
 
   private fail(fault: 'disk-error' | 'disk-full', probability: number, counter: string, code: 'EIO' | 'ENOSPC'): void {
-    if (this.world.faults.fires(fault, this.stream, probability, counter)) throw new SimulatedFault(code, counter);
+    if (this.world.faults.fires(fault, this.stream, probability * this.faultShare, counter))
+      throw new SimulatedFault(code, counter);
   }
 
   private failSync(how: () => 'dropped' | 'reverted' | undefined, file?: SimFile): void {
-    if (!this.world.faults.fires('sync-failure', this.stream, PROBABILITY.syncFailure, 'sync-failure')) return;
+    if (
+      !this.world.faults.fires('sync-failure', this.stream, PROBABILITY.syncFailure * this.faultShare, 'sync-failure')
+    )
+      return;
     const kind = how();
     if (kind !== undefined) this.world.counters.hit(`disk-fsync-${kind}`);
     if (kind === 'dropped') file?.forgetDirty();

@@ -108,10 +108,11 @@ export class GroundTruth {
    * What an earlier run knew, for a run that goes on with its disks. Operations of that run's clients are not known
    * here.
    */
-  inherit(other: GroundTruth): void {
-    for (const entry of other.committed.slice(this.committed.length))
+  inherit(other: GroundTruth, upTo: LogIndex): void {
+    for (const entry of other.committed.slice(this.committed.length, upTo + 1))
       this.committed.push(entry === undefined ? undefined : { ...entry, opId: null });
-    for (const [index, terms] of other.chain.entries()) if (terms !== undefined) this.chain[index] = new Map(terms);
+    for (const [index, terms] of other.chain.entries())
+      if (terms !== undefined && index <= upTo) this.chain[index] = new Map(terms);
   }
 
   get nowUs(): number {

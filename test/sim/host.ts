@@ -1,9 +1,16 @@
-import type { Configuration } from '../../src/engine/raft/core/configuration.ts';
+import { type Founders, NO_FOUNDERS } from '../../src/engine/raft/adapters/grpc/peer-match.ts';
+import { type Configuration, FEATURE_LEVELS } from '../../src/engine/raft/core/configuration.ts';
 import type { Settings } from '../../src/engine/raft/core/settings.ts';
 import type { Role, RaftState } from '../../src/engine/raft/core/state.ts';
+import { CONFIG } from '../../src/engine/raft/machines/config/config-program.ts';
+import { KV } from '../../src/engine/raft/machines/kv/kv-program.ts';
+import { TableMachine } from '../../src/engine/raft/machines/table/table-machine.ts';
 import { decodeKvAnswer, encodeKvQuery } from '../../src/engine/raft/native/kv-messages.ts';
 import { SNAPSHOT_DIRECTORY } from '../../src/engine/raft/native/layout.ts';
 import { SNAPSHOT_SUFFIX } from '../../src/engine/raft/native/snapshot-layout.ts';
+import { foundersDigest } from '../../src/engine/raft/node/environment.ts';
+import { openLineage } from '../../src/engine/raft/node/lineage.ts';
+import type { KvStore } from '../../src/engine/raft/ports/kv-store.ts';
 import { DiskRolledBackError, StorageDamagedError, StorageFailedError } from '../../src/engine/raft/ports/damage.ts';
 import type { Identity } from '../../src/engine/raft/ports/storage.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from '../../src/engine/raft/runtime/contract.ts';
@@ -13,8 +20,10 @@ import { LogStorage } from '../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../src/engine/raft/storage/snapshot-files.ts';
 import type { CheckBoard } from './check-board.ts';
 import { SimDisk } from './disk.ts';
+import { Doorway } from './doorway.ts';
 import type { MemberTruth } from './ground-truth.ts';
 import { KvEnvironment } from './kv.ts';
+import { LogDirectory, type LogImage } from './log-directory.ts';
 import type { Network } from './network.ts';
 import { ObservedFiles, ObservedMachine } from './observed-ports.ts';
 import type { Prng } from './prng.ts';
@@ -23,12 +32,13 @@ import { SimProcess, type CrashPoint } from './sim-process.ts';
 import { isSimulated } from './simulated-fault.ts';
 import { StepCounts } from './step-counts.ts';
 import type { World } from './world.ts';
-import { KvMachine } from '../helpers/kv-machine.ts';
 
 /** What is the same for every member of a run. */
 export interface HostSettings {
   readonly clusterId: string;
   readonly generation: number;
+  readonly machine: 'kv' | 'config';
+  readonly writesAhead: boolean;
   readonly settings: Settings;
   readonly snapshotEntries: number;
   readonly snapshotIncrements: number;
@@ -42,7 +52,7 @@ export interface DiskImage {
   readonly term: number;
   readonly vote: string;
   readonly last: number;
-  readonly raft: ReturnType<KvEnvironment['image']>;
+  readonly raft: LogImage;
   readonly state: ReturnType<KvEnvironment['image']>;
   readonly files: ReturnType<SimDisk['image']>;
 }
@@ -57,7 +67,9 @@ export class Host {
   status: HostStatus = 'down';
   process: SimProcess | null = null;
   node: RaftNode | null = null;
-  machine: KvMachine | null = null;
+  machine: TableMachine | null = null;
+  doorway: Doorway | null = null;
+  private founders: Founders = NO_FOUNDERS;
   lives = 0;
   /** Identity and first records are written: only then can it be started. */
   private isSetUp = false;
@@ -69,7 +81,7 @@ export class Host {
   isWritingSnapshot = 0;
   lastImage: DiskImage | null = null;
   private appliesAgainUs = 0;
-  readonly raft: KvEnvironment;
+  readonly raft: LogDirectory;
   readonly state: KvEnvironment;
   readonly disk: SimDisk;
   private readonly prng: Prng;
@@ -90,9 +102,10 @@ export class Host {
     this.address = `${id}:7000`;
     this.prng = world.prng.split(`host ${id}`);
     this.counts = new StepCounts(world.counters, (probability) => this.crashSoonPerhaps(probability));
-    this.raft = new KvEnvironment(world, id, 'raft', (operations) => board.stored(truth, operations));
+    this.raft = new LogDirectory(world, id, (operations) => board.stored(truth, operations));
     this.state = new KvEnvironment(world, id, 'state', () => undefined);
-    this.raft.onFailure = (process) => {
+    this.raft.disk.onSyncing = () => this.crashSoonPerhaps(0.003);
+    this.raft.store.onFailure = (process) => {
       if (process === this.process) truth.hasFailedCommit = true;
     };
     this.disk = new SimDisk(world, id);
@@ -104,16 +117,19 @@ export class Host {
   /** Writes identity and first configuration; null for a member that joins. Nothing goes wrong meanwhile. */
   async initialise(configuration: Configuration | null): Promise<void> {
     const process = new SimProcess(this.world, this.id, this, this.prng.split('init'), null, () => undefined);
-    const identity: Identity = {
-      clusterId: this.common.clusterId,
-      generation: this.common.generation,
-      memberId: this.id,
-      name: this.id,
-      machine: 'kv',
-    };
-    const kv = this.raft.open(process);
-    await initialise(kv, identity, configuration);
+    await initialise(this.raft.store.open(process), this.identity, configuration);
+    if (configuration !== null) this.founders = { digest: foundersDigest(configuration), isNoted: true };
     this.isSetUp = true;
+  }
+
+  private get identity(): Identity {
+    const { clusterId, generation, machine } = this.common;
+    return { clusterId, generation, memberId: this.id, name: this.id, machine };
+  }
+
+  /** It was set up, and its disk holds all that was written to it. */
+  get isWhole(): boolean {
+    return this.isSetUp && this.status !== 'gone' && !this.isDamaged && !this.hasOldImage && !this.truth.isLost;
   }
 
   /** Takes over what another machine's disks held; it can be started from then on. */
@@ -121,7 +137,7 @@ export class Host {
     this.raft.restore(image.raft);
     this.state.restore(image.state);
     this.disk.restore(image.files);
-    this.truth.disk.reload(this.raft.content());
+    this.truth.disk.reload(this.raft.rows());
     this.isSetUp = true;
   }
 
@@ -142,14 +158,34 @@ export class Host {
     this.world.note(this.id, 'boot', this.lives, 0);
     this.board.booted(this.truth);
     this.counts.booted();
-    this.machine = new KvMachine(this.state.open(process), { maxSessions: MAX_SIM_SESSIONS });
-    const ports = this.ports(process, this.machine);
-    RaftNode.start(ports, this.options(), this.observer(process)).then(
-      (node) => {
-        if (process.isAlive) this.node = node;
-      },
-      (error: unknown) => process.kill(error instanceof Error ? error : new Error(String(error))),
+    this.start(process).catch((error: unknown) =>
+      process.kill(error instanceof Error ? error : new Error(String(error))),
     );
+  }
+
+  /** Follows `openNode` of the shipped member. */
+  private async start(process: SimProcess): Promise<void> {
+    const fatal = (error: Error): void => process.fatal(error);
+    const log = await this.raft.open(process);
+    const drawn = Array.from({ length: 4 }, () => process.nextU32().toString(16).padStart(8, '0')).join('');
+    const lineage = await openLineage(log, { write: () => undefined }, fatal, drawn);
+    if (!process.isAlive) return;
+    this.board.opened(this.truth);
+    this.doorway = new Doorway(this.identity, this.founders, lineage);
+    const program = this.common.machine === 'kv' ? KV : CONFIG;
+    this.machine = new TableMachine(program, this.state.open(process), { maxSessions: MAX_SIM_SESSIONS });
+    const ports = this.ports(process, log, this.machine);
+    const node = await RaftNode.start(ports, this.options(), this.observer(process));
+    if (!process.isAlive) return;
+    this.node = node;
+    if (!this.common.writesAhead) return;
+    log.writeAhead({
+      clock: process,
+      rng: process,
+      isAllowed: () => node.status().featureLevel >= FEATURE_LEVELS.writeAhead,
+      failed: fatal,
+      unavailable: (error) => (isSimulated(error) ? this.world.counters.hit('wal-unavailable') : fatal(error as Error)),
+    });
   }
 
   kill(reason: string): void {
@@ -192,7 +228,7 @@ export class Host {
     this.raft.restore(image.raft);
     this.state.restore(image.state);
     this.disk.restore(image.files);
-    this.truth.disk.reload(this.raft.content());
+    this.truth.disk.reload(this.raft.rows());
   }
 
   wipe(): void {
@@ -248,7 +284,7 @@ export class Host {
     };
   }
 
-  private ports(process: SimProcess, machine: KvMachine): NodePorts {
+  private ports(process: SimProcess, log: KvStore, machine: TableMachine): NodePorts {
     const ifAlive = (run: () => void): void => {
       if (process.isAlive) run();
     };
@@ -256,7 +292,7 @@ export class Host {
       clock: process,
       rng: process,
       proc: process,
-      storage: new LogStorage(this.raft.open(process)),
+      storage: new LogStorage(log),
       snapshots: new ObservedFiles(new SnapshotFileStore(this.disk.open(process)), {
         writing: (change) => ifAlive(() => this.writingSnapshot(change)),
         wroteIncrement: (manifest) => ifAlive(() => this.board.levels.wroteIncrement(this.truth, manifest)),
@@ -349,7 +385,7 @@ export class Host {
     this.world.note(this.id, 'died', this.lives, 0, () =>
       typeof reason === 'string' ? reason : `${reason.name}: ${reason.message}`,
     );
-    this.counts.died(this.truth, { isWritingSnapshot: this.isWritingSnapshot > 0, writing: this.raft.writing });
+    this.counts.died(this.truth, { isWritingSnapshot: this.isWritingSnapshot > 0, writing: this.raft.store.writing });
     if (reason === 'crash-at-call') counters.hit('crash-at-call');
     this.isWritingSnapshot = 0;
     this.node = null;

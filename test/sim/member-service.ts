@@ -5,17 +5,24 @@ import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 import { toFailure } from '../../src/engine/raft/adapters/grpc/failure.ts';
 import type { CallError, NodeApi } from '../../src/engine/raft/ports/node-api.ts';
 import type { Cluster } from './cluster.ts';
+import type { Doorway } from './doorway.ts';
 import { answerQuery } from '../../src/engine/raft/adapters/grpc-service.ts';
 
 /**
  * What a member answers to the shipped client. The real service reads the clock and sets timers of its own, so this one
- * stands in for it: the same messages, without its guards.
+ * stands in for it: the same messages, without its limits and deadlines.
  */
-export async function answerUnary(cluster: Cluster, api: NodeApi, path: string, bytes: Buffer): Promise<Uint8Array> {
+export async function answerUnary(
+  cluster: Cluster,
+  api: NodeApi,
+  { guard }: Doorway,
+  path: string,
+  bytes: Buffer,
+): Promise<Uint8Array> {
   const plain = toPlain(bytes);
   switch (path) {
     case METHODS.getStatus.path:
-      return METHODS.getStatus.response.encode(encodeStatus(api.status(), '')).finish();
+      return METHODS.getStatus.response.encode(Object.assign(encodeStatus(api.status(), ''), guard.lineage)).finish();
     case METHODS.query.path: {
       const query = METHODS.query.request.decode(plain);
       return METHODS.query.response.encode(await checkedAnswer(cluster, api, query, timeOf(query.header))).finish();

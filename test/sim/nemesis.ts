@@ -177,7 +177,7 @@ export class Nemesis {
           ? 'file-zeroed-sector'
           : 'file-misdirected-write';
     return this.if(id, null, this.mayLose(target), () => {
-      const isDone = isRecord ? target.raft.damage(how, () => true) : target.disk.damage(how);
+      const isDone = isRecord ? target.raft.store.damage(how, () => true) : target.disk.damage(how);
       if (!isDone) return;
       world.counters.hit(counter);
       target.isDamaged = true;

@@ -8,6 +8,8 @@ import type { World } from './world.ts';
 /** What watches the wire: checkers compare what a message claims with the sender's disk. */
 export interface WireWatcher {
   sent(node: string, process: SimProcess, envelope: Envelope): void;
+  /** Whether a member accepts a stream from another one. */
+  admits(node: string, from: string): boolean;
   /** `isForeign`: its lineage or addressee does not fit; it must change nothing. */
   arriving(node: string, envelope: Envelope, isForeign: boolean): void;
   arrived(node: string): void;
@@ -231,6 +233,7 @@ export class Network {
       });
       return;
     }
+    if (!this.watcher.admits(link.to, link.from)) return;
     const { body } = envelope;
     this.world.note(
       link.to,

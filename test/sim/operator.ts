@@ -17,6 +17,8 @@ const MAX_MEMBERS = 9;
  * under its own id until the outcome is known.
  */
 export class Operator {
+  /** A member that was set up wrongly. The operator adds it, and removes it again like one that is lost. */
+  misfit: Host | null = null;
   private changes = 0;
   private isStopping = false;
   private isBusy = false;
@@ -62,6 +64,7 @@ export class Operator {
     const members = cluster.configuration()?.members ?? [];
     const lost = members.find(({ id }) => this.isLost(id));
     if (lost !== undefined) return this.change({ kind: 'remove', id: lost.id });
+    if (this.misfit !== null) return this.add();
     const often = this.options.addsOften ? (['add', 'add', 'add', 'remove'] as const) : [];
     const what = prng.pick([
       ...often,
@@ -100,7 +103,8 @@ export class Operator {
   }
 
   private add(): void {
-    const host = this.makeHost();
+    const host = this.misfit ?? this.makeHost();
+    this.misfit = null;
     this.change({ kind: 'add-learner', id: host.id, name: host.id, address: host.address });
   }
 

@@ -31,6 +31,10 @@ export interface Plan {
   /** The members begin in the old version, and are upgraded during the trouble. */
   readonly beginsOld: boolean;
   readonly snapshotIncrements: number;
+  /** Members use the write-ahead file, once the feature level allows it. */
+  readonly writesAhead: boolean;
+  /** Members with the same cluster id that were set up differently. */
+  readonly strangers: 'none' | 'other-founders' | 'other-machine';
   /** One run in five has members that talk in small pieces, so that windows are full and batches are split. */
   readonly limits: Partial<Pick<Settings, 'maxInflightMessages' | 'maxEntriesPerMessage'>>;
 }
@@ -66,6 +70,8 @@ export function drawPlan(prng: Prng, seed: string): Plan {
     isCalm,
     beginsOld: !isCalm && prng.split('version').chance(0.25),
     snapshotIncrements: prng.split('increments').pick([0, 2, 8]),
+    writesAhead: prng.split('write-ahead').chance(0.5),
+    strangers: BigInt(seed) % 10n === 5n ? 'other-founders' : BigInt(seed) % 10n === 7n ? 'other-machine' : 'none',
     limits: BigInt(seed) % 5n === 4n ? prng.split('limits').pick(NARROW) : {},
   };
   return isCalm ? calmed(plan, world.pick([3, 3, 4, 5, 6])) : plan;

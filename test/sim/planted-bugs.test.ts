@@ -44,7 +44,8 @@ describe('bugs planted in the engine', () => {
   it('each have a recorded seed or test, and the harmless ones a reason', () => {
     const findings = readFindings();
     assert.deepEqual(Object.keys(findings), Object.keys(PLANTED_BUGS));
-    for (const [id, { isHarmless }] of Object.entries(findings)) if (isHarmless) assert.ok(PLANTED_BUGS[id]?.harmless, id);
+    for (const [id, { isHarmless }] of Object.entries(findings))
+      if (isHarmless) assert.ok(PLANTED_BUGS[id]?.harmless, id);
   });
 
   it('are not confirmed by a test that passes or is gone', async () => {

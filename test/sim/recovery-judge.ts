@@ -37,7 +37,9 @@ async function copyStore(content: KvReader, directory: string): Promise<void> {
 
 /** A simulated disk as a real data directory: the shipped readers know no simulator. */
 async function writeOut(host: Host, directory: string): Promise<void> {
-  await copyStore(host.raft.content(), path.join(directory, 'raft'));
+  await copyStore(host.raft.store.content(), path.join(directory, 'raft'));
+  for (const { path: name, bytes } of host.raft.disk.durableFiles())
+    fs.writeFileSync(path.join(directory, 'raft', name), bytes);
   await copyStore(host.state.content(), path.join(directory, 'state'));
   for (const { path: name, bytes } of host.disk.durableFiles()) {
     const file = path.join(directory, name);
@@ -70,7 +72,7 @@ export async function judgeRecovery({
   readonly cluster: Cluster;
 }): Promise<RecoveryVerdict | null> {
   const prng = Prng.fromSeed(seed).split('survivors');
-  const hosts = [...cluster.hosts.values()].filter((host) => host.raft.content().databases().length > 0);
+  const hosts = [...cluster.hosts.values()].filter((host) => host.raft.store.content().databases().length > 0);
   const members = new Set(cluster.memberIds());
   const survivors = prng
     .shuffled(hosts.filter((host) => members.has(host.id)))

@@ -32,15 +32,7 @@ export class ReferenceModel {
   private readonly versions = new Map<string, Version[]>();
   /** In the order of their indexes. */
   private readonly changes: ModelChange[] = [];
-
-  constructor(readonly sessions = new SessionModel<ModelResult>()) {}
-
-  clone(): ReferenceModel {
-    const copy = new ReferenceModel(this.sessions.clone());
-    for (const [key, versions] of this.versions) copy.versions.set(key, [...versions]);
-    copy.changes.push(...this.changes);
-    return copy;
-  }
+  readonly sessions = new SessionModel<ModelResult>();
 
   /** Commands must come in the order of their indexes. */
   apply(index: number, payload: Uint8Array): ModelResult {

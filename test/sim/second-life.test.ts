@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { readStore } from '../../src/engine/raft/storage/stored-state.ts';
+import { decodeIdentity } from '../../src/engine/raft/native/named-records.ts';
+import { readMeta } from '../../src/engine/raft/storage/meta.ts';
 import { runSeed } from './simulation.ts';
 import { continueAfter, judgeRecovery } from './recovery-judge.ts';
 import { sampled } from '../helpers/scope.ts';
@@ -32,7 +33,10 @@ describe('a run that goes on after quorum loss', function () {
         assert.equal(cluster.truth.committed[index]?.hash, first.cluster.truth.committed[index]?.hash);
       for (const id of cluster.memberIds()) {
         const host = cluster.hosts.get(id);
-        assert.equal(host === undefined ? 0 : readStore(host.raft.content()).identity.generation, 2);
+        assert.equal(
+          host === undefined ? 0 : readMeta(host.raft.store.content(), 'identity', decodeIdentity).generation,
+          2,
+        );
       }
       assert.ok(
         second.history.lines.some((line) => line.t === 'ok'),

@@ -17,11 +17,7 @@ interface Session<Result> {
 
 /** What client sessions promise, written apart from the table it judges. */
 export class SessionModel<Result> {
-  constructor(private readonly sessions = new Map<string, Session<Result>>()) {}
-
-  clone(): SessionModel<Result> {
-    return new SessionModel(structuredClone(this.sessions));
-  }
+  private readonly sessions = new Map<string, Session<Result>>();
 
   take(index: number, call: SessionCall, execute: () => Result): SessionOutcome<Result> {
     if (call.index === 0) {

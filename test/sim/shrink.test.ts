@@ -6,8 +6,8 @@ import { runSeed } from './simulation.ts';
 
 /** A storage that says done before anything is on the disk: the bug of an fsync that was left out. */
 function sayDoneTooEarly(host: Host): void {
-  const open = host.raft.open.bind(host.raft);
-  host.raft.open = (process): KvStore => {
+  const open = host.raft.store.open.bind(host.raft.store);
+  host.raft.store.open = (process): KvStore => {
     const inside = open(process);
     if (host.lives === 0) return inside; // while it is set up
     return {

@@ -18,8 +18,11 @@ export interface CrashEffect {
  */
 export class SimFile {
   private seen = Buffer.alloc(0);
+  private room = Buffer.alloc(0);
   private durable = Buffer.alloc(0);
   private dirty: DirtyRange[] = [];
+  /** The two contents may also differ outside of the dirty ranges. */
+  private hasDiverged = false;
 
   get size(): number {
     return this.seen.length;
@@ -37,26 +40,42 @@ export class SimFile {
     return Buffer.from(this.durable);
   }
 
+  /** The same without a copy, valid until the file changes. */
+  durableView(): Buffer {
+    return this.durable;
+  }
+
   read(position: number, length: number): Uint8Array {
     return new Uint8Array(this.seen.subarray(position, position + length));
   }
 
   write(position: number, bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    if (position + bytes.length > this.seen.length)
-      this.seen = Buffer.concat([this.seen, Buffer.alloc(position + bytes.length - this.seen.length)]);
+    if (position + bytes.length > this.seen.length) this.grow(position + bytes.length);
     this.seen.set(bytes, position);
     this.dirty.push({ from: position, until: position + bytes.length });
   }
 
+  /** Keeps spare room behind the content, so that appending does not copy the file each time. */
+  private grow(size: number): void {
+    if (this.seen.buffer !== this.room.buffer || size > this.room.length) {
+      this.room = Buffer.alloc(4 * size);
+      this.seen.copy(this.room);
+    }
+    this.seen = this.room.subarray(0, size);
+  }
+
   truncate(bytes: number): void {
+    this.hasDiverged = true;
     if (bytes > this.seen.length) this.seen = Buffer.concat([this.seen, Buffer.alloc(bytes - this.seen.length)]);
     else this.seen = Buffer.from(this.seen.subarray(0, bytes));
     this.dirty = this.dirty.filter((range) => range.from < bytes);
   }
 
   sync(): void {
-    this.durable = Buffer.from(this.seen);
+    if (this.hasDiverged || this.seen.length !== this.durable.length) this.durable = Buffer.from(this.seen);
+    else for (const { from, until } of this.dirty) this.seen.copy(this.durable, from, from, until);
+    this.hasDiverged = false;
     this.dirty = [];
   }
 
@@ -68,6 +87,7 @@ export class SimFile {
     const kept = Buffer.alloc(this.seen.length);
     this.durable.copy(kept);
     this.durable = kept;
+    this.hasDiverged = true;
     this.dirty = [];
   }
 
@@ -78,7 +98,8 @@ export class SimFile {
   }
 
   /** Power is gone: any subset of the unsynced sectors made it, the last write perhaps in part. */
-  crash(prng: Prng): CrashEffect {
+  crash(prng: Prng, sectors: 'may-tear' | 'whole' = 'may-tear'): CrashEffect {
+    if (!this.isDirty && this.hasDiverged && sectors === 'whole') this.revert();
     if (!this.isDirty) return { lostSectors: 0, tornWrites: 0 };
     const sector = prng.chance(0.5) ? 512 : 4096;
     const survives = prng.chance(0.3) ? 1 : prng.unit();
@@ -93,7 +114,7 @@ export class SimFile {
           lostSectors += 1;
           continue;
         }
-        const isTorn = at === this.dirty.length - 1 && end - start > 1 && prng.chance(0.3);
+        const isTorn = sectors === 'may-tear' && at === this.dirty.length - 1 && end - start > 1 && prng.chance(0.3);
         this.seen.copy(result, start, start, isTorn ? prng.between(start + 1, end) : end);
         if (isTorn) tornWrites += 1;
       }

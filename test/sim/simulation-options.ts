@@ -1,4 +1,4 @@
-import { Cluster } from './cluster.ts';
+import type { Cluster, Heritage } from './cluster.ts';
 import type { Host } from './host.ts';
 import { HistoryRecorder } from './history-recorder.ts';
 import type { Plan } from './plan.ts';
@@ -24,9 +24,10 @@ export interface SimulationOptions {
   readonly prepare?: (host: Host) => void;
 }
 
-/** An earlier run of which one disk was made a cluster of one. */
-export interface Past {
-  readonly cluster: Cluster;
+/** An earlier run of which one disk or backup was made a cluster of one. */
+export interface Past extends Heritage {
+  /** New members are numbered from here on, where no earlier run has come. */
+  readonly idsAfter: number;
   readonly generation: number;
   /** Makes and boots the first hosts; `settle` carries out events until a promise is settled. */
   begin(

@@ -12,6 +12,7 @@ import { Drills } from './drills.ts';
 import { Faults, type FaultClass } from './faults.ts';
 import { forbidTheRealWorld } from './guard.ts';
 import { compareMembers } from './final-state.ts';
+import { startOtherFounders, startOtherMachine } from './guests.ts';
 import type { Host } from './host.ts';
 import { HistoryRecorder } from './history-recorder.ts';
 import { votersOf } from './log-copy.ts';
@@ -34,8 +35,6 @@ import { World } from './world.ts';
 /** Events carried out before the run looks whether anything went wrong. */
 const MAX_EVENTS = 600_000;
 const CLUSTER_ID = 'sim';
-/** Ids of new members of a later generation begin behind this number: no earlier run got as far. */
-const IDS_OF_A_GENERATION = 1000;
 
 /** One run of one seed: builds the world, lets it go wrong, heals it, and looks at what is left. */
 export class Simulation {
@@ -65,12 +64,14 @@ export class Simulation {
     this.world = new World(this.prng.split('world'), faults, this.counters, new Trace(options.keepLines ?? 0));
     const { snapshotEntries, snapshotIncrements, compactionMargin } = this.plan;
     const { past } = options;
-    this.hosts = past === undefined ? 0 : past.generation * IDS_OF_A_GENERATION;
+    this.hosts = past?.idsAfter ?? 0;
     this.cluster = new Cluster(
       this.world,
       {
         clusterId: CLUSTER_ID,
         generation: past?.generation ?? 1,
+        machine: 'kv',
+        writesAhead: this.plan.writesAhead,
         settings: { ...FAST, ...this.plan.limits },
         snapshotEntries,
         snapshotIncrements,
@@ -78,7 +79,7 @@ export class Simulation {
         snapshotBandwidth: this.plan.isBulky ? 0.15 : 1,
       },
       (host) => this.scheduleRestart(host),
-      past === undefined ? null : { cluster: past.cluster, network: null },
+      past ?? null,
     );
     this.calls = new Calls(this.cluster);
     this.checks = new ClientChecks(this.cluster.truth, this.cluster.model, this.counters);
@@ -160,6 +161,7 @@ export class Simulation {
     if (past === undefined) this.cluster.truth.begin(configuration);
     for (const id of ids) await this.setUpHost(this.cluster.addHost(id), configuration);
     if (this.plan.beginsOld) for (const id of ids) this.cluster.truth.member(id).maxFeatureLevel = OLD_FEATURE_LEVEL;
+    await this.settle(this.startStrangers(configuration));
     this.world.faults.isSuspended = false;
     for (const host of this.cluster.hosts.values()) host.boot();
     for (let at = 0; at < this.plan.clients; at += 1) {
@@ -201,6 +203,12 @@ export class Simulation {
     this.watchQuorum(true);
     for (let at = 0; at < this.plan.learners; at += 1)
       this.world.after(200_000 * (at + 1), null, () => this.addLearner());
+  }
+
+  private async startStrangers(founding: Configuration): Promise<void> {
+    const prng = this.prng.split('strangers');
+    if (this.plan.strangers === 'other-founders') await startOtherFounders(this.cluster, founding, prng);
+    if (this.plan.strangers === 'other-machine') this.operator.misfit = await startOtherMachine(this.cluster, prng);
   }
 
   private async setUpHost(host: Host, configuration: Configuration | null): Promise<void> {
@@ -304,7 +312,8 @@ export class Simulation {
     const { past } = this.options;
     // Until a recovered member has committed, the old configuration counts in the truth, and none of its members ever
     // comes.
-    if (past !== undefined && this.cluster.truth.commitIndex === past.cluster.truth.commitIndex) return false;
+    if (past !== undefined && this.cluster.truth.commitIndex === Math.min(past.upTo, past.cluster.truth.commitIndex))
+      return false;
     return !this.operator.hasWholeQuorum();
   }
 

@@ -1,12 +1,16 @@
 import { EventEmitter } from 'node:events';
 import { Readable } from 'node:stream';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
-import type { ProposeStreamRequest } from '../../src/engine/raft/adapters/generated/raft_inspector/v1/client.ts';
+import type {
+  ProposeStreamRequest,
+  RequestHeader,
+} from '../../src/engine/raft/adapters/generated/raft_inspector/v1/client.ts';
 import { toStatus } from '../../src/engine/raft/adapters/grpc/failure.ts';
 import type { Wire } from '../../src/engine/raft/client/link.ts';
 import type { CallError } from '../../src/engine/raft/ports/node-api.ts';
 import type { RaftNode } from '../../src/engine/raft/runtime/node.ts';
 import type { Cluster } from './cluster.ts';
+import type { Doorway } from './doorway.ts';
 import type { FaultStream } from './faults.ts';
 import { answerUnary, beginProposals, beginQueries, beginWatch } from './member-service.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -20,6 +24,11 @@ type Callback<T> = (error: ServiceError | null, response?: T) => void;
 interface Server {
   readonly process: SimProcess;
   readonly node: RaftNode;
+  readonly doorway: Doorway;
+}
+
+interface Headed {
+  readonly header?: RequestHeader | undefined;
 }
 
 function broken(code: status, details: string): ServiceError {
@@ -44,7 +53,7 @@ export class SimWire {
     this.stream = cluster.world.faults.stream('wire');
   }
 
-  makeUnaryRequest<Request, Response>(
+  makeUnaryRequest<Request extends Headed, Response>(
     path: string,
     serialize: Serialize<Request>,
     deserialize: Deserialize<Response>,
@@ -68,7 +77,9 @@ export class SimWire {
         const done = (settle: () => void): void => {
           if (server.process.isAlive && !world.faults.fires('reply-lost', this.stream, 0.01)) this.later(settle);
         };
-        answerUnary(this.cluster, server.node, path, bytes).then(
+        const refusal = this.admit(server, request);
+        if (refusal !== null) return done(() => answer(refusal));
+        answerUnary(this.cluster, server.node, server.doorway, path, bytes).then(
           (response) => done(() => answer(null, deserialize(Buffer.from(response)))),
           (error: CallError) => done(() => answer(refusedWith(error))),
         );
@@ -83,6 +94,7 @@ export class SimWire {
   ): EventEmitter {
     const emitter = new EventEmitter();
     let isOver = false;
+    let refusal: ServiceError | null = null;
     const over = (code: status, details: string): void => {
       if (isOver) return;
       isOver = true;
@@ -106,14 +118,21 @@ export class SimWire {
         const bytes = serialize(request);
         if (this.cluster.world.faults.fires('request-lost', this.stream, 0.005)) over(status.UNAVAILABLE, 'reset');
         if (isOver || server === null) return false;
-        there(() => this.on(server.process, () => take(bytes, operations)));
+        there(() =>
+          this.on(server.process, () => {
+            if (refusal !== null) return;
+            refusal = this.admit(server, request);
+            if (refusal === null) take(bytes, operations);
+            else back(() => emitter.emit('error', refusal));
+          }),
+        );
         return true;
       },
       cancel: () => void (isOver = true),
     });
   }
 
-  makeServerStreamRequest<Request, Response>(
+  makeServerStreamRequest<Request extends Headed, Response>(
     _path: string,
     serialize: Serialize<Request>,
     deserialize: Deserialize<Response>,
@@ -137,6 +156,8 @@ export class SimWire {
       this.later(() =>
         this.on(server.process, () => {
           if (readable.destroyed) return;
+          const refusal = this.admit(server, request);
+          if (refusal !== null) return back(() => fail(refusal));
           try {
             stop = beginWatch(server.node, bytes, (event) => {
               if (server.process.isAlive) send(event);
@@ -153,9 +174,27 @@ export class SimWire {
   close(): void {}
 
   private server(): Server | null {
-    const host = this.cluster.hostAt(this.address);
-    const [process, node] = [host?.process, host?.node];
-    return process == null || node == null || !process.isAlive ? null : { process, node };
+    const host = this.cluster.hostAt(this.address) ?? this.cluster.guests?.hostAt(this.address);
+    if (host == null) return null;
+    const { process, node, doorway } = host;
+    return process?.isAlive === true && node !== null && doorway !== null ? { process, node, doorway } : null;
+  }
+
+  /** Returns the member's refusal, or null. The first status request and later messages of a stream name no cluster. */
+  private admit({ process, doorway }: Server, { header }: Headed): ServiceError | null {
+    if (header === undefined || header.clusterId === '') return null;
+    const { hosts, world } = this.cluster;
+    const refusal = doorway.admit(header);
+    const isOwn = hosts.has(process.node);
+    if (refusal !== null) {
+      if (isOwn) world.violate('set-up', process.node, `refuses a client of its own cluster: ${refusal.message}`);
+      world.counters.hit('foreign-client-refused');
+      return refusedWith(refusal);
+    }
+    // A member with another state machine is one that this cluster added: it stays empty, and may say so.
+    if (!isOwn && this.cluster.guests?.common.machine === this.cluster.common.machine)
+      world.violate('I17', process.node, 'takes a request from a client of another cluster');
+    return null;
   }
 
   private later(run: () => void): void {

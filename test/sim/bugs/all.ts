@@ -6,8 +6,10 @@ import { MEMBERSHIP_BUGS } from './membership.ts';
 import type { PlantedBugs } from './planted-bug.ts';
 import { READ_BUGS } from './reads.ts';
 import { SESSION_BUGS } from './sessions.ts';
+import { SET_UP_BUGS } from './set-up.ts';
 import { SNAPSHOT_BUGS } from './snapshots.ts';
 import { STORAGE_BUGS } from './storage.ts';
+import { WRITE_AHEAD_BUGS } from './write-ahead.ts';
 
 /** By mechanism, in the order of the table in docs/planted-bugs.md. */
 export const BUGS_BY_MECHANISM: Readonly<Record<string, PlantedBugs>> = {
@@ -17,6 +19,8 @@ export const BUGS_BY_MECHANISM: Readonly<Record<string, PlantedBugs>> = {
   reads: READ_BUGS,
   snapshots: SNAPSHOT_BUGS,
   storage: STORAGE_BUGS,
+  'write-ahead file': WRITE_AHEAD_BUGS,
+  'restores and set-up': SET_UP_BUGS,
   'state machine and answers': APPLY_BUGS,
   'sessions and feature levels': SESSION_BUGS,
   client: CLIENT_BUGS,

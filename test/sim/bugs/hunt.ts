@@ -42,7 +42,10 @@ async function findFailingSeed(bugs: readonly string[], seeds: readonly number[]
 /** Runs the tests of a directory, or only the one with this title, up to the first failure. */
 async function findFailingTest(bugs: readonly string[], directory: string, title?: string): Promise<Witness | null> {
   const names = fs.readdirSync(path.join(ROOT, directory)).filter((name) => name.endsWith('.test.ts'));
-  using bundle = await bundleWithBugs(names.map((name) => `${directory}/${name}`), bugs);
+  using bundle = await bundleWithBugs(
+    names.map((name) => `${directory}/${name}`),
+    bugs,
+  );
   const output = `${bundle.file}.json`;
   const words = [
     ...['node_modules/mocha/bin/mocha.js', bundle.file, '--no-config', '--bail', '--exit'],
@@ -61,7 +64,9 @@ async function findFailingTest(bugs: readonly string[], directory: string, title
 }
 
 async function runWitness(bugs: readonly string[], witness: Witness): Promise<Witness | null> {
-  return 'seed' in witness ? findFailingSeed(bugs, [witness.seed]) : findFailingTest(bugs, witness.directory, witness.test);
+  return 'seed' in witness
+    ? findFailingSeed(bugs, [witness.seed])
+    : findFailingTest(bugs, witness.directory, witness.test);
 }
 
 const controls = new Map<number | string, Promise<Witness | null>>();

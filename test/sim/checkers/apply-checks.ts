@@ -8,6 +8,7 @@ import type { ModelResult, ReferenceModel } from '../reference-model.ts';
 import type { Checker } from './checker.ts';
 
 interface Applied {
+  readonly entry: Entry;
   readonly content: number;
   readonly result: number | null;
 }
@@ -27,11 +28,19 @@ export class ApplyChecks implements Checker {
     private readonly model: ReferenceModel,
   ) {}
 
-  /** What an earlier run saw applied: for a run that goes on with its disks, and with a copy of its model. */
-  inherit(other: ApplyChecks): void {
-    for (const [index, applied] of other.known.entries()) this.known[index] = applied;
-    for (const [index, hash] of other.stateHashes) this.stateHashes.set(index, hash);
-    this.configurations.push(...other.configurations);
+  /** Takes over what an earlier run saw applied up to an index, and brings the model there. */
+  inherit(other: ApplyChecks, upTo: LogIndex): void {
+    for (const applied of other.known.slice(0, upTo + 1)) {
+      if (applied === undefined) continue;
+      const { index, kind, payload } = applied.entry;
+      this.known[index] = applied;
+      if (kind === 'command') this.model.apply(index, payload);
+      if (kind !== 'session') continue;
+      const { call, command } = decodeSessionCall(payload);
+      this.model.sessions.take(index, call, () => this.model.apply(index, command));
+    }
+    for (const [index, hash] of other.stateHashes) if (index <= upTo) this.stateHashes.set(index, hash);
+    this.configurations.push(...other.configurations.filter(({ index }) => index <= upTo));
   }
 
   booted(member: MemberTruth): void {
@@ -55,7 +64,7 @@ export class ApplyChecks implements Checker {
         `applies ${entry.index} of term ${entry.term}, ` +
           `committed is ${committed === undefined ? 'nothing' : `one of term ${committed.term}`}`,
       );
-    const mine: Applied = { content: contentHash(entry), result: result === null ? null : bytesHash(result, 0) };
+    const mine: Applied = { entry, content: contentHash(entry), result: result === null ? null : bytesHash(result, 0) };
     const opened = entry.kind === 'session' ? decodeSessionCall(entry.payload).call.index : 0;
     if (opened > 0 && opened <= member.restoredAt) this.truth.count('session-from-snapshot');
     const first = this.known[entry.index];
