@@ -1,7 +1,7 @@
 // The deterministic simulator from the command line.
 //   node scripts/sim.mjs campaign [--seeds N] [--from S] [--jobs J] [--keep <file>] [--bug <name>]
 //   node scripts/sim.mjs bugs [--only <name>,<name>]   checks that each bug of test/sim/bugs is caught as recorded
-//   node scripts/sim.mjs bugs --find|--anew [--only <names>] [--seeds N] [--from S] [--tests <directory>]
+//   node scripts/sim.mjs bugs --find|--anew [--only <names>] [--seeds N] [--from S] [--tests <directory>] [--grep <titles>]
 //   node scripts/sim.mjs replay <seed> [lines]
 //   node scripts/sim.mjs shrink <seed> [--bug <name>]
 //   node scripts/sim.mjs history <seed>        prints the history of a run, JSON lines

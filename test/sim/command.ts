@@ -76,7 +76,11 @@ async function catchBug(id: string): Promise<string> {
   if (isAnew || process.argv.includes('--find')) {
     const from = Number(option('from', '1'));
     const seeds = Array.from({ length: Number(option('seeds', '20')) }, (_, at) => from + at);
-    finding ??= await hunt(id, { seeds, directories: option('tests', nearestTests(id)).split(',').filter(Boolean) });
+    finding ??= await hunt(id, {
+      seeds,
+      titles: option('grep', '.'),
+      directories: option('tests', nearestTests(id)).split(',').filter(Boolean),
+    });
     if (finding === null) throw new Error('try more --seeds or other --tests, or write a test');
     writeFinding(id, finding);
   }

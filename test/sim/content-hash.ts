@@ -20,13 +20,15 @@ export function bytesHash(bytes: Uint8Array, seed: number): number {
 
 /** Of an entry's fields and payload. The simulator's own: it must not trust the hash it checks. */
 export function contentHash(entry: Entry): number {
-  let hash = known.get(entry);
+  // Hashing a small entry again is cheaper than remembering it.
+  const isLarge = entry.payload.length > 256;
+  let hash = isLarge ? known.get(entry) : undefined;
   if (hash !== undefined) return hash;
   hash = mixHash(
     bytesHash(entry.payload, entry.kind.length),
     entry.index * 31 + entry.term * 1_000_003 + (entry.wallClockMs % 0xffff_ffff),
   );
-  known.set(entry, hash);
+  if (isLarge) known.set(entry, hash);
   return hash;
 }
 

@@ -104,7 +104,7 @@ export class Host {
     this.counts = new StepCounts(world.counters, (probability) => this.crashSoonPerhaps(probability));
     this.raft = new LogDirectory(world, id, (operations) => board.stored(truth, operations));
     this.state = new KvEnvironment(world, id, 'state', () => undefined);
-    this.raft.disk.onSyncing = () => this.crashSoonPerhaps(0.003);
+    this.raft.disk.onSyncing = () => this.crashSoonPerhaps(this.raft.store.isCommitting ? 0.1 : 0.003);
     this.raft.store.onFailure = (process) => {
       if (process === this.process) truth.hasFailedCommit = true;
     };

@@ -70,7 +70,7 @@ export function drawPlan(prng: Prng, seed: string): Plan {
     isCalm,
     beginsOld: !isCalm && prng.split('version').chance(0.25),
     snapshotIncrements: prng.split('increments').pick([0, 2, 8]),
-    writesAhead: prng.split('write-ahead').chance(0.5),
+    writesAhead: prng.split('write-ahead').chance(0.35),
     strangers: BigInt(seed) % 10n === 5n ? 'other-founders' : BigInt(seed) % 10n === 7n ? 'other-machine' : 'none',
     limits: BigInt(seed) % 5n === 4n ? prng.split('limits').pick(NARROW) : {},
   };

@@ -17,6 +17,7 @@ export interface CrashEffect {
  * by sector. Sizes follow: the durable size is the old one or the new one.
  */
 export class SimFile {
+  /** The same object as `durable` until it is written to. */
   private seen = Buffer.alloc(0);
   private room = Buffer.alloc(0);
   private durable = Buffer.alloc(0);
@@ -51,6 +52,7 @@ export class SimFile {
 
   write(position: number, bytes: Uint8Array): void {
     if (bytes.length === 0) return;
+    if (this.seen === this.durable) this.seen = Buffer.from(this.durable);
     if (position + bytes.length > this.seen.length) this.grow(position + bytes.length);
     this.seen.set(bytes, position);
     this.dirty.push({ from: position, until: position + bytes.length });
@@ -59,7 +61,7 @@ export class SimFile {
   /** Keeps spare room behind the content, so that appending does not copy the file each time. */
   private grow(size: number): void {
     if (this.seen.buffer !== this.room.buffer || size > this.room.length) {
-      this.room = Buffer.alloc(4 * size);
+      this.room = Buffer.alloc(2 * size);
       this.seen.copy(this.room);
     }
     this.seen = this.room.subarray(0, size);
@@ -73,7 +75,7 @@ export class SimFile {
   }
 
   sync(): void {
-    if (this.hasDiverged || this.seen.length !== this.durable.length) this.durable = Buffer.from(this.seen);
+    if (this.hasDiverged || this.seen.length !== this.durable.length) this.durable = this.seen;
     else for (const { from, until } of this.dirty) this.seen.copy(this.durable, from, from, until);
     this.hasDiverged = false;
     this.dirty = [];
@@ -93,7 +95,7 @@ export class SimFile {
 
   /** A failed fsync of Btrfs: programs see the old content again. */
   revert(): void {
-    this.seen = Buffer.from(this.durable);
+    this.seen = this.durable;
     this.dirty = [];
   }
 
@@ -148,7 +150,7 @@ export class SimFile {
 
   clone(): SimFile {
     const other = new SimFile();
-    [other.seen, other.durable] = [Buffer.from(this.durable), Buffer.from(this.durable)];
+    other.seen = other.durable = Buffer.from(this.durable);
     return other;
   }
 }

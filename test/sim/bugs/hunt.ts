@@ -16,6 +16,8 @@ const TEST_TIMEOUT_MS = 30_000;
 export interface Search {
   readonly seeds: readonly number[];
   readonly directories: readonly string[];
+  /** A regular expression for the titles of the tests to try. */
+  readonly titles: string;
 }
 
 interface MochaReport {
@@ -39,8 +41,8 @@ async function findFailingSeed(bugs: readonly string[], seeds: readonly number[]
   }
 }
 
-/** Runs the tests of a directory, or only the one with this title, up to the first failure. */
-async function findFailingTest(bugs: readonly string[], directory: string, title?: string): Promise<Witness | null> {
+/** Runs the tests of a directory whose titles match, up to the first failure. */
+async function findFailingTest(bugs: readonly string[], directory: string, titles: string): Promise<Witness | null> {
   const names = fs.readdirSync(path.join(ROOT, directory)).filter((name) => name.endsWith('.test.ts'));
   using bundle = await bundleWithBugs(
     names.map((name) => `${directory}/${name}`),
@@ -50,7 +52,7 @@ async function findFailingTest(bugs: readonly string[], directory: string, title
   const words = [
     ...['node_modules/mocha/bin/mocha.js', bundle.file, '--no-config', '--bail', '--exit'],
     ...['--timeout', String(TEST_TIMEOUT_MS), '--reporter', 'json', '--reporter-option', `output=${output}`],
-    ...(title === undefined ? [] : ['--grep', `^${title.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')}$`]),
+    ...['--grep', titles],
   ];
   const options = { cwd: ROOT, timeout: PATIENCE_MS, env: { ...process.env, RAFT_INSPECTOR_QUICK: '' } };
   const cause = await new Promise((resolve) => execFile(process.execPath, words, options, resolve));
@@ -66,7 +68,7 @@ async function findFailingTest(bugs: readonly string[], directory: string, title
 async function runWitness(bugs: readonly string[], witness: Witness): Promise<Witness | null> {
   return 'seed' in witness
     ? findFailingSeed(bugs, [witness.seed])
-    : findFailingTest(bugs, witness.directory, witness.test);
+    : findFailingTest(bugs, witness.directory, `^${witness.test.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')}$`);
 }
 
 const controls = new Map<number | string, Promise<Witness | null>>();
@@ -90,9 +92,11 @@ export async function confirm(id: string, finding: Finding): Promise<Finding | n
   return { ...finding, ...witness };
 }
 
-async function findWitness(bugs: readonly string[], { seeds, directories }: Search): Promise<Witness | null> {
+async function findWitness(bugs: readonly string[], { seeds, directories, titles }: Search): Promise<Witness | null> {
   let witness = await findFailingSeed(bugs, seeds);
-  for (const directory of directories) witness ??= await findFailingTest(bugs, directory);
+  for (const directory of directories) witness ??= await findFailingTest(bugs, directory, titles);
+  // A test has to fail by itself too, and not only after the others.
+  if (witness !== null && 'test' in witness) witness = await runWitness(bugs, witness);
   if (witness !== null) await checkControl(witness);
   return witness;
 }
