@@ -1,6 +1,7 @@
 import { START_CLIENT_AGAIN } from '../adapters/grpc/peer-match.ts';
 import { CallError, type Lineage, type NodeStatus } from '../ports/node-api.ts';
 import { checkLineageId, reportedLineageId, type Link } from './link.ts';
+import { comparePositions } from '../core/types.ts';
 import type { Deadline } from './retry.ts';
 
 export interface Answered {
@@ -23,6 +24,8 @@ export class AddressBook {
   private learned: string[] = [];
   private addresses = new Map<string, string>();
   private known: Lineage | null = null;
+  /** The status of the member with the most up-to-date log so far. */
+  private newest: NodeStatus | null = null;
   private leaderAddress: string | null = null;
   private next: number;
   private refreshedAtMs: number | null = null;
@@ -175,7 +178,10 @@ export class AddressBook {
   }
 
   private learn(status: NodeStatus): void {
-    this.note(status.members);
+    if (this.newest === null || comparePositions(status.lastEntry, this.newest.lastEntry) >= 0) this.newest = status;
+    // A member that is catching up may still list those from before a recovery, which would refuse this client.
+    const { removedIds } = this.newest;
+    this.note(status.members.filter(({ id }) => !removedIds.includes(id)));
     const leader = status.leader === null ? undefined : this.addresses.get(status.leader);
     if (leader !== undefined) this.leaderAddress = leader;
   }

@@ -2,10 +2,19 @@ import assert from 'node:assert/strict';
 import { AddressBook } from '../../../../src/engine/raft/client/address-book.ts';
 import type { Link } from '../../../../src/engine/raft/client/link.ts';
 
+const STATUS = {
+  clusterId: 'c',
+  generation: 1,
+  founders: '',
+  leader: null,
+  lastEntry: { term: 1, index: 1 },
+  removedIds: [],
+};
+
 describe('the address book of a client', () => {
   it('learns of new members every 30 s while it is used', async () => {
     const members: object[] = [];
-    const status = async () => ({ clusterId: 'c', generation: 1, founders: '', leader: null, members });
+    const status = async () => ({ ...STATUS, members });
     const book = new AddressBook(
       ['a'],
       (address) => ({ address, status }) as unknown as Link,
@@ -23,11 +32,32 @@ describe('the address book of a client', () => {
     assert.deepEqual(known, [1, 1, 4, 4]);
   });
 
+  it('does not learn the members from before a recovery from one that is catching up', async () => {
+    const views: Record<string, object> = {
+      recovered: { lastEntry: { term: 1001, index: 9 }, removedIds: ['old'], members: [{ id: 'new', address: 'new' }] },
+      new: { members: [{ id: 'old', address: 'old' }] },
+    };
+    const linkTo = (address: string): Link =>
+      ({ address, status: async () => ({ ...STATUS, ...views[address] }) }) as unknown as Link;
+    const book = new AddressBook(
+      ['recovered'],
+      linkTo,
+      (_id, address) => address,
+      null,
+      () => 0,
+    );
+    for (const address of ['recovered', 'new']) await book.ask(linkTo(address), 1000);
+    assert.deepEqual(
+      book.all.map(({ address }) => address),
+      ['recovered', 'new'],
+    );
+  });
+
   it('comes to every member in turn, whatever each of them says of the others', async () => {
     const views: Record<string, string[]> = { a: ['b', 'c', 'd'], b: ['d', 'c', 'b'], c: ['d', 'c', 'b'], d: ['d'] };
     const linkTo = (address: string): Link => {
       const members = views[address]?.map((id) => ({ id, address: id }));
-      const status = async () => ({ clusterId: 'c', generation: 1, founders: '', leader: null, members });
+      const status = async () => ({ ...STATUS, members });
       return { address, status } as unknown as Link;
     };
     const book = new AddressBook(
