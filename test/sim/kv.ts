@@ -55,6 +55,8 @@ export class KvEnvironment {
   private fullUntilUs = 0;
   /** When the last commit that was made slow ends. */
   slowUntilUs = 0;
+  /** The longest time that a commit takes without a fault. */
+  longestUs = (): number => 600;
   private hungUntilUs = 0;
   private readonly stream: FaultStream;
 
@@ -175,7 +177,9 @@ export class KvEnvironment {
   private async commit(process: SimProcess, operations: readonly KvOperation[]): Promise<void> {
     const { faults, counters } = this.world;
     const isSlow = faults.fires('slow-commit', this.stream, PROBABILITY.slow, 'slow-commit');
-    const usual = isSlow ? this.stream.prng.magnitude(5_000, 2_000_000) : this.stream.prng.between(80, 600);
+    const usual = isSlow
+      ? this.stream.prng.magnitude(5_000, 2_000_000)
+      : this.stream.prng.between(80, this.longestUs());
     const delay = Math.max(usual, this.hungUntilUs - this.world.nowUs);
     if (isSlow) this.slowUntilUs = this.world.nowUs + delay;
     const failure = await process.waitFor(delay, () => {

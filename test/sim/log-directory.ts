@@ -26,6 +26,8 @@ export class LogDirectory {
     private readonly committed: (operations: readonly KvOperation[]) => void,
   ) {
     this.store = new KvEnvironment(world, node, 'raft', (operations) => committed(this.truth.takeStored(operations)));
+    // A checkpoint takes several times as long as a commit to the file, so that the two overlap.
+    this.store.longestUs = () => (this.truth.isAhead ? 10_000 : 600);
     this.disk = new SimDisk(world, node, 'write-ahead');
     this.disk.onSync = () => this.takeFile('wal-commit');
   }

@@ -29,6 +29,10 @@ export const CLIENT_BUGS: PlantedBugs = {
     what: 'a client knows only the members it was given',
     edits: [edit(BOOK, 'this.learned = [...new Set([...this.learned, ...fresh])].slice(-MAX_LEARNED);', '')],
   },
+  'learns-removed-members': {
+    what: 'a client learns the members from before a recovery from one that is catching up',
+    edits: [edit('client/address-book.ts', '!removedIds.includes(id)', 'true')],
+  },
   'tells-the-last-event-again': {
     what: 'a watch that changes members repeats its last event',
     edits: [edit(WATCH, 'if (index !== null) next = index + 1;', 'if (index !== null) next = index;')],

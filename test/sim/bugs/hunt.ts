@@ -71,13 +71,13 @@ async function runWitness(bugs: readonly string[], witness: Witness): Promise<Wi
     : findFailingTest(bugs, witness.directory, `^${witness.test.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')}$`);
 }
 
-const controls = new Map<number | string, Promise<Witness | null>>();
+const controls = new Map<string, Promise<Witness | null>>();
 
-/** @throws {Error} When the witness fails without any bug too, and so proves nothing. */
-async function checkControl(witness: Witness): Promise<void> {
-  const key = 'seed' in witness ? witness.seed : witness.test;
-  if (!controls.has(key)) controls.set(key, runWitness([], witness));
-  if ((await controls.get(key)) !== null) throw new Error(`${renderFinding(witness)} fails without a planted bug`);
+/** @throws {Error} When the witness also fails without the first of these bugs, and so proves nothing about it. */
+async function checkControl([id, ...others]: readonly string[], witness: Witness): Promise<void> {
+  const key = ['seed' in witness ? witness.seed : witness.test, ...others].join(' ');
+  if (!controls.has(key)) controls.set(key, runWitness(others, witness));
+  if ((await controls.get(key)) !== null) throw new Error(`${renderFinding(witness)} also fails without ${id}`);
 }
 
 function withoutSafeguard(id: string): string[] {
@@ -86,9 +86,10 @@ function withoutSafeguard(id: string): string[] {
 
 /** Runs what is recorded for a bug. Returns the finding as it is today, or null if the bug is no longer caught. */
 export async function confirm(id: string, finding: Finding): Promise<Finding | null> {
-  const witness = await runWitness(finding.isHarmless ? withoutSafeguard(id) : [id], finding);
+  const bugs = finding.isHarmless ? withoutSafeguard(id) : [id];
+  const witness = await runWitness(bugs, finding);
   if (witness === null) return null;
-  await checkControl(witness);
+  await checkControl(bugs, witness);
   return { ...finding, ...witness };
 }
 
@@ -97,7 +98,7 @@ async function findWitness(bugs: readonly string[], { seeds, directories, titles
   for (const directory of directories) witness ??= await findFailingTest(bugs, directory, titles);
   // A test has to fail by itself too, and not only after the others.
   if (witness !== null && 'test' in witness) witness = await runWitness(bugs, witness);
-  if (witness !== null) await checkControl(witness);
+  if (witness !== null) await checkControl(bugs, witness);
   return witness;
 }
 

@@ -141,6 +141,13 @@ describe('incoming snapshot', () => {
     assert.deepEqual(ahead.received, []);
   });
 
+  it('adds no piece of another snapshot, even at the offset that it waits for', async () => {
+    const { acks, chunk } = await setUp();
+    await chunk(0);
+    await chunk(200_000, 200_000, { snapshotId: '2-41-0000000000000000' });
+    assert.deepEqual(acks, ['go-on 200000', 'go-on 0']);
+  });
+
   it('is given up when the log got past it: its sender is gone, and own snapshots may be taken again', async () => {
     const { incoming, chunk, acks } = await setUp();
     await chunk(0);
