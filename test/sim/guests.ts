@@ -61,10 +61,16 @@ export function inviteOldMembers(cluster: Cluster, past: Cluster, taken: MemberI
 function startGuestClient(guests: Cluster, prng: Prng): void {
   const { world } = guests;
   const timing = timingOf(world, prng);
-  const kv = new KvClient(shippedClient(guests, 'guest', timing));
+  const client = shippedClient(guests, 'guest', timing);
+  const kv = new KvClient(client);
   const key = new TextEncoder().encode('guest');
-  const call = async (): Promise<unknown> =>
-    prng.chance(0.5) ? kv.put(key, key, { timeoutMs: 300 }) : kv.get(key, { level: { kind: 'stale' }, timeoutMs: 300 });
+  const time = { timeoutMs: 300 };
+  const calls = [
+    () => kv.put(key, key, time),
+    () => kv.get(key, { ...time, level: { kind: 'stale' } }),
+    () => client.statuses(time),
+  ];
+  const call = async (): Promise<unknown> => prng.pick(calls)();
   const next = (): void => {
     if (world.faults.isHealed) return;
     void call()

@@ -38,9 +38,8 @@ export const SET_UP_BUGS: PlantedBugs = {
     edits: [edit(GUARD, 'header.founders !== founders', 'false')],
   },
   'serves-clients-of-another-restore': {
-    what: 'neither member nor client notices that they belong to two restores of one backup',
+    what: 'serves a client of another restore of the same backup',
     edits: [
-      edit('client/link.ts', 'lineageId === known.lineageId', 'true'),
       edit(GUARD, 'header.lineageId !== lineageId', 'false'),
       edit(GUARD, 'founders: lineageId ?? this.options.founders', 'founders: this.options.founders'),
     ],
