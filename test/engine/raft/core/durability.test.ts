@@ -73,6 +73,13 @@ describe('core: snapshots', () => {
     assert.deepEqual([drops.disk.base.index, drops.disk.entries.length, drops.disk.hardState.commit], [5, 0, 5]);
   });
 
+  it('confirms one of an older term in the current term, or the leader would drop the answer', () => {
+    const member = follower();
+    member.receiveSnapshot('b', 2, snapshotAt(5, 1));
+    member.flushAll();
+    assert.equal(last(member, 'snapshot-reply', 'b').term, 2);
+  });
+
   it('takes none from an earlier term, or from one that does not lead', () => {
     for (const [from, term] of [
       ['b', 1],

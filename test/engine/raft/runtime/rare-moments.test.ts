@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { FEATURE_LEVELS, type MembershipChange } from '../../../../src/engine/raft/core/configuration.ts';
+import { FEATURE_LEVELS } from '../../../../src/engine/raft/core/configuration.ts';
 import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-files.ts';
 import { MiniWorld } from '../../../helpers/mini-world.ts';
 
 const RAISE = { kind: 'raise-features', level: FEATURE_LEVELS.increments } as const;
 const ADD = { kind: 'add-learner', id: 'd', name: 'd', address: 'd:1' } as const;
 
-async function change(world: MiniWorld, leader: string, what: MembershipChange): Promise<unknown> {
+async function change(world: MiniWorld, leader: string, what: typeof RAISE | typeof ADD): Promise<unknown> {
   const options = { changeId: what.kind, expectedIndex: null, timeoutMs: 100 };
   return world.time.outcome(world.node(leader).changeMembership(what, options));
 }
