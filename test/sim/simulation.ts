@@ -366,21 +366,8 @@ export class Simulation {
   private async runUntil(untilUs: number, isOver: () => boolean): Promise<void> {
     const { world } = this;
     const maxEvents = this.options.maxEvents ?? MAX_EVENTS;
-    // The same as awaiting `drain` after each event, with fewer promises.
-    const resolved = Promise.resolve();
-    await new Promise<void>((resolve, reject) => {
-      const resume = (): void => void resolved.then(step);
-      const step = (): void => {
-        try {
-          if (world.violations.length === 0 && !isOver() && world.events < maxEvents && world.next(untilUs))
-            process.nextTick(resume);
-          else resolve();
-        } catch (error) {
-          reject(error as Error);
-        }
-      };
-      step();
-    });
+    while (world.violations.length === 0 && !isOver() && world.events < maxEvents && world.next(untilUs))
+      await this.drain();
   }
 
   /** A tick asked for within a microtask comes when no microtask is left, and costs no turn of the event loop. */
