@@ -1,5 +1,6 @@
 import type { RequestHeader } from '../../src/engine/raft/adapters/generated/raft_inspector/v1/client.ts';
 import { CallGuard } from '../../src/engine/raft/adapters/grpc/call-guard.ts';
+import { CAPACITY } from '../../src/engine/raft/adapters/grpc/limits.ts';
 import { findMismatch, type Founders, type OwnLineage } from '../../src/engine/raft/adapters/grpc/peer-match.ts';
 import { CallError } from '../../src/engine/raft/ports/node-api.ts';
 import type { Identity } from '../../src/engine/raft/ports/storage.ts';
@@ -21,7 +22,7 @@ export class Doorway {
       founders: founders.digest,
       lineageId: () => lineage.id,
       security: 'insecure-loopback',
-      maxCalls: 1,
+      capacity: CAPACITY,
       refused: () => undefined,
     });
   }
@@ -39,7 +40,7 @@ export class Doorway {
   /** Returns the refusal of a client's request, or null. */
   admit(header: RequestHeader): CallError | null {
     try {
-      this.guard.admit(PLAIN_CALL, header, 'must-name', 'endless').release();
+      this.guard.admit(PLAIN_CALL, header, 'streams').release();
       return null;
     } catch (error) {
       if (error instanceof CallError) return error;
