@@ -109,6 +109,11 @@ describe('library: a limit fails only the call that exceeds it', () => {
     assert.deepEqual([...new Set(await Promise.all(calls.map(outcomeOf)))], ['ok']);
   });
 
+  it('takes a single command that is larger than the room for all', async () => {
+    const client = await startOther('single', { limits: { maxUncommittedBytes: MIB } });
+    assert.equal(await outcomeOf(client.propose(sized(1, 1.5 * MIB), CALL)), 'ok');
+  });
+
   it('refuses a key or value of kv that is too long', async () => {
     const kv = new KvClient(await startOther('kv', {}));
     const [key, value] = [Buffer.alloc(4096, 'k'), Buffer.alloc(MIB)];

@@ -128,7 +128,8 @@ class ProposalQueue {
 
   /** @throws {CallError} `overloaded`, when the payload does not fit. */
   checkRoom(payload: Uint8Array): void {
-    if (this.bytes + payload.length > this.maxBytes)
+    // A single command always fits, as it does in the core, or it would be refused forever.
+    if (this.bytes > 0 && this.bytes + payload.length > this.maxBytes)
       throw new CallError('failed', 'overloaded', `proposals of one turn exceed ${this.maxBytes} bytes`);
   }
 
