@@ -125,6 +125,7 @@ export class Trial {
       if (report?.serverStarts === false && isComplete(behaviour)) this.faults.add('false alarm');
     }
     if (isUntouched && (nothingToRecover === undefined || rules.size > 0)) this.faults.add('false alarm');
+    if (this.correctKeyring(picked)) return this.judge(false);
     if (nothingToRecover) return this.checkStart(nothingToRecover.start, seen);
     if (this.repairByHand(inspected)) return this.judge(false);
 
@@ -142,6 +143,19 @@ export class Trial {
     const seen = hasOthers ? await this.serve(named) : all;
     if (hasOthers) this.story.push(`those alone: ${[...seen.values()].map(show).join('; ')}`);
     for (const { at } of named) if (!isComplete(seen.get(at))) this.blame('false comfort', seen.get(at) as Behaviour);
+  }
+
+  /** Follows the advice to give a member another one's gossip keys before it is started. */
+  private correctKeyring({ data, findings }: Envelope<PickReport | null>): boolean {
+    const wrong = findings.filter(({ rule }) => rule === 'keyrings-differ');
+    const start = data?.nothingToRecover?.start ?? [];
+    const { member, file } = wrong.find((finding) => start.includes(finding.member ?? '')) ?? {};
+    const right = start.find((label) => wrong.every((finding) => finding.member !== label));
+    const step = `by hand: copy ${right}/${file} to ${member}`;
+    if (!member || !file || right === undefined || this.story.includes(step)) return false;
+    fs.copyFileSync(path.join(this.root, right, file), path.join(this.root, member, file));
+    this.story.push(step);
+    return true;
   }
 
   private repairByHand({ findings }: Envelope<unknown>): boolean {

@@ -16,6 +16,7 @@ export function compareKeyrings(inCluster: readonly Survey[]): Finding[] {
   for (const survey of keyed.filter((each) => !fitting.includes(each))) {
     const { member, evidence } = survey;
     if (ready.length >= quorumOf(newestVoters(member).length)) survey.hasOtherKeys = true;
+    else survey.needsOtherKeys = true;
     const others = showList(labels(keyed.filter((other) => other !== survey)));
     const message = `the gossip keys of ${member.label} do not fit those of ${others}: they cannot serve together`;
     const right = fitting[0]?.member.label ?? 'the server whose keys the clients have';

@@ -28,6 +28,8 @@ export interface Survey {
   isApart?: boolean;
   /** Set if its gossip keys keep it from joining the majority. */
   hasOtherKeys?: boolean;
+  /** Its gossip keys do not fit either, but there is no majority without it. */
+  needsOtherKeys?: boolean;
 }
 
 export function labels(surveys: readonly { member: SurveyedMember }[]): string[] {
@@ -452,7 +454,13 @@ export function presentQuorum(inCluster: readonly Survey[], source: Survey): Not
   const protocol = start.some(usesProtocol2)
     ? '. The data was written with raft protocol 2: set raft_protocol = 2. With the default of 3, the cluster cannot keep a leader'
     : '';
-  return { ...parts, statement: `${describeQuorum(parts, voters.length)}${doubt}${protocol}` };
+  const locked = labels(start.filter(({ needsOtherKeys }) => needsOtherKeys)).sort();
+  const step =
+    locked.length === 0
+      ? describeQuorum(parts, voters.length)
+      : `a majority of the ${voters.length} voters has intact data: correct the gossip keys of ${showList(locked)}, ` +
+        `and then start ${showList(parts.start)}`;
+  return { ...parts, statement: `${step}${doubt}${protocol}` };
 }
 
 /** With raft protocol 2, whether a Consul or Nomad server finds itself in its configuration depends on a setting. */

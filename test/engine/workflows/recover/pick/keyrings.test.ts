@@ -25,6 +25,10 @@ function pickWith(...rings: number[][]): unknown[] {
   });
   assert.ok(!JSON.stringify(evidences).includes(keyOf(1)));
   const { findings, report } = examine(evidences);
+  const mustCorrect = findings.some(
+    ({ rule, member }) => rule === 'keyrings-differ' && report.nothingToRecover?.start.includes(member ?? ''),
+  );
+  assert.match(report.nothingToRecover?.statement ?? '', mustCorrect ? /correct the gossip keys of/ : /as they are/);
   return [
     findings.filter(({ rule }) => rule === 'keyrings-differ').map(({ member }) => member),
     report.nothingToRecover?.start,
