@@ -6,6 +6,7 @@ import { orElse } from '../../src/engine/system/or-else.ts';
 import { pause } from '../helpers/pause.ts';
 import { KEYS, writesButForOneBit, writesIn } from './history.ts';
 import { type Member, nameOf, type Secrets, type Subject } from './subject.ts';
+import { isDeepStrictEqual } from 'node:util';
 
 const POLL_MS = 250;
 /** Calls become rarer, down to one in this many polls, so that they take little time from a slow server. */
@@ -48,10 +49,15 @@ export class Cluster {
     const watch = { isOver: false };
     const asking = [...this.servers].map(async ([at, server]) => {
       const probe = crypto.randomUUID();
+      let previous: Map<string, string> | undefined;
       for (let calls = 1; !watch.isOver && !server.hasEnded && !seen.has(at); calls++) {
         await pause(POLL_MS * Math.min(Math.ceil(calls / 4), SLOWEST));
         const values = await this.served(at, probe).catch(() => undefined);
-        if (values !== undefined && !watch.isOver)
+        if (values === undefined) continue;
+        // Reads also fail during an election. Damage gives the same wrong answers twice.
+        const isSettled = writesIn(values) !== null || isDeepStrictEqual(values, previous);
+        previous = values;
+        if (isSettled && !watch.isOver)
           seen.set(at, { did: 'serves', writes: writesIn(values), butForOneBit: writesButForOneBit(values) });
       }
     });
