@@ -40,7 +40,7 @@ export interface ProofReport {
   unopened?: string[];
   /** Set if nothing confirms that the only voter's log is its newest, which makes the proof conditional. */
   isLogUnconfirmed?: true;
-  /** Set if every disk is damaged and nothing confirms the source's values, which makes the proof conditional. */
+  /** Set if some writes are only in the source's unchecked database, which makes the proof conditional. */
   isStateUnchecked?: true;
 }
 
@@ -65,11 +65,16 @@ export function proveFrom(
   if (outvoted !== null && isProven) return { ...proof, proof: 'conditional', outvoted };
   const unopened = inCluster.filter(isUnopened).map(({ member }) => member.label);
   if (unopened.length > 0 && isProven) return { ...proof, proof: 'conditional', unopened };
-  const hasIntactDisk = inCluster.some(({ assessment }) => assessment.isWhole);
-  if (isProven && !hasIntactDisk && isStateUnchecked(source, inCluster))
+  if (isProven && !hasIntactCopy(source, inCluster) && isStateUnchecked(source, inCluster))
     return { ...proof, proof: 'conditional', isStateUnchecked: true };
   const isLogUnconfirmed = isProven && proof.weakest?.voters === 1 && isAppliedIndexLost(source);
   return isLogUnconfirmed ? { ...proof, proof: 'conditional', isLogUnconfirmed } : proof;
+}
+
+/** Whether an intact disk reaches past the damage in the source's log. */
+function hasIntactCopy({ evidence: { report } }: Survey, inCluster: readonly Survey[]): boolean {
+  const needed = report.damage.at(-1)?.toIndex ?? report.appliedIndex ?? 0;
+  return inCluster.some(({ assessment, member }) => assessment.isWhole && member.last.index >= needed);
 }
 
 /** An older copy of a log is intact in itself. It shows only in a database that has applied more. */

@@ -83,5 +83,8 @@ describe('a zeroed sector inside the log of etcd', () => {
     Object.assign(whole.report, { lastEntry: last, appliedIndex: 2600, commitFloor: 2600, state: null });
     const { report } = examine(evidences);
     assert.deepEqual([report.source, report.loss.verdict, report.loss.proof], ['n1', 'none', 'proven']);
+    // As if n2 had stopped before the damaged entries, which are then only in the db of n1.
+    Object.assign(whole.report, { lastEntry: { term: 2, index: 800 }, appliedIndex: 800, commitFloor: 800 });
+    assert.equal(examine(evidences).report.loss.verdict, 'possible');
   });
 });
