@@ -100,6 +100,7 @@ const CATCHING_UP_ENTRIES = 100;
 export function clusterHealth(list: MemberList): string {
   if (list.leader === null) return 'NO LEADER';
   if (list.alarms !== undefined) return 'ALARM';
+  if (list.unequalStates !== undefined) return 'DIVERGED';
   if (list.failuresTolerated === 0) return 'FRAGILE';
   if (list.members.some((member) => !member.healthy)) return 'DEGRADED';
   return list.unreadEndpoints === undefined ? 'HEALTHY' : 'UNVERIFIED';
@@ -157,6 +158,7 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
   for (const member of shortList(style, members))
     for (const remark of [member.problem, certificateWarning(member)])
       if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
+  if (list.unequalStates !== undefined) yield* hang(style, `  ${style.bad('FAIL')}  `, list.unequalStates);
   for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
   // If a member is down, its own line already reports this.
   for (const unread of down + unknown === 0 ? (list.unreadEndpoints ?? []) : [])

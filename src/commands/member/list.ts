@@ -186,6 +186,10 @@ export function clusterFindings(list: List): Finding[] {
           })
         : finding('other-machine', 'error', member.problem ?? '', { member: member.id, fix: OTHER_MACHINE_FIX }),
     );
+  if (list.unequalStates !== undefined)
+    findings.push(
+      finding('states-differ', 'error', list.unequalStates, { fix: `Compare the members: ${commandText('doctor')}` }),
+    );
   for (const setting of list.unequalSettings ?? [])
     findings.push(finding('settings-differ', 'warn', setting, { fix: UNEQUAL_SETTINGS_FIX }));
   for (const member of list.members) {
@@ -224,6 +228,7 @@ async function nextAfter(list: List, kind: ClusterKind, naming: Naming): Promise
     const recover = isAnyDown ? (await loadNextSteps()).recoverMembers(list, naming) : [];
     return [...recover, command('doctor', [], connection)];
   }
+  if (list.unequalStates !== undefined) return [command('doctor', [], connection)];
   if (productNamed(kind).membership.joinsByItself) return [];
   const learner = list.members.find((member) => member.role === 'learner' && member.healthy);
   return learner === undefined ? [] : [command('member promote', [nameOf(list, learner.id)], connection)];

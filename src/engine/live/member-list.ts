@@ -57,6 +57,8 @@ export interface MemberList {
   readonly lineageId?: string;
   /** Embedded engine: a sentence for each setting that should be equal on all members and is not. */
   readonly unequalSettings?: readonly string[];
+  /** etcd: a sentence about the members that have applied the same entries and hold different data. */
+  readonly unequalStates?: string;
   /** Embedded engine: its state machine, where that is not `kv`. */
   readonly machine?: string;
   /** Embedded engine: set where a member encrypts its data at rest. */

@@ -44,6 +44,7 @@ import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
 import { addressOf } from '../../../system/route.ts';
 import { sleep } from '../../../system/wait.ts';
+import { findUnequalStates } from './unequal-states.ts';
 
 /** The timeout of one status request. */
 const STATUS_MS = 2000;
@@ -84,8 +85,11 @@ class EtcdCluster implements LiveCluster {
 
   async memberList(options: CallOptions): Promise<MemberList> {
     const { members, statuses, unread } = await this.readState(options);
+    const readAgain = async () => (await this.readState(options)).statuses;
+    const unequalStates = await findUnequalStates(statuses, readAgain, (id) => nameOf({ members }, id));
     return {
       ...mergeMembers(members, statuses),
+      ...(unequalStates !== null && { unequalStates }),
       ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }

@@ -476,6 +476,12 @@ export function stateCheck(
   privilegedUser: string | null,
 ): DoctorCheck[] {
   const name = 'state';
+  // Hashes are taken at the lowest revision, so they would not show what differs above it.
+  if (list.unequalStates !== undefined) {
+    const fix =
+      'Save a snapshot of each member, keep the one whose data is right, and replace those that differ from it';
+    return [wrong(name, list.unequalStates, `${fix}: ${helpText('member replace')}`)];
+  }
   if (hashes instanceof InspectorError)
     return list.members.length < 2 ? [] : [withoutHashes(name, hashes, privilegedUser)];
   if (hashes === null || hashes.length < 2) return [];
