@@ -78,10 +78,10 @@ export function supervise(words: string[], root: URL, entry = new URL('./thread.
     const stop = async (reason: 'interrupt' | 'timeout' | 'crash', error?: Error): Promise<void> => {
       if (isStopping) return;
       isStopping = true;
-      const { endEarly } = await import('./frame/end-early.ts');
       // The thread has to be gone before its unpacked archives are removed; one that hangs in a system call is not
       // waited for.
       await Promise.race([worker.terminate(), new Promise((late) => setTimeout(late, TERMINATE_MS))]);
+      const { endEarly } = await import('./frame/end-early.ts');
       process.exit(await endEarly(reason, command, Atomics.load(stage, 0) === 1, error));
     };
     const timer = readTimeout(words);

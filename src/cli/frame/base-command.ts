@@ -160,7 +160,10 @@ export abstract class BaseCommand<T> extends OclifCommand {
   /** Reports the progress of a slow read, and throws when `--timeout` has passed. */
   protected get progress(): ProgressDisplay['report'] {
     const { quiet, timeout } = this.globals;
-    this.display ??= createProgressDisplay(timeout === undefined ? { quiet } : { quiet, timeoutMs: timeout });
+    // The supervisor of a thread reports the timeout, and it must be reported only once.
+    this.display ??= createProgressDisplay(
+      timeout === undefined || !isMainThread ? { quiet } : { quiet, timeoutMs: timeout },
+    );
     return this.display.report;
   }
 
