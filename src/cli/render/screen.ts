@@ -52,7 +52,9 @@ export function shortList<Row>(style: Style, rows: readonly Row[], most = SHOWN_
 
 /** The line that says how many items were left out. */
 export function rest(style: Style, count: number, what = 'more'): string[] {
-  return count <= 0 || style.verbose ? [] : [style.dim(`  ${count} ${what}: --verbose`)];
+  return count <= 0 || style.verbose
+    ? []
+    : [style.dim(`  ${count} ${count === 1 ? what.replace(/s$/, '') : what}: --verbose`)];
 }
 
 /** Short texts side by side, as many as the width holds. */
