@@ -32,7 +32,7 @@ export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
 has been fully verified, so a file with that name is always complete.
 
 For etcd, the creation time is stored in an unused part of the snapshot file, so that its age is still known after it
-is copied.
+is copied. The snapshot comes from one of the endpoints that you name, unless they all lag behind another member.
 
 With --repo, the snapshot is stored in a backup repository, together with its time and its cluster.`;
   static override examples = [

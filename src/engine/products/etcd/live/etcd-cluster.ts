@@ -44,6 +44,7 @@ import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
 import { addressOf } from '../../../system/route.ts';
 import { sleep } from '../../../system/wait.ts';
+import { chooseSnapshotSource } from './snapshot-source.ts';
 import { findUnequalStates } from './unequal-states.ts';
 
 /** The timeout of one status request. */
@@ -172,15 +173,9 @@ class EtcdCluster implements LiveCluster {
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client } = this;
     const { members, statuses } = await this.readState({ timeoutMs });
-    const { leader } = findLeader(statuses);
-    // A follower that keeps up is as good as the leader, and has less to do.
-    const best = statuses
-      .filter((status) => !status.isLearner)
-      .sort(
-        (a, b) =>
-          (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0) ||
-          Number(a.memberId === leader) - Number(b.memberId === leader),
-      )[0];
+    const readAgain = async (named: string[]) =>
+      (await readStatuses(client, named, this.patience.limit(timeoutMs), false)).statuses;
+    const best = await chooseSnapshotSource(statuses, this.connection.endpoints, readAgain);
     if (best === undefined) throw new UnreachableError('take a snapshot: no voter answers', SEE_MEMBERS);
     const { endpoint, memberId } = best;
     const name = nameOf({ members }, memberId);
