@@ -92,6 +92,11 @@ describe('library: snapshots as streams', () => {
       assert.equal(member.appliedIndex(), 0);
     });
 
+  it('refuses views whose items are not bytes', async () => {
+    for (const view of [Uint32Array.of(70_000), Float64Array.of(0.5), new DataView(new ArrayBuffer(4))])
+      await assert.rejects(buffer(batchChunks([view as never])), new RegExp(`of type ${view.constructor.name}`));
+  });
+
   it('reads no further ahead than it has to, and refuses text and wrong lengths', async () => {
     let made = 0;
     function* chunks(): Generator<Uint8Array> {

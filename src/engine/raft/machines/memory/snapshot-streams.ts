@@ -19,10 +19,11 @@ export function openSnapshot(machine: AnyMachine): SnapshotStream {
   throw new TypeError('snapshotStream must return { chunks, close } at once, and cannot be async or a generator');
 }
 
-/** @throws {TypeError} For anything but bytes, which would silently be stored as zeros. */
+/** @throws {TypeError} For anything but bytes, which would silently be stored as zeros or cut to a byte for each item. */
 export function checkChunk(chunk: Uint8Array): Uint8Array {
-  if (ArrayBuffer.isView(chunk)) return chunk;
-  throw new TypeError(`a snapshot consists of bytes, but the state machine gave a value of type ${typeof chunk}`);
+  if (ArrayBuffer.isView(chunk) && chunk.length === chunk.byteLength) return chunk;
+  const type = ArrayBuffer.isView(chunk) ? chunk.constructor.name : typeof chunk;
+  throw new TypeError(`a snapshot consists of bytes, but the state machine gave a value of type ${type}`);
 }
 
 /** Joins small chunks, because each one costs several promises on its way to the file. */
