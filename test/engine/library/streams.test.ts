@@ -97,6 +97,18 @@ describe('library: snapshots as streams', () => {
       await assert.rejects(buffer(batchChunks([view as never])), new RegExp(`of type ${view.constructor.name}`));
   });
 
+  it('reports a Readable that fails before it is read, and destroys one that is never read', async () => {
+    const open = (chunks: Readable) =>
+      new MemoryMachine(Object.assign(new StreamTally(), { snapshotStream: () => ({ chunks }) })).snapshot();
+    const [failing, unread] = [Readable.from([CONTENT]), Readable.from([CONTENT])];
+    const view = await open(failing);
+    failing.destroy(new Error('no such file'));
+    await nextTurn();
+    await assert.rejects(buffer(view.chunks()), /no such file/);
+    (await open(unread)).release();
+    assert.ok(unread.destroyed);
+  });
+
   it('reads no further ahead than it has to, and refuses text and wrong lengths', async () => {
     let made = 0;
     function* chunks(): Generator<Uint8Array> {

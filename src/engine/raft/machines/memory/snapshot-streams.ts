@@ -15,8 +15,31 @@ export function openSnapshot(machine: AnyMachine): SnapshotStream {
   if (!isStreaming(machine)) return { chunks: [new Uint8Array(checkChunk(machine.snapshot()))] };
   const stream = machine.snapshotStream();
   const chunks = Object((stream as SnapshotStream | undefined)?.chunks) as object;
+  if (isNodeStream(chunks)) return adoptStream(stream, chunks);
   if (Symbol.iterator in chunks || Symbol.asyncIterator in chunks) return stream;
   throw new TypeError('snapshotStream must return { chunks, close } at once, and cannot be async or a generator');
+}
+
+interface NodeStream extends AsyncIterable<Uint8Array> {
+  on(event: 'error', listener: () => void): unknown;
+  destroy(): unknown;
+}
+
+function isNodeStream(chunks: object): chunks is NodeStream {
+  return ['on', 'destroy', Symbol.asyncIterator].every((method) => typeof Reflect.get(chunks, method) === 'function');
+}
+
+/** A `Readable` can fail before it is read, and holds its file even if it is never read. */
+function adoptStream(stream: SnapshotStream, chunks: NodeStream): SnapshotStream {
+  // Reading it throws the error again. Without a listener, the error would end the process.
+  chunks.on('error', () => undefined);
+  return {
+    chunks,
+    close() {
+      chunks.destroy();
+      stream.close?.();
+    },
+  };
 }
 
 /** @throws {TypeError} For anything but bytes, which would silently be stored as zeros or cut to a byte for each item. */
