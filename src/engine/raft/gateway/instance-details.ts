@@ -12,6 +12,8 @@ const stored = z
     weights: z.object({ Passing: z.number(), Warning: z.number() }),
     enableTagOverride: z.boolean(),
     taggedAddresses: z.record(z.string(), z.object({ Address: z.string(), Port: z.number() })),
+    /** `DeregisterCriticalServiceAfter`, by check. */
+    deregisterAfterMs: z.array(z.tuple([z.string(), z.number()])),
     notes: z.array(z.tuple([z.string(), z.string()])),
   })
   .partial();
@@ -37,7 +39,7 @@ export function withDetails(meta: Meta, details: Details): Meta {
       throw new HttpError(
         400,
         `body: Meta has at most ${MAX_ITEMS} items, less one for every ${MAX_TEXT_BYTES} bytes of Weights, ` +
-          'EnableTagOverride, TaggedAddresses, Notes and the default address',
+          'EnableTagOverride, TaggedAddresses, Notes, DeregisterCriticalServiceAfter and the default address',
       );
     rest = rest.slice(piece.length);
   }

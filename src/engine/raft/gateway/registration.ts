@@ -49,12 +49,13 @@ const check = fields(
     Status: status.optional(),
     Notes: z.string().optional(),
     TTL: time.refine((ms) => ms >= MIN_TTL_MS, `is at least ${MIN_TTL_MS / 1000}s`).optional(),
+    DeregisterCriticalServiceAfter: time.optional(),
     // In Consul too, these have no effect on a check with a TTL.
     Timeout: time.optional(),
     SuccessBeforePassing: z.number().optional(),
     FailuresBeforeCritical: z.number().optional(),
   },
-  ', which runs no checks and removes no instances: give a TTL, and report from the service or its agent',
+  ', which runs no checks: give a TTL, and report from the service or its agent',
 ).refine((given) => given.TTL !== undefined || Object.values(given).every(isZero), {
   message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
 });
@@ -98,29 +99,33 @@ export function toRegisterCommand(
 ): JsonObject {
   const { Name: service, ID: id = service, Address: address, Port: port, Tags: tags = [] } = body;
   const oldChecks = old?.checks ?? [];
-  const oldNotes = new Map(splitDetails(old?.meta ?? {}).details.notes);
+  const { details } = splitDetails(old?.meta ?? {});
+  const [oldNotes, oldWaits] = [new Map(details.notes), new Map(details.deregisterAfterMs)];
   const defaultName = `Service '${service}' check`;
   const named = [body.Check ?? {}, ...(body.Checks ?? [])]
     .filter(({ TTL }) => TTL !== undefined)
-    .map(({ CheckID, Name, Status, TTL, Notes }, at, all) => {
+    .map(({ CheckID, Name, Status, TTL, Notes, DeregisterCriticalServiceAfter: waitMs }, at, all) => {
       const checkId = CheckID ?? `service:${id}${all.length === 1 ? '' : `:${at + 1}`}`;
       const name = Name ?? storableName(defaultName);
       const isKnown = oldChecks.some((known) => known.id === checkId);
-      return { check: { id: checkId, name, status: isKnown ? undefined : Status, ttlMs: TTL }, note: Notes };
+      return { check: { id: checkId, name, status: isKnown ? undefined : Status, ttlMs: TTL }, note: Notes, waitMs };
     });
   const kept = oldChecks
     .filter((known) => !replacesChecks && !named.some(({ check }) => check.id === known.id))
     .map(({ id, name, ttlMs }) => ({
       check: { id, name: storableName(name), ttlMs: ttlMs ?? undefined },
       note: oldNotes.get(id),
+      waitMs: oldWaits.get(id),
     }));
   const checks = [...named, ...kept];
   const notes = checks.flatMap(({ check, note }): [string, string][] => (note === undefined ? [] : [[check.id, note]]));
+  const waits = checks.flatMap(({ check, waitMs = 0 }): [string, number][] => (waitMs > 0 ? [[check.id, waitMs]] : []));
   const meta = withDetails(body.Meta ?? {}, {
     nodeAddress: address === '' ? from : undefined,
     weights: body.Weights,
     enableTagOverride: body.EnableTagOverride || undefined,
     taggedAddresses: body.TaggedAddresses,
+    deregisterAfterMs: waits.length > 0 ? waits : undefined,
     notes: notes.length > 0 ? notes : undefined,
   });
   return { op: 'register', ns, service, id, address, port, tags, meta, checks: checks.map(({ check }) => check) };

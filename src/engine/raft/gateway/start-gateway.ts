@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { TlsMaterial } from '../adapters/grpc/credentials.ts';
+import { systemClock } from '../adapters/system-clock.ts';
 import { RaftClient } from '../client/raft-client.ts';
 import { CONFIG } from '../machines/config/config-program.ts';
 import { REGISTRY, SERVICES } from '../machines/registry/registry-program.ts';
@@ -8,6 +9,7 @@ import type { TableReader } from '../machines/table/program.ts';
 import { type NodeApi, CallError, type NodeStatus } from '../ports/node-api.ts';
 import { Backend, TIMEOUT_MS } from './backend.ts';
 import { requestedConfigKey, configMarks, configRoutes } from './config-routes.ts';
+import { CriticalInstances } from './critical-instances.ts';
 import { HttpServer, HttpError, type HttpOptions } from './http-server.ts';
 import { DATACENTER } from './registry-entries.ts';
 import { inDatacenter, requestedRegistryKey, registryRoutes } from './registry-routes.ts';
@@ -182,12 +184,14 @@ export async function startGateway(
       tls: insecureLoopback ? null : tls,
       leaderContact: () => backend.leaderContact(),
     });
+    const critical = machine === 'registry' ? new CriticalInstances(backend, table, systemClock, options.onBug) : null;
     return {
       renewCertificate(renewed) {
         server.renewCertificate(renewed);
         client.renewCertificate(renewed);
       },
       async close() {
+        critical?.close();
         await server.close();
         await backend.close();
       },

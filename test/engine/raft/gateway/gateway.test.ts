@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import http from 'node:http';
+import { mock } from 'node:test';
+import { systemClock } from '../../../../src/engine/raft/adapters/system-clock.ts';
 import { JsonClient } from '../../../../src/engine/raft/client/json-client.ts';
+import { SWEEP_MS } from '../../../../src/engine/raft/gateway/critical-instances.ts';
 import { addLearner, CALL, EmbeddedMembers, promote } from '../../../helpers/embedded-members.ts';
 import { until } from '../../../helpers/lab.ts';
 import { httpAt, startPlainGateway } from '../../../helpers/plain-gateway.ts';
@@ -125,7 +128,6 @@ describe('gateway', () => {
     for (const [more, says] of [
       [{ Kind: 'mesh-gateway' }, /Kind/],
       [{ Connect: { SidecarService: {} } }, /Connect/],
-      [{ Check: { TTL: '1m', DeregisterCriticalServiceAfter: '1m' } }, /DeregisterCriticalServiceAfter/],
       [{ Check: { TTL: '100ms' } }, /TTL: is at least/],
       [{ Meta: { 'consul-gateway-0': '{}' } }, /reserved/],
       [{ Meta: full, Weights: { Passing: 2 } }, /at most 64/],
@@ -142,6 +144,48 @@ describe('gateway', () => {
     await ask(REGISTER, { Name: 'web' }, { 'x-consul-namespace': 'team' });
     assert.deepEqual((await ask('GET catalog/services')).body, {});
     assert.deepEqual((await ask('GET catalog/services?ns=team')).body, { web: [] });
+  });
+
+  it('removes only the instances that stay critical for as long as they asked', async () => {
+    const [nowMs, after] = [systemClock.nowMs.bind(systemClock), systemClock.after.bind(systemClock)];
+    let [aheadMs, sweeps] = [0, 0];
+    mock.method(systemClock, 'nowMs', () => nowMs() + aheadMs);
+    mock.method(systemClock, 'after', (ms: number, run: () => void) => {
+      if (ms === SWEEP_MS) sweeps += 1;
+      return after(ms === SWEEP_MS ? 20 : ms, run);
+    });
+    try {
+      const { ask, member, config } = await startPlainGateway(members, { machine: 'registry' });
+      const register = (Name: string, wait: string) =>
+        ask(`${REGISTER}?ns=a/b`, { Name, Check: { TTL: '1h', DeregisterCriticalServiceAfter: wait } });
+      const report = (word: string, id: string) => ask(`PUT agent/check/${word}/service:${id}?ns=a/b&note=${aheadMs}`);
+      const leftAfter = async (ms: number): Promise<string> => {
+        aheadMs += ms;
+        const wanted = sweeps + 3;
+        await until('a sweep', () => sweeps >= wanted);
+        return Object.keys((await ask('GET catalog/services?ns=a/b')).body).join(' ');
+      };
+      await leftAfter(0);
+      for (const [id, wait] of Object.entries({ again: '10m', dead: '10m', flaps: '10m', never: '0s' })) {
+        await register(id, wait);
+        for (const word of ['pass', 'fail']) await report(word, id);
+      }
+      await register('new', '10m');
+      assert.equal(await leftAfter(400_000), 'again dead flaps never new');
+      await register('again', '10m');
+      await report('fail', 'dead');
+      for (const word of ['pass', 'fail']) await report(word, 'flaps');
+      assert.equal(await leftAfter(400_000), 'again flaps never new');
+      await members.stop(member);
+      await members.start(config);
+      await until('an answer', () => ask('GET catalog/services').catch(() => null));
+      await leftAfter(0);
+      assert.equal(await leftAfter(400_000), 'again flaps never new');
+      assert.equal(await leftAfter(400_000), 'never new');
+    } finally {
+      await members.end();
+      mock.restoreAll();
+    }
   });
 
   it('marks a list that it cuts short', async () => {

@@ -253,7 +253,8 @@ export const instanceKey = (ns: string, service: string, id = ''): string => INS
 /** The prefix of all instances in a namespace. */
 export const instancesKey = (ns: string): string => INSTANCES + joined(ns, '');
 export const serviceOfKey = (key: string): string => plain(key.split('/')[2] ?? '');
-const idKey = (ns: string, id: string): string => `id/${joined(ns, id)}`;
+export const namespaceOfKey = (key: string): string => plain(key.split('/')[1] ?? '');
+export const idKey = (ns: string, id: string): string => `id/${joined(ns, id)}`;
 const checkKey = (ns: string, id: string): string => `check/${joined(ns, id)}`;
 const leaseName = (ns: string, id: string): string => joined(ns, id);
 /** The key of the row that changes whenever the service does. Long polls watch it. */
