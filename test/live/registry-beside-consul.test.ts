@@ -63,6 +63,19 @@ describe('live: the registry beside a real Consul', () => {
       { Weights: { Passing: 70_000 } },
       { Address: '0.0.0.0' },
       { Prot: 80 },
+      { Check: { TTL, Nots: 'n' } },
+      { Check: { TTL: '1h0m0s', DeregisterCriticalServiceAfter: '1m5s' }, Checks: null },
+      {
+        Check: {
+          TTL,
+          Method: 'GET',
+          Header: { a: ['b'] },
+          Body: 'b',
+          Shell: 'sh',
+          TLSSkipVerify: true,
+          GRPCUseTLS: true,
+        },
+      },
       { Check: { TTL, Interval: '1s' } },
     ];
     for (const [at, more] of cases.entries()) {
@@ -71,6 +84,7 @@ describe('live: the registry beside a real Consul', () => {
         await compare(`GET ${route}/s${at}`);
     }
     await compare('GET health/state/warning');
+    await compare(REGISTER, { Name: 'brief', Check: { TTL: '500ms' } });
   });
 
   it('selects the same instances', async () => {
@@ -86,6 +100,7 @@ describe('live: the registry beside a real Consul', () => {
       'passing=no',
       'stale&consistent',
       'pretty',
+      'near=_agent',
       'max_stale=1s',
     ])
       await compare(`GET health/service/API?${query}`);

@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import type { JsonObject } from '../client/json-client.ts';
 import { NAME } from '../machines/json/json-program.ts';
-import { type Instance, MAX_CHECKS, MAX_ITEMS, MIN_TTL_MS } from '../machines/registry/registry-program.ts';
+import { type Instance, MAX_CHECKS, MAX_ITEMS } from '../machines/registry/registry-program.ts';
 import { splitDetails, withDetails } from './instance-details.ts';
 import { duration } from './route.ts';
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 const isZero = (value: unknown): boolean => !value || value === '0s';
+const isEmpty = (value: unknown): boolean => (isObject(value) ? Object.values(value).every(isZero) : isZero(value));
 
 /** Counts the items first, because checking a megabyte of them would hold up the member. */
 function atMost<Schema extends z.ZodType>(limit: number, schema: Schema) {
@@ -29,7 +30,7 @@ function fields<Shape extends z.ZodRawShape>(shape: Shape, advice = '') {
     for (const [written, value] of Object.entries(given) as [string, unknown][]) {
       const name = names.get(written.toLowerCase().replaceAll('_', ''));
       if (name !== undefined && value !== null && value !== '') known[name] = value;
-      else if (!(isObject(value) ? Object.values(value).every(isZero) : isZero(value)))
+      else if (!isEmpty(value))
         context.addIssue({ code: 'custom', path: [written], message: `is not supported by this registry${advice}` });
     }
     return known;
@@ -48,15 +49,26 @@ const check = fields(
     Name: z.string().optional(),
     Status: status.optional(),
     Notes: z.string().optional(),
-    TTL: time.refine((ms) => ms >= MIN_TTL_MS, `is at least ${MIN_TTL_MS / 1000}s`).optional(),
+    TTL: time.refine((ms) => ms > 0, 'must be above 0').optional(),
     DeregisterCriticalServiceAfter: time.optional(),
     // In Consul too, these have no effect on a check with a TTL.
     Timeout: time.optional(),
     SuccessBeforePassing: z.number().optional(),
+    FailuresBeforeWarning: z.number().optional(),
     FailuresBeforeCritical: z.number().optional(),
+    Method: z.string().optional(),
+    Header: z.unknown().optional(),
+    Body: z.string().optional(),
+    Shell: z.string().optional(),
+    TLSServerName: z.string().optional(),
+    TLSSkipVerify: z.boolean().optional(),
+    GRPCUseTLS: z.boolean().optional(),
+    TCPUseTLS: z.boolean().optional(),
+    H2PingUseTLS: z.boolean().optional(),
+    DisableRedirects: z.boolean().optional(),
   },
   ', which runs no checks: give a TTL, and report from the service or its agent',
-).refine((given) => given.TTL !== undefined || Object.values(given).every(isZero), {
+).refine((given) => given.TTL !== undefined || Object.values(given).every(isEmpty), {
   message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
 });
 

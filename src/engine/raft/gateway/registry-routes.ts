@@ -34,7 +34,8 @@ const read = inSpace
     tag: z.array(z.string()).default([]),
     filter: unsupported,
     'node-meta': unsupported,
-    near: unsupported,
+    // It only sorts, and Consul too leaves the order alone for a node without network coordinates.
+    near: z.string().optional(),
     peer: unsupported,
     'sameness-group': unsupported,
     hash: unsupported,

@@ -128,7 +128,7 @@ describe('gateway', () => {
     for (const [more, says] of [
       [{ Kind: 'mesh-gateway' }, /Kind/],
       [{ Connect: { SidecarService: {} } }, /Connect/],
-      [{ Check: { TTL: '100ms' } }, /TTL: is at least/],
+      [{ Check: { TTL: '0s' } }, /TTL: must be above/],
       [{ Meta: { 'consul-gateway-0': '{}' } }, /reserved/],
       [{ Meta: full, Weights: { Passing: 2 } }, /at most 64/],
       [{ Checks: Array.from({ length: 400_000 }, () => 1) }, /at most 32/],
@@ -137,7 +137,7 @@ describe('gateway', () => {
       assert.equal(status, 400, text);
       assert.match(text, says);
     }
-    for (const query of ['near=_agent', 'peer=a', 'partition=a', 'hash=a', 'ns=*', 'passing=1&passing=0'])
+    for (const query of ['peer=a', 'partition=a', 'hash=a', 'ns=*', 'passing=1&passing=0'])
       assert.equal((await ask(`GET health/service/web?${query}`)).status, 400, query);
     assert.equal((await ask(`${REGISTER}?dc=other`, { Name: 'web' })).status, 400);
     assert.equal((await ask('GET kv/a')).status, 501);
