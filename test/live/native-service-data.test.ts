@@ -55,6 +55,10 @@ describe("live: the data of a service's own machine", function () {
     await expectExit(2, ...recovery, '--machine-module', members.path('missing.mjs'));
   });
 
+  it('refuses a missing module before recover run looks for hosts', async () => {
+    assert.match(await expectExit(2, 'recover', 'run', '--machine-module', members.path('typo.mjs')), /no such file/);
+  });
+
   for (const name of ['jobs', 'kv'])
     it(`is backed up and rehearsed if it already has the name ${name}`, async () => {
       const config = await members.founder();

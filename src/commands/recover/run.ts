@@ -1,3 +1,4 @@
+import fs from 'node:fs';
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { repoReadFlags } from '../../cli/data/flags.ts';
@@ -78,6 +79,10 @@ and 9 if there is no data to recover from.`;
 
   protected async execute(): Promise<Answer<RunReport>> {
     const { flags } = await this.parse(RecoverRun);
+    const module = flags['machine-module'];
+    // The rehearsal would notice this only after the servers were stopped.
+    if (module !== undefined && !fs.existsSync(module))
+      throw new UsageError(`--machine-module ${module}: no such file`, 'Name a JavaScript module on this machine');
     this.checkOverrides(OVERRIDES['recover run']);
     if (flags.snapshot !== undefined && flags.repo !== undefined)
       throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
