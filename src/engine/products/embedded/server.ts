@@ -14,6 +14,7 @@ import type { NotRehearsable, Rehearsable, ServerCopy } from '../../live/servers
 import type { CheckLine } from '../../model/check-line.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
+import { LOCK_FILE } from '../../raft/native/layout.ts';
 import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';
 import { nativeReader } from './disk/reader.ts';
@@ -57,6 +58,8 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   return {
     software: 'embedded engine',
     start: async () => {
+      // A member that was killed leaves its lock, and one from another host would keep this copy from starting.
+      fs.rmSync(path.join(dataDir, LOCK_FILE), { force: true });
       const encryption = report.encryption && copy.encryption;
       // A member connects only to the members of its configuration, and this one is alone in it.
       const { isolation, launch } =
