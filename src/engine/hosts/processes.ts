@@ -24,7 +24,7 @@ export interface HostProcess {
 /** Lists the processes of one server. */
 export type FindProcesses = () => Promise<HostProcess[]>;
 
-// Only the processes that match cost a fork. `read` drops the zero bytes between the words of a command line.
+// Only the processes that match cost a fork.
 const LIST = String.raw`
 [ -d /proc/self ] || { echo '/proc is not mounted' >&2; exit 1; }
 own=$(readlink /proc/self/ns/pid)
@@ -33,8 +33,7 @@ for p in /proc/[0-9]*; do
   found=
   for name; do
     case $comm in
-      "$name"*) found=1 ;;
-      node* | MainThread) line=; { read -r line <"$p/cmdline"; } 2>/dev/null; case $line in *"$name"* | *.js*) found=1 ;; esac ;;
+      "$name"* | node* | MainThread) found=1 ;;
     esac
   done
   [ -n "$found" ] || continue
