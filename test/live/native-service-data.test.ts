@@ -59,6 +59,15 @@ describe("live: the data of a service's own machine", function () {
     assert.match(await expectExit(2, 'recover', 'run', '--machine-module', members.path('typo.mjs')), /no such file/);
   });
 
+  it('is created by node init under the name of the machine', async () => {
+    const [config, machine] = [await members.config('n2', { join: true }), await loadMachine(EXAMPLE)];
+    fs.writeFileSync(members.path('n2.json'), JSON.stringify(config));
+    const init = ['node', 'init', '--config', members.path('n2.json'), '--service-machine'];
+    for (const name of ['jobs', 'x'.repeat(70_000)]) await expectExit(2, ...init, name);
+    assert.equal(JSON.parse(await expectExit(0, ...init, machine.name)).data.machine, machine.name);
+    assert.equal((await members.start(config, { machine })).status().memberId, 'n2');
+  });
+
   for (const name of ['jobs', 'kv'])
     it(`is backed up and rehearsed if it already has the name ${name}`, async () => {
       const config = await members.founder();

@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core';
-import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
+import { isBuiltIn, MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
+import { MAX_ID_BYTES } from '../../engine/raft/native/position-records.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -62,6 +63,11 @@ generation in its configuration or with --generation.`;
       options: [...MACHINE_NAMES],
       summary: 'State machine; must match the configuration',
     }),
+    'service-machine': Flags.string({
+      helpValue: '<name>',
+      exclusive: ['machine'],
+      summary: "Name of a service's own state machine",
+    }),
   };
 
   protected async execute(): Promise<Answer<NodeInitReport>> {
@@ -71,7 +77,13 @@ generation in its configuration or with --generation.`;
       import('../../engine/raft/node/init.ts'),
     ]);
     const read = readNodeConfig(flags.config);
-    const config = { ...read, generation: flags.generation ?? read.generation };
+    const own = flags['service-machine'];
+    if (own !== undefined && (own === '' || Buffer.byteLength(own) > MAX_ID_BYTES || isBuiltIn(own)))
+      throw new UsageError(
+        `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes that no built-in state machine has`,
+        'Give the name property of your state machine',
+      );
+    const config = { ...read, machine: own ?? read.machine, generation: flags.generation ?? read.generation };
     if (read.generation !== null && read.generation !== config.generation)
       throw new UsageError(
         `--generation ${config.generation} and generation: ${read.generation} of ${flags.config} differ`,
@@ -103,7 +115,7 @@ generation in its configuration or with --generation.`;
         ballastBytes: ballast === 'kept' ? config.ballastBytes : 0,
       },
       findings: ballast === 'no-room' ? [finding('no-ballast', 'warn', noRoom, { fix })] : [],
-      next: [command('node start', [], { config: flags.config })],
+      next: own === undefined ? [command('node start', [], { config: flags.config })] : [],
       *screen(style) {
         yield `${style.strong('CREATED')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
         if (members === null)

@@ -81,7 +81,7 @@ export interface JoinRules {
   ): Promise<NewSettings>;
   joinSettings(server: InstalledServer, cluster: JoinedCluster): Promise<JoinSettings>;
   /** Creates the data directory after the settings were changed. Null if the server does that itself. */
-  readonly initialise: ((server: InstalledServer) => Promise<void>) | null;
+  readonly initialise: ((server: InstalledServer, cluster: JoinedCluster) => Promise<void>) | null;
   /**
    * Brings a running server that has not joined yet in touch with the cluster. It is called again until the server has
    * joined, and returns what is in the way, if anything. Null if the settings are enough.

@@ -45,7 +45,7 @@ export interface CommandTable<Arg> {
   'member replace': { args: readonly [Arg?, Arg?, Arg?]; switches: 'execute'; options: 'data' | 'name' | 'unseal-command' | 'ca-key' | 'case' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'member update': { args: readonly [Arg?, Arg?]; switches: 'execute'; options: 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
   'member wait': { args: readonly [Arg?]; switches: never; options: 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'from' | 'service-stop' | 'service-start' };
-  'node init': { args: readonly []; switches: never; options: 'config' | 'generation' | 'machine' };
+  'node init': { args: readonly []; switches: never; options: 'config' | 'generation' | 'machine' | 'service-machine' };
   'node rekey': { args: readonly []; switches: 'decrypt'; options: 'config' };
   'node start': { args: readonly []; switches: never; options: 'config' | 'ready-file' | 'machine-module' };
   'recover apply': { args: readonly [Arg?]; switches: 'execute'; options: 'data' | 'into' | 'backup-dir' | 'case' | 'endpoint' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'confirm' };

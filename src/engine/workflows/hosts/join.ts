@@ -194,7 +194,8 @@ class Join {
     const { joinsByItself, startsBeforeAdd } = server.product.membership;
     await this.removeOld();
     const installed = installedServer(server);
-    const { member, changes, precautions = [] } = await rules.joinSettings(installed, await this.describeCluster());
+    const cluster = await this.describeCluster();
+    const { member, changes, precautions = [] } = await rules.joinSettings(installed, cluster);
     const files = await applySettings(server, options.changeId, changes);
     for (const precaution of precautions)
       try {
@@ -205,7 +206,7 @@ class Join {
     this.changedFiles = [...new Set(files)];
     if (startsBeforeAdd) this.identity = member;
     else if (!joinsByItself) this.identity = { ...this.identity, name: member.name };
-    await rules.initialise?.(installed);
+    await rules.initialise?.(installed, cluster);
     if (!joinsByItself && !startsBeforeAdd) await this.add(member, exceptFirst(options.makeRoom));
     await this.start();
     if (!joinsByItself && startsBeforeAdd) await this.add(member, watchProcess(server));

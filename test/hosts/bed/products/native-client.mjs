@@ -1,5 +1,5 @@
 // A client of the embedded engine, which runs on the laptop and uses the built library.
-// Usage: native-client.mjs ENDPOINT put KEY <value | ENDPOINT read | ENDPOINTS statuses
+// Usage: native-client.mjs ENDPOINT put KEY <value | ENDPOINT propose <command | ENDPOINT read | ENDPOINTS statuses
 import fs from 'node:fs';
 import { KvClient, RaftClient } from '../../../../dist/engine/library/index.js';
 
@@ -18,6 +18,7 @@ async function readAll(kind) {
 
 const actions = {
   put: () => new KvClient(client).put(Buffer.from(key), fs.readFileSync(0), { timeoutMs }),
+  propose: async () => [...(await client.propose(fs.readFileSync(0), { timeoutMs })).result],
   read: () => readAll('linearizable').catch(() => readAll('stale')),
   statuses: () => client.statuses({ timeoutMs }),
 };
