@@ -200,6 +200,7 @@ function becomeLeader(state: RaftState, out: Outbox): RaftState {
       sinceTick: state.now,
       heartbeatElapsed: 0,
       loneCommits: 0,
+      proposalTick: state.now,
       isCommitUntold: false,
       peers: others.map((member) => newProgress(state, member.id, state.log.last + 1)),
       waitingReads: null,

@@ -63,7 +63,9 @@ export interface Leading {
   readonly heartbeatElapsed: number;
   /** The number of commits that left nothing in flight, since the leader was last idle for a heartbeat interval. */
   readonly loneCommits: number;
-  /** The commit index has moved since the last round, and the next tick is to send one. */
+  /** When the newest command was appended. */
+  readonly proposalTick: number;
+  /** The commit index has moved since the last round or append, and the next tick is to send a round. */
   readonly isCommitUntold: boolean;
   /** One for each other member of the newest configuration, in its order. */
   readonly peers: readonly Progress[];

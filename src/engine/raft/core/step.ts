@@ -18,7 +18,7 @@ import { appendEntries } from './entries.ts';
 import type { Entry } from './entry.ts';
 import { bytesBetween } from './log.ts';
 import { replicateToAll, retryPeers } from './replication.ts';
-import { isReachable } from './peers.ts';
+import { isReachable, withLeading } from './peers.ts';
 import { broadcastHeartbeat } from './rounds.ts';
 
 /**
@@ -256,7 +256,7 @@ function tickLeader(state: RaftState, leading: Leading, now: number, ticks: numb
     ? leading.peers.map((peer) => (peer.isHeard ? withProgress(peer, { isHeard: false, contactTick: now }) : peer))
     : leading.peers;
   const heartbeatElapsed = leading.heartbeatElapsed + ticks;
-  const loneCommits = heartbeatElapsed < state.settings.heartbeatTicks ? leading.loneCommits : 0;
+  const loneCommits = now - leading.proposalTick < state.settings.heartbeatTicks ? leading.loneCommits : 0;
   let next: RaftState = withFields(state, { now, leading: { ...leading, peers, heartbeatElapsed, loneCommits } });
   if (!hasContact(next, leading) || isDiskStalled(next) || isApplyStalled(next))
     return becomeFollower(next, next.term, null, out);
@@ -332,7 +332,10 @@ export function onPropose(state: RaftState, input: Extract<Input, { kind: 'propo
     entries.push({ index, term: state.term, kind, wallClockMs: input.wallClockMs, payload });
     out.proposals.push({ id, kind: 'accepted', value: { index, term: state.term } });
   }
-  return entries.length === 0 ? state : replicateToAll(appendEntries(state, entries, out), out);
+  if (entries.length === 0) return state;
+  // The appends carry the commit index, so it needs no round of its own.
+  const busy = withLeading(state, { proposalTick: state.now, isCommitUntold: false });
+  return replicateToAll(appendEntries(busy, entries, out), out);
 }
 
 function refuseAll(state: RaftState): Refusal | null {

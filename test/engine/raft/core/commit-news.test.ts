@@ -10,12 +10,13 @@ describe('core: telling of a commit', () => {
       run();
       return member.state.lastRound - before;
     };
-    const write = (): void => {
+    const write = (meanwhile?: () => void): void => {
       member.give({
         kind: 'propose',
         proposals: [{ id: 1, kind: 'command', payload: new Uint8Array(1) }],
         wallClockMs: 0,
       });
+      meanwhile?.();
       member.flushAll();
       acknowledge(member, 'b');
       assert.equal(member.state.commit, member.state.log.last);
@@ -29,6 +30,12 @@ describe('core: telling of a commit', () => {
       [1, 1].map((ticks) => roundsOf(() => tick(member, ticks))),
       [1, 0],
     );
+    // While writes keep coming, their appends carry the commit index, and only the usual heartbeats are sent.
+    const busy = (): void => {
+      write();
+      for (let n = 0; n < 2 * FAST.heartbeatTicks; n++) write(() => tick(member, 1));
+    };
+    assert.equal(roundsOf(busy), 2);
     tick(member, FAST.heartbeatTicks);
     assert.equal(roundsOf(write), 1);
   });
