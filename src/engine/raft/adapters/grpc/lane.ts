@@ -138,8 +138,6 @@ const IDLE_BACKOFF_MS = 1_000;
 const ATTEMPT_MS = [1_000, 1_000, 5_000] as const;
 /** A message that has waited longer than this for a connection is dropped. */
 const STALE_MS = 1_000;
-/** Bytes handed to the connection and not yet taken by the operating system. */
-const MAX_INFLIGHT_BYTES = 2 * 1024 * 1024;
 
 export interface LaneOptions {
   readonly lane: Lane;
@@ -159,6 +157,8 @@ type Attempt = {
   readonly stream: ClientDuplexStream<Buffer, DeliverResponse>;
   timer: NodeJS.Timeout | null;
   isGreeted: boolean;
+  /** A frame was handed to the connection, and the operating system has not taken it yet. */
+  isSending: boolean;
 };
 
 /**
@@ -175,7 +175,6 @@ export class OutgoingLane {
   private isClosed = false;
   private failures = 0;
   private timeouts = 0;
-  private inflightBytes = 0;
   private dialledAtMs = Number.NEGATIVE_INFINITY;
   private pushedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -252,9 +251,8 @@ export class OutgoingLane {
       new Metadata(),
       {},
     );
-    const attempt: Attempt = { client, credentials, stream, timer: null, isGreeted: false };
+    const attempt: Attempt = { client, credentials, stream, timer: null, isGreeted: false, isSending: false };
     this.attempt = attempt;
-    this.inflightBytes = 0;
     const fail = (error: Error, wasTimeout = false, rule = refusal ?? describeRefusal(error)): void => {
       if (this.attempt !== attempt) return;
       this.endAttempt();
@@ -307,28 +305,27 @@ export class OutgoingLane {
     this.flush();
   }
 
+  /** HTTP/2 writes at the end of the turn. A frame that was only made then would have to wait for the next one. */
   private flushSoon(): void {
     if (this.isFlushDue) return;
     this.isFlushDue = true;
-    setImmediate(() => this.flush());
+    process.nextTick(() => this.flush());
   }
 
+  /** The library sends one frame at a time, so all that is queued meanwhile travels together in the next. */
   private flush(): void {
     this.isFlushDue = false;
     const { attempt } = this;
-    if (attempt === null || !attempt.isGreeted) return;
-    while (this.inflightBytes < MAX_INFLIGHT_BYTES) {
-      const batch = this.queue.take();
-      if (batch === null) return;
-      this.inflightBytes += batch.bytes;
-      this.options.sentFrame();
-      const frame = encodeFrame({ head: batch.head, lane: this.options.lane, address: '', bodies: batch.bodies });
-      attempt.stream.write(frame, () => {
-        if (this.attempt !== attempt) return;
-        this.inflightBytes -= batch.bytes;
-        if (this.queue.length > 0) this.flushSoon();
-      });
-    }
+    if (attempt === null || !attempt.isGreeted || attempt.isSending) return;
+    const batch = this.queue.take();
+    if (batch === null) return;
+    attempt.isSending = true;
+    this.options.sentFrame();
+    const frame = encodeFrame({ head: batch.head, lane: this.options.lane, address: '', bodies: batch.bodies });
+    attempt.stream.write(frame, () => {
+      attempt.isSending = false;
+      if (this.queue.length > 0) this.flushSoon();
+    });
   }
 
   private endAttempt(): void {
