@@ -9,8 +9,8 @@ import type {
 } from '@grpc/grpc-js';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
-import { toPlain, asBuffer } from '../native/bytes.ts';
 import { CallGuard, type CallGuardOptions, type CallKind, type Permit } from './grpc/call-guard.ts';
+import { decodeMessage, encodeMessage } from './grpc/protobuf.ts';
 import { CallStream, type StreamedCalls } from './grpc/call-stream.ts';
 import { decodeChange, encodeStatus, decodeLevel } from './grpc/client-codec.ts';
 import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
@@ -232,8 +232,8 @@ function methodDefinition(method: ClientMethod<unknown, unknown>): ServiceDefini
     responseStream: method.streams !== 'none',
     requestSerialize: (bytes: Buffer) => bytes,
     requestDeserialize: (bytes: Buffer) => bytes, // decoded where a failure can be told as what it is
-    responseSerialize: (message: unknown) => asBuffer(method.response.encode(message).finish()),
-    responseDeserialize: (bytes: Buffer) => method.response.decode(toPlain(bytes)),
+    responseSerialize: (message: unknown) => encodeMessage(method.response, message),
+    responseDeserialize: (bytes: Buffer) => decodeMessage(method.response, bytes),
   };
 }
 
@@ -269,7 +269,7 @@ async function sendSnapshot(
 /** @throws {CallError} `bad-request` when the bytes cannot be decoded. */
 function decodeRequest<Request>(method: ClientMethod<Request, unknown>, bytes: Buffer): Request {
   try {
-    return method.request.decode(toPlain(bytes));
+    return decodeMessage(method.request, bytes);
   } catch (error) {
     const problem = error instanceof Error ? error.message : 'malformed';
     throw new CallError('failed', 'bad-request', `not a request of this protocol: ${problem}`);

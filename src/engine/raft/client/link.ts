@@ -7,7 +7,7 @@ import {
   type ClientReadableStream,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { toPlain, asBuffer } from '../native/bytes.ts';
+import { decodeMessage, encodeMessage } from '../adapters/grpc/protobuf.ts';
 import { METHODS, type ClientMethod } from '../adapters/grpc/client-methods.ts';
 import { decodeStatus } from '../adapters/grpc/client-codec.ts';
 import { DialCredentials, type Security } from '../adapters/grpc/credentials.ts';
@@ -65,8 +65,8 @@ const VOUCHED_MS = 400;
 function callArguments<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
   return [
     path,
-    (message: Request) => asBuffer(request.encode(message).finish()),
-    (bytes: Buffer) => response.decode(toPlain(bytes)),
+    (message: Request) => encodeMessage(request, message),
+    (bytes: Buffer) => decodeMessage(response, bytes),
   ] as const;
 }
 

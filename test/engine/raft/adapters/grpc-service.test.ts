@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Client, credentials, Metadata, status } from '@grpc/grpc-js';
 import type { ServiceError } from '@grpc/grpc-js';
 import { GrpcTransport } from '../../../../src/engine/raft/adapters/grpc-transport.ts';
@@ -165,7 +166,7 @@ describe('client service', () => {
     const broken = {
       ...METHODS.propose,
       request: {
-        encode: () => ({ finish: () => Buffer.from([0x0a, 0xff, 0xff]) }),
+        encode: () => new BinaryWriter().raw(Uint8Array.of(0x0a, 0xff, 0xff)),
         decode: (bytes: Uint8Array) => METHODS.propose.request.decode(bytes),
       },
     };

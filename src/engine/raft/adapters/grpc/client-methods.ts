@@ -1,9 +1,5 @@
 import * as wire from '../generated/raft_inspector/v1/client.ts';
-
-interface Codec<T> {
-  encode(message: T): { finish(): Uint8Array };
-  decode(bytes: Uint8Array): T;
-}
+import type { Codec } from './protobuf.ts';
 
 /** One method of the client service, with its path and the codecs of its messages. */
 export interface ClientMethod<Request, Response> {

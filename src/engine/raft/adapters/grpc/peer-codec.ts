@@ -3,9 +3,9 @@ import type { AppendReply, AppendRequest, VoteRequest } from '../../core/message
 import type { EntryKind } from '../../core/types.ts';
 import type { Envelope, Lane, PeerBody, SnapshotAck, TracedEntry, SnapshotChunk } from '../../ports/transport.ts';
 import * as wire from '../generated/raft_inspector/v1/peer.ts';
-import { toPlain, asBuffer } from '../../native/bytes.ts';
 import { LIMITS } from './limits.ts';
 import type { Introduction } from './peer-match.ts';
+import { decodeMessage, encodeMessage } from './protobuf.ts';
 
 /** A frame is not part of this protocol, or exceeds its limits. Only the stream that carried it is ended. */
 class MalformedFrameError extends Error {
@@ -49,22 +49,20 @@ const STATUSES: Readonly<Record<SnapshotAck['status'], wire.SnapshotStatus>> = {
 
 export function encodeFrame(frame: Frame): Buffer {
   const { head } = frame;
-  return asBuffer(
-    wire.DeliverRequest.encode({
-      clusterId: head.clusterId,
-      generation: head.generation,
-      from: head.from,
-      to: head.to,
-      version: head.version,
-      maxFeatureLevel: head.maxFeatureLevel,
-      lane: LANES[frame.lane],
-      address: frame.address,
-      founders: frame.founders,
-      machine: frame.machine,
-      lineageId: frame.lineageId,
-      messages: frame.bodies.map(encodeBody),
-    }).finish(),
-  );
+  return encodeMessage(wire.DeliverRequest, {
+    clusterId: head.clusterId,
+    generation: head.generation,
+    from: head.from,
+    to: head.to,
+    version: head.version,
+    maxFeatureLevel: head.maxFeatureLevel,
+    lane: LANES[frame.lane],
+    address: frame.address,
+    founders: frame.founders,
+    machine: frame.machine,
+    lineageId: frame.lineageId,
+    messages: frame.bodies.map(encodeBody),
+  });
 }
 
 /** @throws {MalformedFrameError} */
@@ -82,14 +80,18 @@ export function decodeFrame(bytes: Uint8Array): Frame {
     throw new MalformedFrameError(`${frame.messages.length} messages in a frame, at most ${LIMITS.messagesPerFrame}`);
   if (frame.address.length > LIMITS.nameLength) throw new MalformedFrameError('the address of the sender is too long');
   if (frame.lineageId && !LINEAGE_ID.test(frame.lineageId)) throw new MalformedFrameError('not a lineage id');
-  return {
+  const decoded = {
     head,
     lane: decodeEnum(LANES, frame.lane, 'lane'),
     address: frame.address,
+    bodies: frame.messages.map((message) => decodeBody(message, head)),
+  };
+  if ((frame.founders ?? frame.machine ?? frame.lineageId) === undefined) return decoded;
+  return {
+    ...decoded,
     ...(frame.founders === undefined ? {} : { founders: frame.founders }),
     ...(frame.machine === undefined ? {} : { machine: frame.machine }),
     ...(frame.lineageId === undefined ? {} : { lineageId: frame.lineageId }),
-    bodies: frame.messages.map((message) => decodeBody(message, head)),
   };
 }
 
@@ -102,7 +104,7 @@ export function estimateSize(body: PeerBody): number {
 
 function readFrame(bytes: Uint8Array): wire.DeliverRequest {
   try {
-    return wire.DeliverRequest.decode(toPlain(bytes));
+    return decodeMessage(wire.DeliverRequest, bytes);
   } catch (error) {
     throw new MalformedFrameError('not a frame of this protocol', { cause: error });
   }
@@ -178,8 +180,10 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
       const { phase, campaign, isGranted } = body.value;
       return { from, to, term, kind: 'vote-reply', phase: decodeEnum(PHASES, phase, 'phase'), campaign, isGranted };
     }
-    case 'append':
-      return { from, to, term, kind: 'append', ...decodeAppend(body.value, term) };
+    case 'append': {
+      const { number, prev, entries, commit } = decodeAppend(body.value, term);
+      return { from, to, term, kind: 'append', number, prev, entries, commit };
+    }
     case 'appendReply': {
       const { number, incarnation } = body.value;
       return { from, to, term, kind: 'append-reply', number, incarnation, result: decodeResult(body.value) };
