@@ -111,8 +111,9 @@ function withWrite(state: RaftState, write: Write): RaftState {
   const progressTick = disk.lastWritten === disk.lastWrite ? state.now : disk.progressTick;
   return withFields(state, {
     disk: {
-      ...disk,
       lastWrite: write.number,
+      lastWritten: disk.lastWritten,
+      durable: disk.durable,
       pending,
       hardState: write.hardState ?? disk.hardState,
       lastWriteTick: state.now,

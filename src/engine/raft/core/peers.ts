@@ -33,7 +33,21 @@ export function peerOf(state: RaftState, id: MemberId): Progress | undefined {
 }
 
 export function withLeading(state: RaftState, change: Partial<Leading>): RaftState {
-  return state.leading === null ? state : withFields(state, { leading: { ...state.leading, ...change } });
+  const { leading } = state;
+  if (leading === null) return state;
+  // As in `withFields`, naming the fields is several times faster than a spread.
+  const copy: Leading = {
+    sinceTick: leading.sinceTick,
+    heartbeatElapsed: leading.heartbeatElapsed,
+    loneCommits: leading.loneCommits,
+    proposalTick: leading.proposalTick,
+    isCommitUntold: leading.isCommitUntold,
+    peers: leading.peers,
+    waitingReads: leading.waitingReads,
+    readRounds: leading.readRounds,
+    transfer: leading.transfer,
+  };
+  return withFields(state, { leading: Object.assign(copy, change) });
 }
 
 export function withPeer(state: RaftState, peer: Progress): RaftState {

@@ -51,7 +51,9 @@ function order(state: RaftState, peer: Progress, until: LogIndex, out: Outbox): 
   const isIdle = peer.catchUp.target === 0 && until > from;
   const common: Progress = withProgress(peer, {
     sentNumber: number,
-    catchUp: isIdle ? { ...peer.catchUp, target: state.log.last, startedTick: state.now } : peer.catchUp,
+    catchUp: isIdle
+      ? { target: state.log.last, startedTick: state.now, lastRoundTicks: peer.catchUp.lastRoundTicks }
+      : peer.catchUp,
   });
   const sent: Progress =
     peer.state === 'probe'

@@ -85,11 +85,13 @@ function onWritten(state: RaftState, write: number, out: Outbox): RaftState {
   const durable = Math.max(disk.durable, done.at(-1)?.last ?? 0);
   const next: RaftState = withFields(state, {
     disk: {
-      ...disk,
+      lastWrite: disk.lastWrite,
       lastWritten: write,
       durable,
-      progressTick: state.now,
       pending: done.length === 0 ? disk.pending : disk.pending.slice(done.length),
+      hardState: disk.hardState,
+      lastWriteTick: disk.lastWriteTick,
+      progressTick: state.now,
     },
   });
   return countOwnVote(advanceCommit(next, out), out);
@@ -257,7 +259,7 @@ function tickLeader(state: RaftState, leading: Leading, now: number, ticks: numb
     : leading.peers;
   const heartbeatElapsed = leading.heartbeatElapsed + ticks;
   const loneCommits = now - leading.proposalTick < state.settings.heartbeatTicks ? leading.loneCommits : 0;
-  let next: RaftState = withFields(state, { now, leading: { ...leading, peers, heartbeatElapsed, loneCommits } });
+  let next: RaftState = withLeading(withFields(state, { now }), { peers, heartbeatElapsed, loneCommits });
   if (!hasContact(next, leading) || isDiskStalled(next) || isApplyStalled(next))
     return becomeFollower(next, next.term, null, out);
   next = expireTransfer(next);

@@ -38,7 +38,7 @@ export function readCounter(source: Buffer, offset: number): number | null {
 
 /** A `Buffer` over the same memory. */
 export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** Returns a plain view of a Buffer. `slice` shares memory on a Buffer, but copies on a Uint8Array. */

@@ -70,6 +70,7 @@ export class LogEdit {
   /** The keys of the batches to delete. A rewritten batch keeps its key and is not among them. */
   removed(): LogIndex[] {
     const { firsts } = this.#extent;
+    if (this.#from === 0 && this.#until === firsts.length) return [];
     const rewritten = new Set(this.#added.map((batch) => batch.first));
     return [...firsts.slice(0, this.#from), ...firsts.slice(this.#until)].filter((first) => !rewritten.has(first));
   }
@@ -153,24 +154,10 @@ export class LogEdit {
     );
   }
 
-  /** What the transaction must do to the segments. Whole ones are dropped, which costs next to nothing. */
+  /** What the transaction must do to the segments. */
   operations(): KvOperation[] {
-    const { firsts } = this.#extent;
-    const live = new Set(this.#added.map((batch) => segmentStart(batch.first)));
-    if (this.#from < this.#until) {
-      live.add(segmentStart(firsts[this.#from] ?? 0));
-      live.add(segmentStart(firsts[this.#until - 1] ?? 0));
-    }
-    const operations: KvOperation[] = [];
-    const dropped = new Set<LogIndex>();
-    for (const first of this.removed()) {
-      const segment = segmentStart(first);
-      if (live.has(segment)) operations.push({ kind: 'remove', database: segmentName(segment), key: indexKey(first) });
-      else if (!dropped.has(segment)) {
-        dropped.add(segment);
-        operations.push({ kind: 'drop', database: segmentName(segment) });
-      }
-    }
+    const removed = this.removed();
+    const operations = removed.length === 0 ? [] : this.#removals(removed);
     for (const batch of this.#added)
       operations.push({
         kind: 'put',
@@ -181,10 +168,31 @@ export class LogEdit {
     return operations;
   }
 
+  /** Whole segments are dropped, which costs next to nothing. */
+  #removals(removed: readonly LogIndex[]): KvOperation[] {
+    const { firsts } = this.#extent;
+    const live = new Set(this.#added.map((batch) => segmentStart(batch.first)));
+    if (this.#from < this.#until) {
+      live.add(segmentStart(firsts[this.#from] ?? 0));
+      live.add(segmentStart(firsts[this.#until - 1] ?? 0));
+    }
+    const operations: KvOperation[] = [];
+    const dropped = new Set<LogIndex>();
+    for (const first of removed) {
+      const segment = segmentStart(first);
+      if (live.has(segment)) operations.push({ kind: 'remove', database: segmentName(segment), key: indexKey(first) });
+      else if (!dropped.has(segment)) {
+        dropped.add(segment);
+        operations.push({ kind: 'drop', database: segmentName(segment) });
+      }
+    }
+    return operations;
+  }
+
   /** The extent once the transaction is durable. Changes `firsts` in place: a log has many batches, a commit few. */
   applyTo(firsts: number[]): LogExtent {
     const added = this.#added.map((batch) => batch.first);
-    firsts.length = this.#until;
+    if (firsts.length > this.#until) firsts.length = this.#until;
     if (this.#from > 0) firsts.splice(0, this.#from);
     // A trim puts the rewritten batch before the remaining ones, and an append adds batches after them.
     if ((added[0] ?? 0) < (firsts[0] ?? 0)) firsts.unshift(...added);

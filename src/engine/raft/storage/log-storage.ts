@@ -7,7 +7,7 @@ import { indexKey, segmentName, segmentStart } from '../native/layout.ts';
 import { encodeSnapshotNames } from '../native/named-records.ts';
 import { encodeHardState, encodeIncarnation, encodePosition, type ChainPosition } from '../native/position-records.ts';
 import { StorageDamagedError, StorageMisuseError, toStorageFailure } from '../ports/damage.ts';
-import type { KvOperation, KvStore } from '../ports/kv-store.ts';
+import type { KvStore } from '../ports/kv-store.ts';
 import type { NamedSnapshot, Storage, StorageWrite, StoredState } from '../ports/storage.ts';
 import { batchAt, LogEdit, type LogExtent } from './log-edit.ts';
 import { readBatch, readStore } from './stored-state.ts';
@@ -55,7 +55,9 @@ export class LogStorage implements Storage {
   async open(): Promise<StoredState> {
     const { extent, ...store } = readStore(this.#kv, this.#keys);
     const incarnation = store.incarnation + 1;
-    await this.#enqueue('incarnation', () => this.#transact([putMeta('incarnation', encodeIncarnation(incarnation))]));
+    await this.#enqueue('incarnation', () =>
+      this.#kv.transact([putMeta('incarnation', encodeIncarnation(incarnation))]),
+    );
     this.#firsts = extent.firsts;
     this.#durable = { hardState: store.hardState, snapshots: store.snapshots, extent };
     return { ...store, incarnation };
@@ -114,10 +116,6 @@ export class LogStorage implements Storage {
     return done;
   }
 
-  async #transact(operations: readonly KvOperation[]): Promise<void> {
-    await this.#kv.transact(operations);
-  }
-
   async #commit(write: StorageWrite): Promise<void> {
     const before = this.#state();
     const edit = new LogEdit(before.extent, (first) => this.#batch(first), this.#keys);
@@ -141,7 +139,7 @@ export class LogStorage implements Storage {
     if (hardState !== before.hardState) operations.push(putMeta('hardState', encodeHardState(hardState)));
     if (snapshots !== before.snapshots) operations.push(putMeta('snapshots', encodeSnapshotNames(snapshots)));
     if (operations.length === 0) return;
-    await this.#transact(operations);
+    await this.#kv.transact(operations);
     this.#settle(edit, { hardState, snapshots });
   }
 
@@ -192,7 +190,7 @@ export class LogStorage implements Storage {
       };
       const edit = new LogEdit(before.extent, read, this.#keys);
       edit.trim(firstIndex, TRIM_ENTRIES);
-      await this.#transact([...edit.operations(), putMeta('base', encodePosition('base', edit.base))]);
+      await this.#kv.transact([...edit.operations(), putMeta('base', encodePosition('base', edit.base))]);
       this.#settle(edit, before);
       this.#trimming.clear();
       isDone = edit.base.index + 1 >= firstIndex;
