@@ -4,7 +4,10 @@ import { asBuffer, pooledCopy } from '../native/bytes.ts';
 import { StorageDamagedError, StorageFailedError } from '../ports/damage.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../ports/kv-store.ts';
 
-type Table = Database<Buffer, Uint8Array>;
+/** The library's types omit the options of the fast read. */
+type Table = Database<Buffer, Uint8Array> & {
+  getBinaryFast(key: Uint8Array, options?: { transaction: Transaction }): Buffer | undefined;
+};
 
 /** Longest key, in bytes: what a page of 4,096 bytes allows. */
 const MAX_KEY_BYTES = 1978;
@@ -42,6 +45,8 @@ export class LmdbKvStore implements KvStore {
   #queue: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
   #views = 0;
+  #isChanging = false;
+  #held: { transaction: Transaction } | undefined;
   #closing: Promise<void> | null = null;
 
   private constructor(path: string, root: RootDatabase<Buffer, Uint8Array>) {
@@ -72,7 +77,9 @@ export class LmdbKvStore implements KvStore {
     const done = this.#queue.then(async () => {
       if (this.#failure !== null) throw this.#failure;
       try {
+        this.#beginChange();
         await this.#commit(operations);
+        this.#isChanging = false;
       } catch (error) {
         this.#failure = error instanceof RangeError ? error : await this.#failed(error);
         throw this.#failure;
@@ -119,7 +126,22 @@ export class LmdbKvStore implements KvStore {
   async #close(): Promise<void> {
     await this.#queue;
     this.#failure ??= new StorageFailedError('io', `${this.#path} is closed`);
+    this.#beginChange();
     await this.#root.close();
+  }
+
+  /**
+   * One read transaction serves all reads from one commit to the next. Left to itself, the library begins one in every
+   * turn that reads, and wakes the process with a timer to end it. This relies on there being no other writer.
+   */
+  #holdRead(): { transaction: Transaction } | undefined {
+    return this.#isChanging ? undefined : (this.#held ??= { transaction: this.#root.useReadTransaction() });
+  }
+
+  #beginChange(): void {
+    this.#isChanging = true;
+    this.#held?.transaction.done();
+    this.#held = undefined;
   }
 
   async #commit(operations: readonly KvOperation[]): Promise<void> {
@@ -195,7 +217,8 @@ export class LmdbKvStore implements KvStore {
       get: (database, key) =>
         guarded(() => {
           const table = key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database);
-          const value = transaction === undefined ? table?.getBinaryFast(key) : table?.get(key, within);
+          const value =
+            transaction === undefined ? table?.getBinaryFast(key, this.#holdRead()) : table?.get(key, within);
           // The fast read returns a reused buffer, in which only `length` marks the end of the value.
           return value && pooledCopy(new Uint8Array(value.buffer, value.byteOffset, value.length));
         }),
