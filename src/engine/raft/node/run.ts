@@ -5,6 +5,7 @@ import { format } from 'node:util';
 import { EXIT, type ExitCode, InspectorError } from '../../errors.ts';
 import { MemoryMachine } from '../machines/memory/memory-machine.ts';
 import { BALLAST_FILE } from '../native/layout.ts';
+import { optimiseEarly } from './compiler.ts';
 import type { NodeConfig } from './config.ts';
 import { UNDECORATED, type Decorators } from './decorators.ts';
 import { fenceForGood } from './environment.ts';
@@ -76,6 +77,8 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
       ...(lab === undefined ? {} : { dial: (id: string, address: string) => lab?.dial(id, address) ?? address }),
       fatal: (error) => endAtOnce(log, lab, error, config),
     });
+    // A practice cluster rarely lives long enough to repay the compiler's work.
+    if (!config.isLab) optimiseEarly();
     const { term, appliedIndex, lastEntry } = member.status();
     log.write('info', 'ready', {
       term,
