@@ -13,6 +13,8 @@ const POLL_MS = 250;
 const SLOWEST = 5;
 /** Ends the wait for a server that never becomes idle. */
 const LIMIT_MS = 240_000;
+/** On some damaged files, Consul allocates until the machine has no memory left. */
+const MAX_MEMORY_BYTES = 3 * 2 ** 30;
 const PROBE = 'probe';
 
 /** What a real server did on its data. */
@@ -34,8 +36,8 @@ export class Cluster {
 
   start(member: Member): void {
     const env = { PATH: process.env['PATH'], HOME: path.dirname(member.directory) };
-    const words = this.subject.configure(member);
-    this.servers.set(member.at, ChildServer.start(nameOf(member.at), this.binary, words, { env }));
+    const words = [`--data=${MAX_MEMORY_BYTES}`, this.binary, ...this.subject.configure(member)];
+    this.servers.set(member.at, ChildServer.start(nameOf(member.at), 'prlimit', words, { env }));
   }
 
   async kill(members: readonly number[] = [...this.servers.keys()]): Promise<void> {
