@@ -116,7 +116,7 @@ export async function runBench(settings: BenchSettings, options: BenchOptions): 
   return [...results.values()];
 }
 
-async function openBench(engine: string, tool: Tool): Promise<StartBench> {
+export async function openBench(engine: string, tool: Tool): Promise<StartBench> {
   const { title, server } = productNamed(engine);
   const start = await server?.openBench?.(tool);
   if (start != null) return start;
@@ -137,7 +137,7 @@ function measure(cluster: BenchCluster, settings: BenchSettings, onKill: (number
 }
 
 /** Takes the median of each figure. Failed calls are summed instead, because a median would hide them. */
-function summarize(rounds: readonly Figures[]): Figures {
+export function summarize(rounds: readonly Figures[]): Figures {
   const summary = (figure: Figure): number | null => {
     const values = rounds.flatMap((round) => round[figure] ?? []);
     if (values.length === 0) return null;
