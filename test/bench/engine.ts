@@ -12,15 +12,20 @@ const { values } = parseArgs({
 });
 const beside = `--nodes ${values.nodes} --against etcd`;
 const load = `${beside} --runs ${values.runs} --duration ${values.duration}`;
-const ROWS: [title: string, words: string, figures: Figure[]][] = [
+type Row = [title: string, words: string, figures: Figure[]];
+/** For three members, `bench:latency` measures these. */
+const LOW_LOAD: Row[] = [
   ['writes, 1 client', `write --clients 1 ${load}`, ['perSecond', 'p99Ms']],
+  ['1,000 writes a second', `write --rate 1000 ${load}`, ['p99Ms']],
+];
+const ROWS: Row[] = [
+  ...(values.nodes === '3' ? [] : LOW_LOAD),
   ['writes, 64 clients', `write --clients 64 ${load}`, ['perSecond', 'p99Ms']],
   [
     'writes, 256 clients',
     `write --clients 256 ${load}`,
     ['perSecond', 'p99Ms', 'memberUs', 'memoryBytes', 'clientCeiling'],
   ],
-  ['1,000 writes a second', `write --rate 1000 ${load}`, ['p99Ms']],
   ['linearizable reads, 64 clients', `read ${load}`, ['perSecond', 'p99Ms', 'clientCeiling']],
   ['stale reads, 64 clients', `read --consistency stale ${load}`, ['perSecond']],
   [
