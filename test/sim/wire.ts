@@ -191,7 +191,7 @@ export class SimWire {
       world.counters.hit('foreign-client-refused');
       return refusedWith(refusal);
     }
-    // A member with another state machine is one that this cluster added: it stays empty, and may say so.
+    // A member with another state machine is one that this cluster added: it stays empty, and refuses reads itself.
     if (!isOwn && this.cluster.guests?.common.machine === this.cluster.common.machine)
       world.violate('I17', process.node, 'takes a request from a client of another cluster');
     return null;

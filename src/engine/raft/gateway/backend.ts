@@ -187,7 +187,7 @@ export class Backend {
   private async query(
     question: JsonObject,
     kind: 'stale' | 'linearizable',
-    timeoutMs = TIMEOUT_MS,
+    timeoutMs = kind === 'stale' ? LEADERLESS_MS : TIMEOUT_MS,
   ): Promise<ReadAnswer> {
     const request = encodeJson(question);
     const deadline = new Deadline(realTiming, timeoutMs);

@@ -84,6 +84,17 @@ export class CallError extends Error {
   }
 }
 
+/**
+ * Refuses a read at a member that has no entry from a leader. Its state says nothing about the cluster, and no leader has
+ * checked that it runs the right state machine. Entry 1 does not count, because the initial members write it themselves.
+ * @throws {CallError} `not-leader`, which makes clients of every version ask another member.
+ * @internal
+ */
+export function checkHasData(lastIndex: LogIndex): void {
+  if (lastIndex <= 1)
+    throw new CallError('failed', 'not-leader', 'this member has no data yet, because no leader has sent it an entry');
+}
+
 /** An append that a member refused because its log did not match the leader's. */
 export interface AppendRejection {
   /** The entry that the append should have followed. */

@@ -2,7 +2,7 @@ import type { Outcome } from '../core/ready.ts';
 import { newestIndex } from '../core/rounds.ts';
 import type { LogIndex } from '../core/types.ts';
 import { type RaftState, activeConfiguration } from '../core/state.ts';
-import { CallError, type ReadLevel, type ReadAnswer } from '../ports/node-api.ts';
+import { CallError, checkHasData, type ReadLevel, type ReadAnswer } from '../ports/node-api.ts';
 import type { NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 import type { RefusalError } from './proposals.ts';
@@ -62,6 +62,7 @@ export class Reads {
     // A removed member gets no more entries, but the caller takes it for a current one.
     if (this.driver.state.isRemoved)
       throw new CallError('failed', 'removed', 'this member was removed from the cluster');
+    if (level.kind === 'stale') checkHasData(this.driver.state.log.last);
     if (level.kind !== 'linearizable' && !this.budget.isSpent) return this.answer(request, level);
     const limit = this.driver.state.settings.maxPendingReads;
     if (this.open >= limit) throw new CallError('failed', 'overloaded', `${limit} reads are waiting already`);
