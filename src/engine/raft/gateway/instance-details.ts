@@ -9,6 +9,8 @@ const stored = z
   .object({
     /** The address from which an instance without one was registered. */
     nodeAddress: z.string(),
+    socketPath: z.string(),
+    locality: z.object({ Region: z.string(), Zone: z.string() }),
     weights: z.object({ Passing: z.number(), Warning: z.number() }),
     enableTagOverride: z.boolean(),
     taggedAddresses: z.record(z.string(), z.object({ Address: z.string(), Port: z.number() })),
@@ -39,7 +41,7 @@ export function withDetails(meta: Meta, details: Details): Meta {
       throw new HttpError(
         400,
         `body: Meta has at most ${MAX_ITEMS} items, less one for every ${MAX_TEXT_BYTES} bytes of Weights, ` +
-          'EnableTagOverride, TaggedAddresses, Notes, DeregisterCriticalServiceAfter and the default address',
+          'EnableTagOverride, TaggedAddresses, SocketPath, Locality, Notes and DeregisterCriticalServiceAfter',
       );
     rest = rest.slice(piece.length);
   }

@@ -82,6 +82,8 @@ export const registration = fields({
     .refine((address) => !['0.0.0.0', '::', '[::]'].includes(address), 'must be an address that others can reach')
     .default(''),
   Port: uint16.default(0),
+  SocketPath: z.string().optional(),
+  Locality: fields({ Region: z.string().default(''), Zone: z.string().default('') }).optional(),
   Tags: atMost(MAX_ITEMS, z.array(z.string())).optional(),
   Meta: atMost(MAX_ITEMS, z.record(z.string(), z.string())).optional(),
   TaggedAddresses: atMost(MAX_ITEMS, z.record(z.string(), taggedAddress)).optional(),
@@ -132,8 +134,12 @@ export function toRegisterCommand(
   const checks = [...named, ...kept];
   const notes = checks.flatMap(({ check, note }): [string, string][] => (note === undefined ? [] : [[check.id, note]]));
   const waits = checks.flatMap(({ check, waitMs = 0 }): [string, number][] => (waitMs > 0 ? [[check.id, waitMs]] : []));
-  const meta = withDetails(body.Meta ?? {}, {
-    nodeAddress: address === '' ? from : undefined,
+  const given = body.Meta ?? {};
+  const meta = withDetails(given, {
+    // The caller did not ask for this default, so a lack of room for it is no reason to refuse.
+    nodeAddress: address === '' && Object.keys(given).length < MAX_ITEMS ? from : undefined,
+    socketPath: body.SocketPath,
+    locality: body.Locality,
     weights: body.Weights,
     enableTagOverride: body.EnableTagOverride || undefined,
     taggedAddresses: body.TaggedAddresses,

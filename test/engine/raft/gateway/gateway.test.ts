@@ -122,6 +122,17 @@ describe('gateway', () => {
       assert.equal((await ask(`GET ${route}`)).status, 403, route);
   });
 
+  it('keeps a socket path, a locality and the largest meta', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    const Meta = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`k${at}`, 'v']));
+    const given = { SocketPath: '/run/web.sock', Locality: { Region: 'north', Zone: 'a' }, Meta };
+    for (const [field, value] of Object.entries(given)) {
+      assert.equal((await ask(REGISTER, { Name: 'web', [field]: value })).status, 200, field);
+      assert.deepEqual((await ask('GET health/service/web')).body[0].Service[field], value);
+      assert.deepEqual((await ask('GET catalog/service/web')).body[0][`Service${field}`], value);
+    }
+  });
+
   it('refuses by name what it would otherwise ignore', async () => {
     const { ask } = await startPlainGateway(members, { machine: 'registry' });
     const full = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`k${at}`, '']));
