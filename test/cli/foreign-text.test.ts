@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { load } from 'js-yaml';
 import { escapeLine } from '../../src/cli/frame/escape.ts';
-import { prometheusLines } from '../../src/cli/render/cluster.ts';
+import { prometheusLines } from '../../src/cli/render/prometheus.ts';
 import { toYaml } from '../../src/cli/frame/serialize.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { LogIndex, MemberId, Term } from '../../src/engine/raft/core/types.ts';

@@ -7,7 +7,6 @@ import {
   clusterHealth,
   memberListLines,
   membershipChangeLines,
-  prometheusLines,
 } from '../../src/cli/render/cluster.ts';
 import { createStyle } from '../../src/cli/render/style.ts';
 import { jsonValue } from '../../src/cli/flags/kv.ts';
@@ -15,6 +14,7 @@ import { clusterFindings } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
+import { prometheusLines } from '../../src/cli/render/prometheus.ts';
 
 const healthy = listOf([
   member('n1', { lastContactMs: 0 }),

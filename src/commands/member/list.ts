@@ -4,7 +4,8 @@ import { FORMATS } from '../../cli/flags/common.ts';
 import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
-import { WatchMemory, memberListLines, prometheusLines } from '../../cli/render/cluster.ts';
+import { WatchMemory, memberListLines } from '../../cli/render/cluster.ts';
+import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { endpointLines, withEndpoints } from '../../cli/render/endpoints.ts';
 import { isTerminal } from '../../cli/frame/output.ts';
 import { EXIT, type ExitCode, InspectorError, UsageError } from '../../engine/errors.ts';
@@ -83,6 +84,8 @@ not be read.`;
         throw withEndpoints(describeOutage(look.error, rows), rows, nextWithoutList(rows, naming));
       }
       const isShown = isWorthShowing(look);
+      const isCounted = flags.format === 'prom' && list.machine === 'registry' && list.leader !== null;
+      const registry = isCounted ? await cluster.registryCounts?.({ timeoutMs: timeoutMs / 2 }) : null;
       return {
         data: isShown ? { ...list, endpoints: rows } : list,
         findings: [...clusterFindings(list), ...deniedFindings(list, rows)].map((each) => ({
@@ -93,7 +96,7 @@ not be read.`;
         next: await nextAfter(list, cluster.kind, naming),
         screen: (style) =>
           flags.format === 'prom'
-            ? prometheusLines(list, cluster.kind)
+            ? prometheusLines(list, cluster.kind, registry)
             : [...memberListLines(list, cluster.kind, style), ...(isShown ? ['', ...endpointLines(rows, style)] : [])],
       };
     };

@@ -4,6 +4,7 @@ import type { KvClient, KvRead, KvWatchOptions } from '../raft/client/kv-client.
 import type { LogIndex, MemberId, Term } from '../raft/core/types.ts';
 import type { KvEvent } from '../raft/native/kv-messages.ts';
 import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
+import type { RegistryCounts } from '../raft/ports/registry-counts.ts';
 
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
 export type ClusterKind = string;
@@ -222,6 +223,8 @@ export interface LiveCluster {
   alarms?(options: CallOptions): Promise<string[]>;
   /** Absent if the cluster reports only its index. */
   contents?(options: CallOptions): Promise<Contents>;
+  /** The totals of the embedded service registry, or null if the leader does not report them in time. */
+  registryCounts?(options: CallOptions): Promise<RegistryCounts | null>;
   /** Absent if the members reclaim space by themselves. */
   maintenance?(): Maintenance;
   /** Sends an anonymous request to find out whether authentication is on. Absent if the product has no users. */

@@ -37,21 +37,21 @@ describe('a member that has received nothing from its cluster', () => {
     });
 
   it('does not answer over HTTP that a service has no instances', async () => {
-    const initialMembers = [];
-    for (const id of ['n1', 'n2']) initialMembers.push({ id, address: await members.address() });
+    const first = { id: 'n1', address: await members.address() };
+    const second = { id: 'n2', address: await members.address() };
+    const initialMembers = [first, second];
     const http = { listen: await members.address(), insecureLoopback: true };
-    const start = async (at: number, more = {}) => {
-      const { id, address: listen } = initialMembers[at];
+    const start = async ({ id, address: listen }: typeof first, more = {}) => {
       await members.start(await members.config(id, { listen, initialMembers, machine: 'registry', ...more }));
     };
     const ask = () => httpAt(http.listen)('GET health/service/web?stale');
 
-    await start(0, { http });
+    await start(first, { http });
     const { status, text } = await ask();
     assert.equal(status, 503);
     assert.match(text, /has no data yet/);
 
-    await start(1);
+    await start(second);
     assert.deepEqual((await ask()).body, []);
   });
 });

@@ -17,6 +17,7 @@ import { METHODS, type ClientMethod } from './grpc/client-methods.ts';
 import { checkAnswer, refuseLargeAnswer, toStatus } from './grpc/failure.ts';
 import { LIMITS } from './grpc/limits.ts';
 import { crc32c } from '../native/crc32c.ts';
+import type { CountRegistry } from '../ports/registry-counts.ts';
 
 /** The number of events that may wait for a slow watcher. Beyond it the watch ends, and the client resumes it. */
 const MAX_WATCH_BACKLOG = 1_024;
@@ -34,6 +35,7 @@ export class GrpcService {
   );
   private readonly guard: CallGuard;
   private api: NodeApi | null = null;
+  private countRegistry: CountRegistry | null = null;
   private readonly startedAt = performance.now();
 
   constructor(
@@ -44,8 +46,9 @@ export class GrpcService {
     this.guard = new CallGuard(options);
   }
 
-  attach(api: NodeApi): void {
+  attach(api: NodeApi, countRegistry: CountRegistry | null): void {
     this.api = api;
+    this.countRegistry = countRegistry;
   }
 
   /** Stops accepting calls. Calls in progress end when the member stops. */
@@ -72,14 +75,13 @@ export class GrpcService {
         this.guard.judge(permit, 'query', request.request);
         return checkAnswer(await answerQuery(api, request, permit.timeoutMs), 'none');
       }),
-      getStatus: this.unary(METHODS.getStatus, 'status', 'none', (api) =>
-        Promise.resolve({
-          ...encodeStatus({ ...api.status(), sharedSettings: this.options.sharedSettings }, this.options.founders),
-          ...this.guard.lineage,
-          ...this.facts(),
-          uptimeMs: Math.round(performance.now() - this.startedAt),
-        }),
-      ),
+      getStatus: this.unary(METHODS.getStatus, 'status', 'none', async (api, { wantsRegistryCounts }) => ({
+        ...encodeStatus({ ...api.status(), sharedSettings: this.options.sharedSettings }, this.options.founders),
+        ...this.guard.lineage,
+        ...this.facts(),
+        uptimeMs: Math.round(performance.now() - this.startedAt),
+        registryCounts: wantsRegistryCounts === true ? await this.countRegistry?.() : undefined,
+      })),
       changeMembership: this.unary(METHODS.changeMembership, 'operations', 'possible', (api, request, permit) => {
         this.guard.judge(permit, 'changeMembership');
         return api.changeMembership(decodeChange(request.change), {

@@ -27,6 +27,7 @@ import { toStatus } from './grpc/failure.ts';
 import { decodeFrame, type Frame } from './grpc/peer-codec.ts';
 import { type CallRules, certifiedCaller, wrongVersion } from './grpc/call-guard.ts';
 import { asBuffer } from '../native/bytes.ts';
+import type { CountRegistry } from '../ports/registry-counts.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'snapshot'];
 
@@ -147,8 +148,8 @@ export class GrpcTransport implements Transport {
   }
 
   /** Starts serving clients from `api`. Until then, they are told to try another member. */
-  serve(api: NodeApi): void {
-    this.service.attach(api);
+  serve(api: NodeApi, countRegistry: CountRegistry | null = null): void {
+    this.service.attach(api, countRegistry);
   }
 
   /** Sends clients to another member from now on. Calls in progress still get their answers. */

@@ -21,6 +21,7 @@ import {
 import { ClientSession, ofLeader } from './session.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
 import { crc32c } from '../native/crc32c.ts';
+import type { RegistryCounts } from '../ports/registry-counts.ts';
 
 const ATTEMPT_MS = 1_000;
 
@@ -174,6 +175,14 @@ export class RaftClient {
     const deadline = new Deadline(this.pace, timeoutMs);
     await this.discovered(deadline).catch(() => undefined);
     return await this.addressBook.survey(deadline, deadline.remainingMs);
+  }
+
+  /** The totals of the registry at the leader, or null if it does not report them. @internal */
+  async registryCounts({ timeoutMs }: CallTime): Promise<RegistryCounts | null> {
+    const { registryCounts } = await this.onLeader(timeoutMs, (link, leftMs) =>
+      link.unary(METHODS.getStatus, (header) => ({ header, wantsRegistryCounts: true }), leftMs, 'none'),
+    );
+    return registryCounts ?? null;
   }
 
   /** Resolves when the change is committed. An unknown outcome is retried, which the changeId makes safe. */

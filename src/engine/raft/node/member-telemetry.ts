@@ -15,6 +15,7 @@ import { countRegistry } from '../machines/registry/registry-reads.ts';
 import { SteppedReads } from '../machines/table/stepped-reads.ts';
 import { TableMachine } from '../machines/table/table-machine.ts';
 import type { StateMachine } from '../ports/state-machine.ts';
+import type { CountRegistry, RegistryCounts } from '../ports/registry-counts.ts';
 
 const QUIET_MS = 10_000;
 const MAX_KINDS = 256;
@@ -148,12 +149,13 @@ export async function openTelemetry(
   return { metrics, traces, observer };
 }
 
-/** Adds the metrics of an open state machine. Only the registry has any. */
-export function measureMachine(metrics: MemberMetrics | null, machine: StateMachine, closers: Closers): void {
-  if (metrics === null || !(machine instanceof TableMachine) || machine.name !== REGISTRY.name) return;
+/** Returns null unless the machine is the registry. Callers share a count that is in progress. */
+export function registryCounter(machine: StateMachine, closers: Closers): CountRegistry | null {
+  if (!(machine instanceof TableMachine) || machine.name !== REGISTRY.name) return null;
   const reads = new SteppedReads(machine.rows);
   closers.push(() => reads.close());
-  metrics.measureRegistry(() => reads.run(countRegistry));
+  let counting: Promise<RegistryCounts> | null = null;
+  return () => (counting ??= reads.run(countRegistry).finally(() => (counting = null)));
 }
 
 async function openMetrics(config: NodeConfig, facts: MemberFacts, closers: Closers): Promise<MemberMetrics | null> {

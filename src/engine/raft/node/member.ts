@@ -39,7 +39,7 @@ import { type NodeConfig, splitAddress } from './config.ts';
 import { DataLock } from '../adapters/data-lock.ts';
 import type { Decorators } from './decorators.ts';
 import type { Log } from './line-log.ts';
-import { type Closers, measureMachine, openTelemetry } from './member-telemetry.ts';
+import { type Closers, registryCounter, openTelemetry } from './member-telemetry.ts';
 import { openLineage } from './lineage.ts';
 import { readPem } from '../../system/pem-file.ts';
 import { certificateEndsMs, contextOf, type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
@@ -211,8 +211,9 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
       }),
   });
   metrics?.measureCalls(node);
-  measureMachine(metrics, machine, closers);
-  transport.serve(node);
+  const countRegistry = registryCounter(machine, closers);
+  if (countRegistry !== null) metrics?.measureRegistry(countRegistry);
+  transport.serve(node, countRegistry);
   const guard = { tls, tokens, mayCall, refused };
   const gateway = config.http && (await serveHttp(config, config.http, node, machine, guard, log));
   const stopWatching = certificate?.watch((renewed) => {

@@ -7,8 +7,9 @@ import type { MemberId } from '../core/types.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type { NodeObserver, NodePorts } from '../runtime/contract.ts';
-import { type Counts, registerRegistryGauges } from './registry-metrics.ts';
+import { registerRegistryGauges } from './registry-metrics.ts';
 import { type MemberFacts, registerGauges, Vitals } from './vitals.ts';
+import type { CountRegistry } from '../ports/registry-counts.ts';
 
 let ofProcess: Registry | null = null;
 
@@ -170,7 +171,7 @@ export class MemberMetrics implements NodeObserver {
     };
   }
 
-  measureRegistry(count: () => Promise<Counts>): void {
+  measureRegistry(count: CountRegistry): void {
     registerRegistryGauges(this.registry, count);
   }
 

@@ -1,18 +1,12 @@
 import { Gauge, type Registry } from 'prom-client';
+import { type CountRegistry, REGISTRY_GAUGES, type RegistryCounts } from '../ports/registry-counts.ts';
 
 /** A scrape waits this long for a count, and then reports the previous one. */
 const PATIENCE_MS = 1000;
 
-export interface Counts {
-  readonly index: number;
-  readonly services: number;
-  readonly instances: number;
-  readonly checks: Readonly<Record<string, number>>;
-}
-
 /** Registers the gauges of the service registry. They are left out while no count is known. */
-export function registerRegistryGauges(registry: Registry, count: () => Promise<Counts>): void {
-  let known: Counts | null = null;
+export function registerRegistryGauges(registry: Registry, count: CountRegistry): void {
+  let known: RegistryCounts | null = null;
   let counting: Promise<void> | null = null;
   const refresh = (): Promise<void> =>
     (counting ??= new Promise((resolve) => {
@@ -25,22 +19,18 @@ export function registerRegistryGauges(registry: Registry, count: () => Promise<
           resolve();
         });
     }));
-  const gauge = (name: keyof Counts, help: string): void =>
+  for (const { field, name, help } of REGISTRY_GAUGES)
     void new Gauge({
-      name: `raft_registry_${name}`,
+      name,
       help,
       labelNames: ['status'],
       registers: [registry],
       async collect() {
         await refresh();
         this.reset();
-        const value = known?.[name] ?? {};
+        const value = known?.[field] ?? {};
         if (typeof value === 'number') this.set(value);
         else for (const [status, checks] of Object.entries(value)) this.set({ status }, checks);
       },
     });
-  gauge('index', 'The entry that changed the registry last.');
-  gauge('services', 'Services that have an instance.');
-  gauge('instances', 'Registered instances.');
-  gauge('checks', 'Health checks, by status.');
 }

@@ -5,7 +5,7 @@ import { systemClock } from '../../../../src/engine/raft/adapters/system-clock.t
 import { JsonClient } from '../../../../src/engine/raft/client/json-client.ts';
 import { SWEEP_MS } from '../../../../src/engine/raft/gateway/critical-instances.ts';
 import { addLearner, CALL, EmbeddedMembers, promote } from '../../../helpers/embedded-members.ts';
-import { until } from '../../../helpers/lab.ts';
+import { cli, until } from '../../../helpers/lab.ts';
 import { httpAt, startPlainGateway } from '../../../helpers/plain-gateway.ts';
 
 const REGISTER = 'PUT agent/service/register';
@@ -220,15 +220,18 @@ describe('gateway', () => {
       await client.do({ ...register, ...more }, CALL);
     await client.do({ op: 'report', check: 'service:a:2', status: 'warning' }, CALL);
     const { index } = await client.do({ op: 'deregister', id: 'c' }, CALL);
-    const scrape = async () => {
-      const text = await (await fetch(`http://${listen}/metrics`, { headers: { connection: 'close' } })).text();
+    const countsIn = (text: string) => {
       const samples = [...text.matchAll(/^raft_registry_(\w+)\{(?:status="(\w+)")?.* (\d+)$/gm)];
       return (
         samples.length > 0 && Object.fromEntries(samples.map(([, name, status, n]) => [status ?? name, Number(n)]))
       );
     };
+    const scrape = async () =>
+      countsIn(await (await fetch(`http://${listen}/metrics`, { headers: { connection: 'close' } })).text());
     const expected = { index, services: 2, instances: 3, passing: 3, warning: 1, critical: 2 };
     assert.deepEqual(await until('a count', scrape), expected);
+    const listed = await cli('member', 'list', '--format', 'prom', ...(await members.words([config])));
+    assert.deepEqual(countsIn(listed.stdout), expected);
     await members.stop(member);
     const again = await members.start(config);
     await until('the log is applied', () => again.status().appliedIndex >= Number(index));

@@ -25,6 +25,7 @@ import { commandText } from '../../../model/command.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
 import { changeIf } from './key-changes.ts';
+import type { RegistryCounts } from '../../../raft/ports/registry-counts.ts';
 
 /** The timeout of a status request, as long as some members answer. A leader that misses it is asked again. */
 const STATUS_MS = 2000;
@@ -124,6 +125,15 @@ class NativeCluster implements LiveCluster {
         revision: null,
         index: status.appliedIndex,
       }));
+  }
+
+  async registryCounts(options: CallOptions): Promise<RegistryCounts | null> {
+    try {
+      return await this.client.registryCounts(options);
+    } catch (error) {
+      if (error instanceof CallError) return null;
+      throw error;
+    }
   }
 
   async uptimeMs({ id }: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {

@@ -47,7 +47,7 @@ export function encodeStatus(status: NodeStatus, founders: string): wire.GetStat
 }
 
 export function decodeStatus(status: wire.GetStatusResponse): NodeStatus & Pick<Lineage, 'founders'> {
-  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, ...rest } = status;
+  const { role, votedFor, leader, leaderSinceMs, lastIndex, lastTerm, members, registryCounts: _, ...rest } = status;
   const { certificateEndsMs, isEncrypted, uptimeMs, lineageId, sharedSettings, ...same } = rest;
   return {
     ...same,

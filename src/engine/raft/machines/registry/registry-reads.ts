@@ -1,14 +1,6 @@
+import type { RegistryCounts } from '../../ports/registry-counts.ts';
 import type { Steps } from '../table/stepped-reads.ts';
-import { type CheckStatus, type Instance, INSTANCES, serviceKey, SERVICES } from './registry-program.ts';
-
-/** The totals of all namespaces. */
-export interface RegistryCounts {
-  /** The entry that changed the registry last. */
-  readonly index: number;
-  readonly services: number;
-  readonly instances: number;
-  readonly checks: Readonly<Record<CheckStatus, number>>;
-}
+import { type Instance, INSTANCES, serviceKey, SERVICES } from './registry-program.ts';
 
 export async function countRegistry(steps: Steps): Promise<RegistryCounts> {
   const index = await newestChange(steps, SERVICES);

@@ -204,7 +204,11 @@ export interface WatchResponse {
 }
 
 export interface GetStatusRequest {
-  header: RequestHeader | undefined;
+  header:
+    | RequestHeader
+    | undefined;
+  /** Counting reads the whole registry, so it is done only on request. */
+  wantsRegistryCounts?: boolean | undefined;
 }
 
 export interface MemberStatus {
@@ -280,12 +284,31 @@ export interface GetStatusResponse {
   /** Settings that should be equal on all members, by their names in the configuration. */
   sharedSettings: { [key: string]: string };
   /** How long the member has been running, by its monotonic clock. */
-  uptimeMs?: number | undefined;
+  uptimeMs?:
+    | number
+    | undefined;
+  /** Present if it was requested and the member runs the registry. Versions up to 0.2.0 leave it out. */
+  registryCounts?: RegistryCounts | undefined;
 }
 
 export interface GetStatusResponse_SharedSettingsEntry {
   key: string;
   value: string;
+}
+
+/** The totals of all namespaces. */
+export interface RegistryCounts {
+  /** The entry that changed the registry last. */
+  index: number;
+  services: number;
+  instances: number;
+  /** Health checks by status. */
+  checks: { [key: string]: number };
+}
+
+export interface RegistryCounts_ChecksEntry {
+  key: string;
+  value: number;
 }
 
 export interface AddLearner {
@@ -1848,13 +1871,16 @@ export const WatchResponse: MessageFns<WatchResponse> = {
 };
 
 function createBaseGetStatusRequest(): GetStatusRequest {
-  return { header: undefined };
+  return { header: undefined, wantsRegistryCounts: undefined };
 }
 
 export const GetStatusRequest: MessageFns<GetStatusRequest> = {
   encode(message: GetStatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.header !== undefined) {
       RequestHeader.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    if (message.wantsRegistryCounts !== undefined) {
+      writer.uint32(128).bool(message.wantsRegistryCounts);
     }
     return writer;
   },
@@ -1878,6 +1904,14 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
             }
 
             message.header = RequestHeader.decode(reader, reader.uint32());
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.wantsRegistryCounts = reader.bool();
             continue;
           }
         }
@@ -2163,6 +2197,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     lineageId: undefined,
     sharedSettings: {},
     uptimeMs: undefined,
+    registryCounts: undefined,
   };
 }
 
@@ -2266,6 +2301,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     });
     if (message.uptimeMs !== undefined) {
       writer.uint32(400).uint64(message.uptimeMs);
+    }
+    if (message.registryCounts !== undefined) {
+      RegistryCounts.encode(message.registryCounts, writer.uint32(410).fork()).join();
     }
     return writer;
   },
@@ -2550,6 +2588,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
+          case 51: {
+            if (tag !== 410) {
+              break;
+            }
+
+            message.registryCounts = RegistryCounts.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2605,6 +2651,145 @@ export const GetStatusResponse_SharedSettingsEntry: MessageFns<GetStatusResponse
             }
 
             message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRegistryCounts(): RegistryCounts {
+  return { index: 0, services: 0, instances: 0, checks: {} };
+}
+
+export const RegistryCounts: MessageFns<RegistryCounts> = {
+  encode(message: RegistryCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.services !== 0) {
+      writer.uint32(16).uint64(message.services);
+    }
+    if (message.instances !== 0) {
+      writer.uint32(24).uint64(message.instances);
+    }
+    globalThis.Object.entries(message.checks).forEach(([key, value]: [string, number]) => {
+      RegistryCounts_ChecksEntry.encode({ key: key as any, value }, writer.uint32(34).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegistryCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.services = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.instances = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            const entry4 = RegistryCounts_ChecksEntry.decode(reader, reader.uint32());
+            if (entry4.value !== undefined) {
+              message.checks[entry4.key] = entry4.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRegistryCounts_ChecksEntry(): RegistryCounts_ChecksEntry {
+  return { key: "", value: 0 };
+}
+
+export const RegistryCounts_ChecksEntry: MessageFns<RegistryCounts_ChecksEntry> = {
+  encode(message: RegistryCounts_ChecksEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint64(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryCounts_ChecksEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegistryCounts_ChecksEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = longToNumber(reader.uint64());
             continue;
           }
         }
