@@ -9,7 +9,7 @@ import type { SnapshotAck, SnapshotChunk } from '../ports/transport.ts';
 const CHUNK_BYTES = 256 * 1024;
 /** The bytes that may be in flight to one peer. */
 const WINDOW_BYTES = 1024 * 1024;
-/** The bounds of the retransmission timeout, which is twice the time that the last acknowledgement took. */
+/** The bounds of the wait for an acknowledgement, which doubles while the receiver is silent. */
 const MIN_PATIENCE_MS = 500;
 const MAX_PATIENCE_MS = 8_000;
 /** After so much silence the transfer counts as failed: the core then decides anew. */
@@ -30,14 +30,15 @@ interface Sending {
   acked: number;
   /** What is sent next. */
   next: number;
-  /** A range that was sent only once, up to `end`. Its acknowledgement measures the round trip. */
-  timed: { readonly end: number; readonly sentMs: number } | null;
-  /** The end of what was ever sent. */
+  /** Where the transfer last started over, and the end of what was sent since. */
+  restart: number;
   furthest: number;
-  /** The usual timeout for an acknowledgement, and the factor by which missed ones extend it. */
-  usualMs: number;
   patienceMs: number;
   heardMs: number;
+  /** For each probe or copy that was sent, the offset that its answer repeats if nothing was lost. */
+  echoes: number[];
+  /** The receiver has repeated any other offset, so the chunk there was lost. */
+  hasGap: boolean;
   timer: Timer | null;
   isPumping: boolean;
   isOver: boolean;
@@ -76,11 +77,12 @@ export class SnapshotSender {
       reader: null,
       acked: 0,
       next: 0,
-      timed: null,
+      restart: 0,
       furthest: 0,
-      usualMs: MIN_PATIENCE_MS,
       patienceMs: MIN_PATIENCE_MS,
       heardMs: this.clock.nowMs(),
+      echoes: [],
+      hasGap: false,
       timer: null,
       isPumping: false,
       isOver: false,
@@ -103,19 +105,20 @@ export class SnapshotSender {
     const { bytes } = sending.reader.manifest;
     if (ack.status !== 'go-on') return this.end(sending, ack.status === 'done' ? 'delivered' : 'failed');
     if (!Number.isSafeInteger(ack.offset) || ack.offset < 0 || ack.offset > bytes) return;
-    const now = this.clock.nowMs();
-    sending.heardMs = now;
-    if (sending.timed !== null && ack.offset >= sending.timed.end) {
-      sending.usualMs = clamp(2 * (now - sending.timed.sentMs));
-      sending.timed = null;
-    }
-    // A repeated acknowledgement answers a duplicate, and resending would only make more. The timeout detects real
-    // losses.
-    if (ack.offset === sending.acked && ack.offset > 0) return;
-    sending.patienceMs = sending.usualMs;
+    sending.heardMs = this.clock.nowMs();
+    // Copies of the first chunk are answered with the offset at which the receiver resumes.
+    if (sending.acked === 0) sending.echoes.fill(ack.offset);
+    const isRepeated = ack.offset === sending.acked && ack.offset > 0;
+    const echo = isRepeated ? sending.echoes.indexOf(ack.offset) : -1;
+    sending.echoes = sending.echoes.filter((offset, at) => at !== echo && offset >= ack.offset);
+    sending.hasGap = isRepeated && echo === -1;
+    sending.patienceMs = MIN_PATIENCE_MS;
     this.listen(sending);
+    // Every chunk behind a gap causes a repeated acknowledgement, so it is the timeout that sends them again.
+    if (isRepeated) return;
     // The receiver may also have started over after a restart.
-    sending.next = ack.offset < sending.acked ? ack.offset : Math.max(sending.next, ack.offset);
+    if (ack.offset < sending.acked) startOver(sending, ack.offset);
+    else sending.next = Math.max(sending.next, ack.offset);
     sending.acked = ack.offset;
     this.pump(sending);
   }
@@ -130,11 +133,33 @@ export class SnapshotSender {
     sending.timer = this.clock.after(sending.patienceMs, () => {
       if (sending.isOver) return;
       if (this.clock.nowMs() - sending.heardMs >= MAX_SILENCE_MS) return this.end(sending, 'failed');
-      sending.next = sending.acked;
-      sending.timed = null;
-      sending.patienceMs = clamp(2 * sending.patienceMs);
+      sending.patienceMs = Math.min(MAX_PATIENCE_MS, 2 * sending.patienceMs);
       this.listen(sending);
+      if (!sending.hasGap && sending.acked > 0) return this.probe(sending);
+      sending.hasGap = false;
+      // A second report of the same gap may be older than the first repair, so these chunks may be copies.
+      if (sending.restart === sending.acked) sending.next = sending.acked;
+      else startOver(sending, sending.acked);
       this.pump(sending);
+    });
+  }
+
+  /**
+   * Silence may only mean that the link is slow, and copies would then fill it. An empty chunk behind the others finds
+   * out whether any was lost.
+   */
+  private probe({ to, id: snapshotId, next: offset, echoes }: Sending): void {
+    echoes.push(offset);
+    const bytes = new Uint8Array(0);
+    this.hooks.send({
+      kind: 'snapshot-chunk',
+      to,
+      snapshotId,
+      manifest: null,
+      offset,
+      bytes,
+      crc32c: crc32c(bytes),
+      isLast: false,
     });
   }
 
@@ -159,8 +184,7 @@ export class SnapshotSender {
       if (sending.isOver) return;
       if (sending.next !== offset) continue; // an ack moved it meanwhile
       sending.next = offset + bytes.length;
-      if (sending.timed === null && offset >= sending.furthest)
-        sending.timed = { end: sending.next, sentMs: this.clock.nowMs() };
+      if (offset < sending.furthest) sending.echoes.push(sending.furthest);
       sending.furthest = Math.max(sending.furthest, sending.next);
       const isLast = sending.next >= manifest.bytes;
       this.hooks.send({
@@ -209,6 +233,8 @@ export class SnapshotSender {
   }
 }
 
-function clamp(ms: number): number {
-  return Math.max(MIN_PATIENCE_MS, Math.min(MAX_PATIENCE_MS, ms));
+/** The receiver has discarded everything from this offset on. */
+function startOver(sending: Sending, offset: number): void {
+  sending.restart = sending.next = sending.furthest = offset;
+  sending.echoes = [];
 }

@@ -110,6 +110,17 @@ describe('incoming snapshot', () => {
     );
   });
 
+  it('answers an empty chunk with its position, and stores nothing for it', async () => {
+    const { acks, received, chunk } = await setUp();
+    await chunk(0);
+    await chunk(200_000, 0);
+    await chunk(700_000, 0, { isLast: false });
+    await chunk(200_000, 500_000);
+    await chunk(700_000, 0, { isLast: false });
+    assert.deepEqual(acks, ['go-on 200000', 'go-on 200000', 'go-on 200000', 'done 700000', 'done 700000']);
+    assert.equal(received.length, 1);
+  });
+
   it('asks for the beginning when it knows nothing of the stream, and goes on where an earlier attempt ended', async () => {
     const { acks, incoming, chunk, disk, manifest } = await setUp();
     await chunk(200_000);
@@ -175,6 +186,7 @@ describe('incoming snapshot', () => {
 
 describe('sending a snapshot', () => {
   const CHUNK = 256 * 1024;
+  const PROBE = -1;
 
   async function setUp(bytes = 8 * CHUNK): Promise<{
     time: VirtualTime;
@@ -209,7 +221,7 @@ describe('sending a snapshot', () => {
     const offsets: number[] = [];
     const ends: string[] = [];
     const sender = new SnapshotSender(new HostClock(time), files, head, {
-      send: (chunk) => void offsets.push(chunk.offset / CHUNK),
+      send: (chunk) => void offsets.push(chunk.bytes.length === 0 ? PROBE : chunk.offset / CHUNK),
       ended: (to, index, outcome) => void ends.push(`${to} ${index} ${outcome}`),
       failed: (error) => assert.fail(String(error)),
     });
@@ -264,15 +276,18 @@ describe('sending a snapshot', () => {
     assert.deepEqual(sent(), [2, 3, 4, 5]);
   });
 
-  it('sends again after silence, ever more patiently, and gives up after half a minute', async () => {
+  it('probes after silence, ever more patiently, and gives up after half a minute', async () => {
     const { time, sent, ack, ends } = await setUp();
     await ack(CHUNK);
     sent();
     await time.run(510);
-    assert.deepEqual(sent(), [1, 2, 3, 4]);
+    assert.deepEqual(sent(), [PROBE]);
     await time.run(900);
     assert.deepEqual(sent(), []);
     await time.run(110);
+    assert.deepEqual(sent(), [PROBE]);
+    await ack(CHUNK); // the whole window was lost
+    await time.run(510);
     assert.deepEqual(sent(), [1, 2, 3, 4]);
     await ack(2 * CHUNK);
     await time.run(29_000);
@@ -281,16 +296,25 @@ describe('sending a snapshot', () => {
     assert.deepEqual(ends, ['b 40 failed']);
   });
 
-  it('waits as long as the link takes', async () => {
-    const { time, sent, ack } = await setUp();
-    await time.run(400);
-    await ack(CHUNK);
-    sent();
-    await time.run(790);
-    assert.deepEqual(sent(), []);
-    await time.run(20);
-    assert.deepEqual(sent(), [1, 2, 3, 4]);
-  });
+  for (const chunkMs of [100, 130, 260, 380, 520, 880, 1100, 2600, 5000])
+    it(`sends few chunks twice over a link that takes ${chunkMs} ms for each`, async () => {
+      const { time, sent, ack, ends } = await setUp(100 * CHUNK);
+      const link: number[] = [];
+      let [carried, received, losses] = [0, 0, 1];
+      while (received < 100 && carried < 400 && ends.length === 0) {
+        if (link.push(...sent()) === 0) await time.run(100);
+        // The chunks of one frame arrive together.
+        const frame = link.splice(0, 4);
+        const chunks = frame.filter((chunk) => chunk !== PROBE).length;
+        carried += chunks;
+        await time.run(chunks * chunkMs);
+        // One of them is lost on the way.
+        if (received > 50 && frame.includes(received) && losses-- > 0) frame.splice(frame.indexOf(received), 1);
+        for (const chunk of frame) await ack((chunk === received ? ++received : received) * CHUNK);
+      }
+      assert.ok(carried <= 120, `100 chunks took the time of ${carried}`);
+      assert.deepEqual([received, ends], [100, []]);
+    });
 
   it('believes no ack of another snapshot, and none beyond the end', async () => {
     const { sent, ack, ends } = await setUp();
