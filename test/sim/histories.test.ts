@@ -35,6 +35,27 @@ describe('histories (D)', () => {
 
   it('has at least 20 doctored ones', () => assert.ok(files.length >= 20, String(files.length)));
 
+  it('accepts any number of operations only if the order of the log explains them', () => {
+    const header = { v: 1, t: 'header', model: 'kv', seed: 'long', nodes: ['n1'], unit: 'ns', version: '0.1.0' };
+    const last = MAX_OPERATIONS_PER_KEY + 1;
+    const complaintsAbout = (read: { r: string; index: number }) => {
+      const puts = Array.from({ length: last }, (_, at) => ({ op: 'put', id: `c1:${at}`, index: at + 1 }));
+      const lines = [
+        ...puts.flatMap(({ index, ...put }) => [
+          { ...put, t: 'invoke', x: String(index), node: 'n1' },
+          { ...put, t: 'ok', r: null, index },
+        ]),
+        { op: 'get', id: 'read', t: 'invoke', level: 'linearizable', node: 'n1' },
+        { op: 'get', id: 'read', t: 'ok', ...read },
+        ...puts.map(({ id, index }) => ({ t: 'applied', id, index })),
+      ].map((line, at) => ({ i: at + 1, ts: at, p: 1, k: 'a', ...line }));
+      return checkBySearch(parseHistory([header, ...lines].map((line) => `${JSON.stringify(line)}\n`).join(''))).length;
+    };
+    assert.equal(complaintsAbout({ r: String(last), index: last }), 0);
+    assert.equal(complaintsAbout({ r: '5', index: last }), 1, 'a wrong value');
+    assert.equal(complaintsAbout({ r: '5', index: 5 }), 1, 'a stale value');
+  });
+
   it('reports a key with too many operations as not searched, and not as linearizable', () => {
     const header = { v: 1, t: 'header', model: 'kv', seed: 'long', nodes: ['n1'], unit: 'ns', version: '0.1.0' };
     const lines = Array.from({ length: MAX_OPERATIONS_PER_KEY + 1 }, (_, n) => [

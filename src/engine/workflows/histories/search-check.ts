@@ -35,6 +35,13 @@ export function checkBySearch(history: History): readonly SearchComplaint[] {
   }
   const complaints: SearchComplaint[] = [];
   for (const [key, operations] of byKey) {
+    // The order of the log is tried first, if it is known. That is fast, and the order is checked like any other.
+    const chosen = operations.filter((operation) => operation.outcome === 'ok' || applied?.has(operation.id) === true);
+    const byLog = (operation: Operation): number =>
+      2 * (operation.index ?? applied?.get(operation.id) ?? Number.MAX_SAFE_INTEGER / 2) +
+      (operation.op === 'get' ? 1 : 0);
+    if (applied !== null && isValidOrder(chosen.toSorted((a, b) => byLog(a) - byLog(b) || a.invoked - b.invoked)))
+      continue;
     if (operations.length > MAX_OPERATIONS_PER_KEY) {
       complaints.push({
         verdict: 'gave-up',
@@ -42,11 +49,6 @@ export function checkBySearch(history: History): readonly SearchComplaint[] {
       });
       continue;
     }
-    // The order of the log is tried first, if it is known. That is fast, and the order is checked like any other.
-    const chosen = operations.filter((operation) => operation.outcome === 'ok' || applied?.has(operation.id) === true);
-    const byLog = (operation: Operation): number =>
-      2 * (operation.index ?? applied?.get(operation.id) ?? Number.MAX_SAFE_INTEGER / 2) +
-      (operation.op === 'get' ? 1 : 0);
     const isExplained = applied !== null && search(chosen, MAX_STEPS / 20, byLog) === 'yes';
     const verdict = isExplained
       ? 'yes'
@@ -69,6 +71,20 @@ export function checkBySearch(history: History): readonly SearchComplaint[] {
 export interface SearchComplaint {
   readonly verdict: 'no' | 'gave-up';
   readonly message: string;
+}
+
+/** Whether this order respects real time and explains every result. It takes one pass, so it has no limit. */
+function isValidOrder(order: readonly Operation[]): boolean {
+  let current: KeyState = null;
+  let lastInvoked = Number.NEGATIVE_INFINITY;
+  for (const operation of order) {
+    if (operation.ended !== null && operation.ended <= lastInvoked) return false;
+    lastInvoked = Math.max(lastInvoked, operation.invoked);
+    const { state, r } = applyTo(current, operation);
+    if (operation.outcome === 'ok' && operation.r !== r) return false;
+    current = state;
+  }
+  return true;
 }
 
 function appliedIndexes({ lines }: History): ReadonlyMap<string, number> | null {
