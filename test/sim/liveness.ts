@@ -1,3 +1,4 @@
+import { VOUCHED_MS } from '../../src/engine/raft/client/link.ts';
 import { quorumOf } from '../../src/engine/raft/core/types.ts';
 import type { Client } from './client.ts';
 import type { Cluster } from './cluster.ts';
@@ -21,6 +22,8 @@ export class Recovery {
   isOver = false;
   private readonly beganUs: number;
   private stableSinceUs: number | null = null;
+  private running: readonly Host[];
+  private lastDeathUs: number;
   private term = 0;
   private hasProbed = false;
   private isOneDeaf = false;
@@ -36,7 +39,8 @@ export class Recovery {
      */
     private readonly away: ReadonlySet<string>,
   ) {
-    this.beganUs = cluster.world.nowUs;
+    this.beganUs = this.lastDeathUs = cluster.world.nowUs;
+    this.running = cluster.running();
     this.poll();
   }
 
@@ -50,9 +54,13 @@ export class Recovery {
 
   private look(): void {
     const { world, truth } = this.cluster;
+    if (this.running.some(({ node }) => node === null)) this.lastDeathUs = world.nowUs;
+    this.running = this.cluster.running();
     const missing = this.missing();
     if (this.stableSinceUs === null) {
       if (missing === null && !this.hasProbed) {
+        // A leader can still die of earlier damage. A write that is sent to it right afterwards rightly ends as unknown.
+        if (world.nowUs - this.lastDeathUs <= VOUCHED_MS * 1000 + POLL_US) return;
         this.hasProbed = true;
         for (const client of this.clients) client.probe();
       } else if (missing === null) {

@@ -59,7 +59,7 @@ const PATIENCE_MS = 3_000;
 const LONGEST_PATIENCE_MS = 24_000;
 
 /** After an answer this recent, a write may be sent on the connection without probing it first. */
-const VOUCHED_MS = 400;
+export const VOUCHED_MS = 400;
 
 /** Returns the path of a method and the functions that encode and decode its messages. */
 function callArguments<Request, Response>({ path, request, response }: ClientMethod<Request, Response>) {
