@@ -10,6 +10,7 @@ import {
   labPaths,
   readLabFile,
 } from '../../src/engine/workflows/lab/lab-file.ts';
+import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { LabStatus } from '../../src/engine/workflows/lab/orders.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli, TestLab, until } from '../helpers/lab.ts';
@@ -151,6 +152,15 @@ describe('lab: the commands, on real processes', function () {
     assert.equal((await run('up', '--lifetime', '20m')).code, 0);
     await lab.settled();
     await load.verify();
+  });
+
+  it('member list counts a follower as down although it froze only just before', async () => {
+    const frozen = (await lab.leader()) === 'n1' ? 'n2' : 'n1';
+    await lab.order({ kind: 'kill', ids: [frozen], signal: 'SIGSTOP' });
+    const { envelope } = await cli<MemberList>('member', 'list', '--lab', lab.dir, '--timeout', '30s', '--json');
+    await lab.order({ kind: 'heal' });
+    assert.equal(envelope.data.members.find(({ id }) => id === frozen)?.healthy, false);
+    await lab.settled();
   });
 
   it('members end when their supervisor is killed, and the next up takes over', async () => {

@@ -4,7 +4,7 @@ import type { MemberProgress, NodeStatus } from '../../../raft/ports/node-api.ts
 import { type LiveMember, type MemberList, toleranceOf, withName, type LeaderView } from '../../../live/member-list.ts';
 
 /** A member is down if its leader has not heard from it for three heartbeats of the slower timing profile. */
-const DOWN_AFTER_MS = 1500;
+export const DOWN_AFTER_MS = 1500;
 
 /** The leader, and its own status if it answered. */
 interface Leadership {

@@ -20,9 +20,9 @@ import type { LiveMember, MemberList, LeaderView } from '../../../live/member-li
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { connectBy, isOwnCertificateOver, OWN_CERTIFICATE_OVER } from './ask-endpoint.ts';
-import { findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
+import { DOWN_AFTER_MS, findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
-import { waitUntil } from '../../../system/wait.ts';
+import { sleep, waitUntil } from '../../../system/wait.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
 import { changeIf } from './key-changes.ts';
 import type { RegistryCounts } from '../../../raft/ports/registry-counts.ts';
@@ -49,9 +49,10 @@ class NativeCluster implements LiveCluster {
   ) {}
 
   async memberList(options: CallOptions): Promise<MemberList> {
+    const startedMs = performance.now();
     const { statuses, unread } = await this.surveyPatiently(options);
     return {
-      ...mergeStatuses(statuses),
+      ...mergeStatuses(await this.recheckSilent(statuses, performance.now() - startedMs, options)),
       ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }
@@ -185,6 +186,30 @@ class NativeCluster implements LiveCluster {
     // Only the leader knows the progress of the others. If it was too slow, it gets the rest of the time.
     if (id !== null && status === null && leftMs > 100) answered = await this.survey(leftMs);
     return answered;
+  }
+
+  /** A member that has just frozen still counts as up in the leader's first answer, so the leader is asked again. */
+  private async recheckSilent(
+    statuses: NodeStatus[],
+    waitedMs: number,
+    { timeoutMs }: CallOptions,
+  ): Promise<NodeStatus[]> {
+    const isInDoubt = findLeadership(statuses).status?.members.some(
+      ({ id, lastContactMs }) =>
+        (lastContactMs ?? Infinity) <= DOWN_AFTER_MS && !statuses.some(({ memberId }) => memberId === id),
+    );
+    const askAtMs = Math.max(waitedMs, DOWN_AFTER_MS + 100);
+    const leftMs = timeoutMs - askAtMs;
+    // A quick failure is no sign of a frozen member: its address may not be reachable from this machine.
+    if (!isInDoubt || waitedMs < DOWN_AFTER_MS / 2 || leftMs < STATUS_MS) return statuses;
+    await sleep(askAtMs - waitedMs);
+    try {
+      const newer = await this.client.status({ timeoutMs: STATUS_MS / 2 });
+      return statuses.map((status) => (status.memberId === newer.memberId ? newer : status));
+    } catch (error) {
+      if (error instanceof CallError) return statuses;
+      throw error;
+    }
   }
 
   private async survey(timeoutMs: number): Promise<Survey> {
