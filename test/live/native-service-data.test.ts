@@ -63,8 +63,9 @@ describe("live: the data of a service's own machine", function () {
     const [config, machine] = [await members.config('n2', { join: true }), await loadMachine(EXAMPLE)];
     fs.writeFileSync(members.path('n2.json'), JSON.stringify(config));
     const init = ['node', 'init', '--config', members.path('n2.json'), '--service-machine'];
-    for (const name of ['jobs', 'x'.repeat(70_000)]) await expectExit(2, ...init, name);
+    for (const name of ['jobs', 'x'.repeat(70_000), '--jsno', ' ', 'a\nb']) await expectExit(2, ...init, name);
     assert.equal(JSON.parse(await expectExit(0, ...init, machine.name)).data.machine, machine.name);
+    await assert.rejects(members.start(config), { hint: /from the service/ });
     assert.equal((await members.start(config, { machine })).status().memberId, 'n2');
   });
 

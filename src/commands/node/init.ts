@@ -6,6 +6,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { command } from '../../engine/model/command.ts';
 import { countFlag } from '../../cli/flags/common.ts';
+import type { NodeConfig } from '../../engine/raft/node/config.ts';
 
 export interface NodeInitReport {
   clusterId: string;
@@ -78,11 +79,7 @@ generation in its configuration or with --generation.`;
     ]);
     const read = readNodeConfig(flags.config);
     const own = flags['service-machine'];
-    if (own !== undefined && (own === '' || Buffer.byteLength(own) > MAX_ID_BYTES || isBuiltIn(own)))
-      throw new UsageError(
-        `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes that no built-in state machine has`,
-        'Give the name property of your state machine',
-      );
+    if (own !== undefined) checkServiceMachine(own, read);
     const config = { ...read, machine: own ?? read.machine, generation: flags.generation ?? read.generation };
     if (read.generation !== null && read.generation !== config.generation)
       throw new UsageError(
@@ -118,6 +115,7 @@ generation in its configuration or with --generation.`;
       next: own === undefined ? [command('node start', [], { config: flags.config })] : [],
       *screen(style) {
         yield `${style.strong('CREATED')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
+        if (own !== undefined) yield `  Its state machine is ${JSON.stringify(own)}, so start it from your service.`;
         if (members === null)
           yield `  To join, start it and then run this against the cluster: member add ${memberId} ${config.advertise}`;
         else
@@ -126,4 +124,20 @@ generation in its configuration or with --generation.`;
       },
     };
   }
+}
+
+/** The name is stored for good, so a mistyped flag must not become one. */
+function checkServiceMachine(name: string, { file, http }: NodeConfig): void {
+  const hint = 'Give the name property of your state machine';
+  if (isBuiltIn(name)) throw new UsageError(`--service-machine ${name}: this is a built-in state machine`, hint);
+  if (/^\s*$|^-|\p{Control}/u.test(name) || Buffer.byteLength(name) > MAX_ID_BYTES)
+    throw new UsageError(
+      `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes, without control characters or a leading hyphen`,
+      hint,
+    );
+  if (http !== null)
+    throw new UsageError(
+      `${file}: only the built-in machines are served by HTTP`,
+      'Remove http from the configuration',
+    );
 }

@@ -34,6 +34,7 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { type Keyring, NO_KEY, NO_KEYS } from '../native/keyring.ts';
 import { readKeyring } from './key-source.ts';
+import { isBuiltIn } from '../native/machine-names.ts';
 
 const DIGEST = /^[0-9a-f]{32}$/;
 
@@ -151,6 +152,14 @@ export function checkIdentity(
   ].find(({ there, wanted }) => there !== wanted);
   if (wrong === undefined) return identity;
   const said = `${config.dataDir} belongs to ${wrong.what} ${wrong.there}, and ${config.file} names ${wrong.wanted}`;
+  if (wrong.what === 'state machine')
+    throw new RefusedError(
+      'member-mismatch',
+      said,
+      isBuiltIn(identity.machine)
+        ? `Set machine: ${identity.machine} in the configuration, or correct dataDir`
+        : 'Start it from the service that has this state machine, or with node start --machine-module',
+    );
   const recovery =
     `A recovery made this directory member ${identity.memberId} of generation ${identity.generation}. Set ` +
     `member: {id: ${identity.memberId}} and generation: ${identity.generation}, remove initialMembers and join, ` +
