@@ -95,6 +95,8 @@ export class FakeNode implements NodeApi {
     return { index: this.applied, leaderContactMs: 12.4, result: request };
   }
 
+  checkCaughtUp(): void {}
+
   watch(request: Uint8Array, emit: (event: Uint8Array) => void): () => void {
     this.record('watch', 0);
     const text = Buffer.from(request).toString();

@@ -3,7 +3,7 @@ import { toPlain } from '../../src/engine/raft/native/bytes.ts';
 import { decodeChange, decodeLevel, encodeStatus } from '../../src/engine/raft/adapters/grpc/client-codec.ts';
 import { METHODS } from '../../src/engine/raft/adapters/grpc/client-methods.ts';
 import { toFailure } from '../../src/engine/raft/adapters/grpc/failure.ts';
-import { type CallError, checkHasData, type NodeApi } from '../../src/engine/raft/ports/node-api.ts';
+import type { CallError, NodeApi } from '../../src/engine/raft/ports/node-api.ts';
 import type { Cluster } from './cluster.ts';
 import type { Doorway } from './doorway.ts';
 import { answerQuery } from '../../src/engine/raft/adapters/grpc-service.ts';
@@ -98,7 +98,7 @@ export function beginProposals(
 export function beginWatch(api: NodeApi, bytes: Buffer, send: (response: Uint8Array) => void): () => void {
   const { request } = METHODS.watch.request.decode(toPlain(bytes));
   const tell = (event: Uint8Array | undefined): void => send(METHODS.watch.response.encode({ event }).finish());
-  checkHasData(api.status().lastEntry.index);
+  api.checkCaughtUp();
   tell(undefined);
   return api.watch(request, tell);
 }

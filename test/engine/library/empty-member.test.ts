@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { KvClient } from '../../../src/engine/raft/client/kv-client.ts';
 import { CALL, EmbeddedMembers, type MemberConfig } from '../../helpers/embedded-members.ts';
 import { httpAt } from '../../helpers/plain-gateway.ts';
+import { until } from '../../helpers/lab.ts';
 
 const KEY = Buffer.from('key');
 const STALE = { ...CALL, level: { kind: 'stale' } } as const;
@@ -32,26 +33,45 @@ describe('a member that has received nothing from its cluster', () => {
         const events = kv.watch({ prefix: KEY, fromRevision: 2, signal: AbortSignal.timeout(20_000), onResume });
         assert.equal((await events.next()).value?.kind, 'put');
         await events.return(undefined);
-        for (const reason of reasons) assert.match(reason, /has no data yet/);
+        for (const reason of reasons) assert.match(reason, /n2 has not caught up/);
       }
     });
 
-  it('does not answer over HTTP that a service has no instances', async () => {
+  async function twoFounders(machine: 'kv' | 'registry'): Promise<[MemberConfig, MemberConfig]> {
     const first = { id: 'n1', address: await members.address() };
     const second = { id: 'n2', address: await members.address() };
-    const initialMembers = [first, second];
+    const configure = ({ id, address: listen }: typeof first) =>
+      members.config(id, { listen, initialMembers: [first, second], machine });
+    return [await configure(first), await configure(second)];
+  }
+
+  it('does not answer over HTTP that a service has no instances', async () => {
+    const [first, second] = await twoFounders('registry');
     const http = { listen: await members.address(), insecureLoopback: true };
-    const start = async ({ id, address: listen }: typeof first, more = {}) => {
-      await members.start(await members.config(id, { listen, initialMembers, machine: 'registry', ...more }));
-    };
     const ask = () => httpAt(http.listen)('GET health/service/web?stale');
 
-    await start(first, { http });
+    await members.start({ ...first, http });
     const { status, text } = await ask();
     assert.equal(status, 503);
-    assert.match(text, /has no data yet/);
+    assert.match(text, /n1 has no data yet/);
 
-    await start(second);
-    assert.deepEqual((await ask()).body, []);
+    await members.start(second);
+    await until('an answer', async () => (await ask()).status === 200);
+  });
+
+  it('takes a watch before the first election, so that the first write is not missed', async () => {
+    const [first, second] = await twoFounders('kv');
+    await members.start(first);
+    const kv = new KvClient(await members.client('watcher', [first]));
+    const reasons: string[] = [];
+    const onResume = (reason: string) => void reasons.push(reason);
+    const events = kv.watch({ prefix: KEY, fromRevision: null, signal: AbortSignal.timeout(30_000), onResume });
+    const next = events.next();
+    await until('the watch to look for a leader', () => reasons.some((reason) => /hears no leader/.test(reason)));
+
+    await members.start(second);
+    await kv.put(KEY, KEY, CALL);
+    assert.equal((await next).value?.kind, 'put');
+    await events.return(undefined);
   });
 });

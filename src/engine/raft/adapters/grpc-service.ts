@@ -7,7 +7,7 @@ import type {
   ServiceDefinition,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { CallError, checkHasData, type NodeApi } from '../ports/node-api.ts';
+import { CallError, type NodeApi } from '../ports/node-api.ts';
 import type * as wire from './generated/raft_inspector/v1/client.ts';
 import { CallGuard, type CallGuardOptions, type CallKind, type Permit } from './grpc/call-guard.ts';
 import { decodeMessage, encodeMessage } from './grpc/protobuf.ts';
@@ -169,7 +169,7 @@ export class GrpcService {
         end(expired);
       });
       this.guard.judge(permit, 'watch', request.request);
-      checkHasData(api.status().lastEntry.index);
+      api.checkCaughtUp();
       call.write({ event: undefined });
       stop = api.watch(request.request, (event) => {
         if (isEnded) return;

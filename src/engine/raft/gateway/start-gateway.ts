@@ -112,7 +112,11 @@ function toRaftStats(status: NodeStatus): Record<string, string> {
   return Object.fromEntries(
     Object.entries({
       ...{ state, term, last_log_index: lastEntry.index, last_log_term: lastEntry.term, commit_index: commitIndex },
-      ...{ applied_index: appliedIndex, last_snapshot_index: snapshotIndex, num_peers: members.length - 1 },
+      ...{
+        applied_index: appliedIndex,
+        last_snapshot_index: snapshotIndex,
+        num_peers: Math.max(0, members.length - 1),
+      },
       ...{ server_id: memberId, leader_id: leader ?? '' },
     }).map(([name, value]) => [name, String(value)]),
   );

@@ -84,17 +84,6 @@ export class CallError extends Error {
   }
 }
 
-/**
- * Refuses a read at a member that has no entry from a leader. Its state says nothing about the cluster, and no leader has
- * checked that it runs the right state machine. Entry 1 does not count, because the initial members write it themselves.
- * @throws {CallError} `not-leader`, which makes clients of every version ask another member.
- * @internal
- */
-export function checkHasData(lastIndex: LogIndex): void {
-  if (lastIndex <= 1)
-    throw new CallError('failed', 'not-leader', 'this member has no data yet, because no leader has sent it an entry');
-}
-
 /** An append that a member refused because its log did not match the leader's. */
 export interface AppendRejection {
   /** The entry that the append should have followed. */
@@ -193,6 +182,11 @@ export interface NodeApi {
   propose(command: Uint8Array, options: ProposeOptions): Promise<Applied>;
   query(request: Uint8Array, options: { level: ReadLevel; timeoutMs: number }): Promise<ReadAnswer>;
   watch(request: Uint8Array, emit: (event: Uint8Array) => void): () => void;
+  /**
+   * Call this before a client's watch, which would otherwise report old entries as new changes.
+   * @throws {CallError} While the member is building its state after it was added or started.
+   */
+  checkCaughtUp(): void;
   status(): NodeStatus;
   /** Settles when the change is committed. */
   changeMembership(

@@ -171,6 +171,10 @@ export class RaftNode implements NodeApi {
     return this.ports.machine.watch(request, emit);
   }
 
+  checkCaughtUp(): void {
+    this.reads.checkCaughtUp();
+  }
+
   status(): NodeStatus {
     const { machine } = this.ports;
     const { version, maxFeatureLevel } = this.options;

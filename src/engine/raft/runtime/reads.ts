@@ -1,14 +1,14 @@
 import type { Outcome } from '../core/ready.ts';
 import { newestIndex } from '../core/rounds.ts';
 import type { LogIndex } from '../core/types.ts';
-import { type RaftState, activeConfiguration } from '../core/state.ts';
-import { CallError, checkHasData, type ReadLevel, type ReadAnswer } from '../ports/node-api.ts';
+import { type RaftState, activeConfiguration, configurationAt } from '../core/state.ts';
+import { CallError, type ReadLevel, type ReadAnswer } from '../ports/node-api.ts';
 import type { NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
 import type { RefusalError } from './proposals.ts';
 import { PendingCall } from './pending-call.ts';
 import type { Clock } from '../ports/clock.ts';
-import { quorumValue } from '../core/configuration.ts';
+import { memberOf, quorumValue } from '../core/configuration.ts';
 import { peerOf } from '../core/peers.ts';
 import { TICK_MS } from '../core/settings.ts';
 import { leaderContactTicks } from '../core/status.ts';
@@ -34,6 +34,8 @@ export class Reads {
   /** Many costly queries in one turn would hold up heartbeats. */
   private readonly budget: TurnBudget;
   private open = 0;
+  private readonly commitAtStart: LogIndex;
+  private hasCaughtUp = false;
   /** Once set, all waiting reads end with this error. */
   private ending: (() => CallError) | null = null;
 
@@ -47,6 +49,7 @@ export class Reads {
     private readonly countedMs: () => number,
   ) {
     this.budget = new TurnBudget(ports.clock);
+    this.commitAtStart = driver.state.commit;
   }
 
   get isBehind(): boolean {
@@ -62,7 +65,7 @@ export class Reads {
     // A removed member gets no more entries, but the caller takes it for a current one.
     if (this.driver.state.isRemoved)
       throw new CallError('failed', 'removed', 'this member was removed from the cluster');
-    if (level.kind === 'stale') checkHasData(this.driver.state.log.last);
+    if (level.kind === 'stale') this.checkHasData();
     if (level.kind !== 'linearizable' && !this.budget.isSpent) return this.answer(request, level);
     const limit = this.driver.state.settings.maxPendingReads;
     if (this.open >= limit) throw new CallError('failed', 'overloaded', `${limit} reads are waiting already`);
@@ -71,6 +74,20 @@ export class Reads {
     if (level.kind !== 'linearizable') this.budget.whenLeft(() => this.settle({ request, call }, level));
     else if (this.gathering.push({ request, call }) === 1) this.ports.clock.soon(() => this.ask());
     return await call.promise;
+  }
+
+  /**
+   * Refuses until the member has applied the entry that added it, and all that it knew to be committed when it started.
+   * @throws {CallError} `not-leader`, which makes clients of every version ask another member.
+   */
+  checkCaughtUp(): void {
+    if (this.hasCaughtUp) return;
+    const { state } = this.driver;
+    const applied = configurationAt(state, this.appliedIndex());
+    const wasAdded = state.isRemoved || (applied !== null && memberOf(applied.configuration, state.id) !== undefined);
+    this.hasCaughtUp = wasAdded && this.appliedIndex() >= this.commitAtStart;
+    if (!this.hasCaughtUp)
+      throw new CallError('failed', 'not-leader', `${state.id} has not caught up with its cluster yet`);
   }
 
   /** Handles the core's answer to a read index request. */
@@ -107,6 +124,14 @@ export class Reads {
     for (const { call } of reads) call.reject(error());
     this.ending = error;
     this.waiters.release(Number.MAX_SAFE_INTEGER);
+  }
+
+  /** An initial member writes entry 1 itself. Until it has more, no leader has checked that it runs the right machine. */
+  private checkHasData(): void {
+    const { id, log } = this.driver.state;
+    if (log.last <= 1)
+      throw new CallError('failed', 'not-leader', `${id} has no data yet, because no leader has sent it an entry`);
+    this.checkCaughtUp();
   }
 
   private ask(): void {

@@ -44,6 +44,54 @@ describe('reads', () => {
       assert.equal(await world.elect(), leader);
     });
 
+  /** Starts a member, and returns the values that stale reads give while it applies its log. */
+  async function readWhileStarting(world: MiniWorld, id: string): Promise<(string | null)[]> {
+    const seen = new Set<string | null>();
+    const read = () =>
+      world.get(id, 'k', { kind: 'stale' }).then(
+        ({ value }) => seen.add(value),
+        () => undefined,
+      );
+    const { apply } = KvMachine.prototype;
+    KvMachine.prototype.apply = async function (...batch) {
+      await new Promise<void>((resolve) => void world.time.at(world.time.nowMs + 10, resolve));
+      return apply.apply(this, batch);
+    };
+    try {
+      await world.boot(id, { applied: () => void read() });
+      await world.time.run(3000);
+    } finally {
+      KvMachine.prototype.apply = apply;
+    }
+    await read();
+    return [...seen];
+  }
+
+  async function startWithLongLog(): Promise<MiniWorld> {
+    const world = await MiniWorld.start({ ids: ['a'] });
+    await world.elect();
+    await world.time.outcome(Promise.all(Array.from({ length: 1000 }, (_, n) => world.put('a', 'k', `v${n}`))));
+    await world.time.run(3000);
+    return world;
+  }
+
+  it('stale ones are refused by a new member until it has what was written before it was added', async () => {
+    const world = await startWithLongLog();
+    await world.create('b', null);
+    const change = { kind: 'add-learner', id: 'b', name: 'b', address: 'b:1' } as const;
+    await world.time.outcome(
+      world.node('a').changeMembership(change, { changeId: 'b', expectedIndex: null, timeoutMs: 2000 }),
+    );
+    assert.deepEqual(await readWhileStarting(world, 'b'), ['v999']);
+  });
+
+  it('stale ones are refused while a member rebuilds its state from its log', async () => {
+    const world = await startWithLongLog();
+    await world.stop('a');
+    world.host('a').state = (await world.create('empty', null)).state;
+    assert.deepEqual(await readWhileStarting(world, 'a'), ['v999']);
+  });
+
   it('follower and stale answer at once, and say how old the contact is; too stale and behind the token are refused (I16)', async () => {
     const world = await MiniWorld.start();
     const leader = await world.elect();
