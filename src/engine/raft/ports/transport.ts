@@ -20,6 +20,8 @@ export interface SnapshotChunk {
   readonly bytes: Uint8Array;
   readonly crc32c: number;
   readonly isLast: boolean;
+  /** Counts the chunks that the sender has sent. Versions up to 0.2.0 leave it out. */
+  readonly number?: number | undefined;
 }
 
 /** Tells the sender at which offset to continue the snapshot with this id. */
@@ -31,6 +33,8 @@ export interface SnapshotAck {
   readonly snapshotId: string;
   readonly offset: number;
   readonly status: 'go-on' | 'done' | 'refused';
+  /** The number of the chunk that this answers. Versions up to 0.2.0 leave it out. */
+  readonly number?: number | undefined;
 }
 
 /** An entry in an append may bring the W3C trace context of its write along. It is not part of the log. */

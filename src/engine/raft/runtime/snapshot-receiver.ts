@@ -61,6 +61,8 @@ export class IncomingSnapshot {
   add(chunk: SnapshotChunk): void {
     if (this.hasEnded || this.waiting >= MAX_WAITING) return;
     if (chunk.term < this.hooks.currentTerm()) return this.answer(chunk, 0, 'refused');
+    // An empty chunk only asks for an answer. It must not take the place of data while the disk is slow.
+    if (this.waiting > 0 && chunk.bytes.length === 0 && chunk.manifest === null) return;
     this.waiting++;
     this.work = this.work
       .then(() => this.takeIn(chunk))
@@ -165,7 +167,7 @@ export class IncomingSnapshot {
     this.answer(chunk, 0, 'refused');
   }
 
-  private answer(chunk: SnapshotChunk, offset: number, status: SnapshotAck['status']): void {
-    this.hooks.ack({ kind: 'snapshot-ack', to: chunk.from, snapshotId: chunk.snapshotId, offset, status });
+  private answer({ from: to, snapshotId, number }: SnapshotChunk, offset: number, status: SnapshotAck['status']): void {
+    this.hooks.ack({ kind: 'snapshot-ack', to, snapshotId, offset, status, number });
   }
 }

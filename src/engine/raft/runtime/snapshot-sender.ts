@@ -30,14 +30,11 @@ interface Sending {
   acked: number;
   /** What is sent next. */
   next: number;
-  /** Where the transfer last started over, and the end of what was sent since. */
-  restart: number;
-  furthest: number;
+  /** The newest transmission of each chunk that is not acknowledged yet, by its offset. */
+  readonly inFlight: Map<number, { readonly number: number; readonly atMs: number }>;
   patienceMs: number;
   heardMs: number;
-  /** For each probe or copy that was sent, the offset that its answer repeats if nothing was lost. */
-  echoes: number[];
-  /** The receiver has repeated any other offset, so the chunk there was lost. */
+  /** The chunk that the receiver waits for was lost. */
   hasGap: boolean;
   timer: Timer | null;
   isPumping: boolean;
@@ -50,6 +47,8 @@ interface Sending {
  */
 export class SnapshotSender {
   private readonly sendings = new Map<MemberId, Sending>();
+  /** It is shared by all transfers, so that a late answer to an earlier one is not taken for news. */
+  private lastNumber = 0;
 
   constructor(
     private readonly clock: Clock,
@@ -77,11 +76,9 @@ export class SnapshotSender {
       reader: null,
       acked: 0,
       next: 0,
-      restart: 0,
-      furthest: 0,
+      inFlight: new Map(),
       patienceMs: MIN_PATIENCE_MS,
       heardMs: this.clock.nowMs(),
-      echoes: [],
       hasGap: false,
       timer: null,
       isPumping: false,
@@ -106,20 +103,16 @@ export class SnapshotSender {
     if (ack.status !== 'go-on') return this.end(sending, ack.status === 'done' ? 'delivered' : 'failed');
     if (!Number.isSafeInteger(ack.offset) || ack.offset < 0 || ack.offset > bytes) return;
     sending.heardMs = this.clock.nowMs();
-    // Copies of the first chunk are answered with the offset at which the receiver resumes.
-    if (sending.acked === 0) sending.echoes.fill(ack.offset);
     const isRepeated = ack.offset === sending.acked && ack.offset > 0;
-    const echo = isRepeated ? sending.echoes.indexOf(ack.offset) : -1;
-    sending.echoes = sending.echoes.filter((offset, at) => at !== echo && offset >= ack.offset);
-    sending.hasGap = isRepeated && echo === -1;
+    sending.hasGap = isRepeated && showsLoss(sending, ack);
     sending.patienceMs = MIN_PATIENCE_MS;
     this.listen(sending);
     // Every chunk behind a gap causes a repeated acknowledgement, so it is the timeout that sends them again.
     if (isRepeated) return;
     // The receiver may also have started over after a restart.
-    if (ack.offset < sending.acked) startOver(sending, ack.offset);
-    else sending.next = Math.max(sending.next, ack.offset);
+    sending.next = ack.offset < sending.acked ? ack.offset : Math.max(sending.next, ack.offset);
     sending.acked = ack.offset;
+    for (const offset of sending.inFlight.keys()) if (offset < ack.offset) sending.inFlight.delete(offset);
     this.pump(sending);
   }
 
@@ -137,9 +130,7 @@ export class SnapshotSender {
       this.listen(sending);
       if (!sending.hasGap && sending.acked > 0) return this.probe(sending);
       sending.hasGap = false;
-      // A second report of the same gap may be older than the first repair, so these chunks may be copies.
-      if (sending.restart === sending.acked) sending.next = sending.acked;
-      else startOver(sending, sending.acked);
+      sending.next = sending.acked;
       this.pump(sending);
     });
   }
@@ -148,8 +139,7 @@ export class SnapshotSender {
    * Silence may only mean that the link is slow, and copies would then fill it. An empty chunk behind the others finds
    * out whether any was lost.
    */
-  private probe({ to, id: snapshotId, next: offset, echoes }: Sending): void {
-    echoes.push(offset);
+  private probe({ to, id: snapshotId, next: offset }: Sending): void {
     const bytes = new Uint8Array(0);
     this.hooks.send({
       kind: 'snapshot-chunk',
@@ -160,6 +150,7 @@ export class SnapshotSender {
       bytes,
       crc32c: crc32c(bytes),
       isLast: false,
+      number: ++this.lastNumber,
     });
   }
 
@@ -184,8 +175,8 @@ export class SnapshotSender {
       if (sending.isOver) return;
       if (sending.next !== offset) continue; // an ack moved it meanwhile
       sending.next = offset + bytes.length;
-      if (offset < sending.furthest) sending.echoes.push(sending.furthest);
-      sending.furthest = Math.max(sending.furthest, sending.next);
+      const number = ++this.lastNumber;
+      sending.inFlight.set(offset, { number, atMs: this.clock.nowMs() });
       const isLast = sending.next >= manifest.bytes;
       this.hooks.send({
         kind: 'snapshot-chunk',
@@ -196,6 +187,7 @@ export class SnapshotSender {
         bytes,
         crc32c: crc32c(bytes),
         isLast,
+        number,
       });
       // The first chunk is sent alone, because the receiver decides where the transfer continues.
       if (isStart) return;
@@ -233,8 +225,12 @@ export class SnapshotSender {
   }
 }
 
-/** The receiver has discarded everything from this offset on. */
-function startOver(sending: Sending, offset: number): void {
-  sending.restart = sending.next = sending.furthest = offset;
-  sending.echoes = [];
+/**
+ * Whether the receiver has answered something that was sent after the chunk that it still waits for. An older version
+ * does not say what it answers, so there the chunk has to be long overdue.
+ */
+function showsLoss({ inFlight, heardMs }: Sending, { offset, number }: SnapshotAck): boolean {
+  const sent = inFlight.get(offset);
+  if (sent === undefined) return true;
+  return number === undefined ? heardMs - sent.atMs >= MAX_PATIENCE_MS : number > sent.number;
 }

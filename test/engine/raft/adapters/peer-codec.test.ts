@@ -68,8 +68,9 @@ const bodies: PeerBody[] = [
     bytes: bytes(),
     crc32c: 0,
     isLast: true,
+    number: 3,
   },
-  { ...head, kind: 'snapshot-ack', snapshotId: '7-50-abc', offset: 1, status: 'go-on' },
+  { ...head, kind: 'snapshot-ack', snapshotId: '7-50-abc', offset: 1, status: 'go-on', number: 3 },
   { ...head, kind: 'snapshot-ack', snapshotId: '7-50-abc', offset: 1, status: 'done' },
   { ...head, kind: 'snapshot-ack', snapshotId: '7-50-abc', offset: 1, status: 'refused' },
 ];

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { crc32c } from '../../../../src/engine/raft/native/crc32c.ts';
 import { encodeManifest, manifestOf } from '../../../../src/engine/raft/native/snapshot-manifest.ts';
 import type { SnapshotManifest } from '../../../../src/engine/raft/ports/snapshot-files.ts';
-import type { SnapshotChunk } from '../../../../src/engine/raft/ports/transport.ts';
+import type { SnapshotAck, SnapshotChunk } from '../../../../src/engine/raft/ports/transport.ts';
 import { IncomingSnapshot } from '../../../../src/engine/raft/runtime/snapshot-receiver.ts';
 import { SnapshotSender } from '../../../../src/engine/raft/runtime/snapshot-sender.ts';
 import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-files.ts';
@@ -192,7 +192,7 @@ describe('sending a snapshot', () => {
     time: VirtualTime;
     sender: SnapshotSender;
     sent: () => number[];
-    ack: (offset: number, status?: 'go-on' | 'done' | 'refused', id?: string) => Promise<void>;
+    ack: (offset: number, status?: 'go-on' | 'done' | 'refused', more?: Partial<SnapshotAck>) => Promise<void>;
     ends: string[];
   }> {
     const disk = new MemoryDisk();
@@ -219,9 +219,13 @@ describe('sending a snapshot', () => {
     );
     const time = new VirtualTime();
     const offsets: number[] = [];
+    let number: number | undefined;
     const ends: string[] = [];
     const sender = new SnapshotSender(new HostClock(time), files, head, {
-      send: (chunk) => void offsets.push(chunk.bytes.length === 0 ? PROBE : chunk.offset / CHUNK),
+      send: (chunk) => {
+        ({ number } = chunk);
+        offsets.push(chunk.bytes.length === 0 ? PROBE : chunk.offset / CHUNK);
+      },
       ended: (to, index, outcome) => void ends.push(`${to} ${index} ${outcome}`),
       failed: (error) => assert.fail(String(error)),
     });
@@ -233,9 +237,19 @@ describe('sending a snapshot', () => {
     const ack = async (
       offset: number,
       status: 'go-on' | 'done' | 'refused' = 'go-on',
-      id = manifest.id,
+      more: Partial<SnapshotAck> = {},
     ): Promise<void> => {
-      sender.ack({ kind: 'snapshot-ack', from: 'b', to: 'a', term: 1, snapshotId: id, offset, status });
+      sender.ack({
+        kind: 'snapshot-ack',
+        from: 'b',
+        to: 'a',
+        term: 1,
+        snapshotId: manifest.id,
+        offset,
+        status,
+        number,
+        ...more,
+      });
       await pass();
     };
     return { time, sender, sent: () => offsets.splice(0), ack, ends };
@@ -300,7 +314,7 @@ describe('sending a snapshot', () => {
     it(`sends few chunks twice over a link that takes ${chunkMs} ms for each`, async () => {
       const { time, sent, ack, ends } = await setUp(100 * CHUNK);
       const link: number[] = [];
-      let [carried, received, losses] = [0, 0, 1];
+      let [carried, received, losses, number] = [0, 0, 1, 0];
       while (received < 100 && carried < 400 && ends.length === 0) {
         if (link.push(...sent()) === 0) await time.run(100);
         // The chunks of one frame arrive together.
@@ -308,18 +322,41 @@ describe('sending a snapshot', () => {
         const chunks = frame.filter((chunk) => chunk !== PROBE).length;
         carried += chunks;
         await time.run(chunks * chunkMs);
-        // One of them is lost on the way.
-        if (received > 50 && frame.includes(received) && losses-- > 0) frame.splice(frame.indexOf(received), 1);
-        for (const chunk of frame) await ack((chunk === received ? ++received : received) * CHUNK);
+        for (const chunk of frame) {
+          number++;
+          if (chunk === 50 && losses-- > 0) continue;
+          await ack((chunk === received ? ++received : received) * CHUNK, 'go-on', { number });
+        }
       }
-      assert.ok(carried <= 120, `100 chunks took the time of ${carried}`);
+      assert.ok(carried <= 110, `100 chunks took the time of ${carried}`);
       assert.deepEqual([received, ends], [100, []]);
     });
+
+  it('takes no late answer for a loss', async () => {
+    const { time, sent, ack } = await setUp();
+    await ack(CHUNK);
+    sent();
+    await ack(CHUNK, 'go-on', { number: 1 });
+    await time.run(510);
+    assert.deepEqual(sent(), [PROBE]);
+  });
+
+  it('sends an overdue chunk again to an older version, whose answers have no number', async () => {
+    const { time, sent, ack } = await setUp();
+    for (let waitedMs = 0; waitedMs < 10_000; waitedMs += 510) {
+      await ack(CHUNK, 'go-on', { number: undefined });
+      await time.run(510);
+    }
+    assert.deepEqual(
+      sent().filter((chunk) => chunk !== PROBE),
+      [0, 1, 2, 3, 4, 1, 2, 3, 4],
+    );
+  });
 
   it('believes no ack of another snapshot, and none beyond the end', async () => {
     const { sent, ack, ends } = await setUp();
     sent();
-    await ack(8 * CHUNK, 'done', '1-1-0000000000000000');
+    await ack(8 * CHUNK, 'done', { snapshotId: '1-1-0000000000000000' });
     await ack(9 * CHUNK);
     await ack(-1);
     assert.deepEqual([sent(), ends], [[], []]);

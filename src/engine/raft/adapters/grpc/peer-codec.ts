@@ -215,6 +215,7 @@ function decodeBody(message: wire.PeerMessage, { from, to }: FrameHead): PeerBod
         snapshotId: name(body.value.snapshotId, 'snapshot id'),
         offset: body.value.offset,
         status: decodeEnum(STATUSES, body.value.status, 'status'),
+        ...(body.value.number !== undefined && { number: body.value.number }),
       };
     case undefined:
       throw new MalformedFrameError('a message of a kind this version does not know');
@@ -279,6 +280,7 @@ function decodeChunk(chunk: wire.SnapshotChunk): Omit<SnapshotChunk, 'kind' | 'f
     bytes: chunk.content,
     crc32c: chunk.crc32c,
     isLast: chunk.isLast,
+    ...(chunk.number !== undefined && { number: chunk.number }),
   };
 }
 

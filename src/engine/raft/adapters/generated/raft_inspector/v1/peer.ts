@@ -201,12 +201,16 @@ export interface SnapshotChunk {
   content: Uint8Array;
   crc32c: number;
   isLast: boolean;
+  /** Counts the chunks that this process has sent. Versions up to 0.2.0 leave it out. */
+  number?: number | undefined;
 }
 
 export interface SnapshotAck {
   snapshotId: string;
   offset: number;
   status: SnapshotStatus;
+  /** The number of the chunk that this answers. Versions up to 0.2.0 leave it out. */
+  number?: number | undefined;
 }
 
 function createBaseDeliverRequest(): DeliverRequest {
@@ -1760,7 +1764,15 @@ export const Removed: MessageFns<Removed> = {
 };
 
 function createBaseSnapshotChunk(): SnapshotChunk {
-  return { snapshotId: "", manifest: undefined, offset: 0, content: new Uint8Array(0), crc32c: 0, isLast: false };
+  return {
+    snapshotId: "",
+    manifest: undefined,
+    offset: 0,
+    content: new Uint8Array(0),
+    crc32c: 0,
+    isLast: false,
+    number: undefined,
+  };
 }
 
 export const SnapshotChunk: MessageFns<SnapshotChunk> = {
@@ -1782,6 +1794,9 @@ export const SnapshotChunk: MessageFns<SnapshotChunk> = {
     }
     if (message.isLast !== false) {
       writer.uint32(48).bool(message.isLast);
+    }
+    if (message.number !== undefined) {
+      writer.uint32(80).uint64(message.number);
     }
     return writer;
   },
@@ -1847,6 +1862,14 @@ export const SnapshotChunk: MessageFns<SnapshotChunk> = {
             message.isLast = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1861,7 +1884,7 @@ export const SnapshotChunk: MessageFns<SnapshotChunk> = {
 };
 
 function createBaseSnapshotAck(): SnapshotAck {
-  return { snapshotId: "", offset: 0, status: 0 };
+  return { snapshotId: "", offset: 0, status: 0, number: undefined };
 }
 
 export const SnapshotAck: MessageFns<SnapshotAck> = {
@@ -1874,6 +1897,9 @@ export const SnapshotAck: MessageFns<SnapshotAck> = {
     }
     if (message.status !== 0) {
       writer.uint32(24).int32(message.status);
+    }
+    if (message.number !== undefined) {
+      writer.uint32(32).uint64(message.number);
     }
     return writer;
   },
@@ -1913,6 +1939,14 @@ export const SnapshotAck: MessageFns<SnapshotAck> = {
             }
 
             message.status = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
             continue;
           }
         }
