@@ -55,6 +55,8 @@ describe('a member that has received nothing from its cluster', () => {
     assert.equal(status, 503);
     assert.match(text, /n1 has no data yet/);
 
+    assert.equal((await httpAt(http.listen)('GET health/service/web?stale&index=1&wait=1ms')).status, 503);
+
     await members.start(second);
     await until('an answer', async () => (await ask()).status === 200);
   });

@@ -62,7 +62,7 @@ describe('lab: members of a registry whose snapshots are increments', function (
       links: [{ from: 'n1', to: 'n2' }],
       fault: { mode: null, bytesPerSecond: 400_000 },
     });
-    assert.equal(await count('n2', 'stale'), 0);
+    assert.equal((await ask('n2', 'health/service/web?stale')).status, 503);
     const poll = count('n2', 'stale&index=1&wait=10m');
     assert.ok((await ask('n1', 'raft/join', 'POST', { ID: 'n2', Addr: (await lab.member('n2')).address })).ok);
     assert.equal(await poll, 2);

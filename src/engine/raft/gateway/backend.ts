@@ -105,8 +105,9 @@ export class Backend {
   async show(view: View, reading: Reading, request: OnBehalf): Promise<Reply> {
     request.authorize('query', encodeJson(view.question));
     if (!reading.stale) await this.caughtUp();
-    let reply: Rendered = { ...(await this.rendered(view)), isConfirmed: !reading.stale };
-    if (reply.index <= reading.index) reply = await this.poll(view, reading, request);
+    const now = await (reading.index > 0 ? this.rendered(view).catch(unlessCatchingUp) : this.rendered(view));
+    const isNew = now !== null && now.index > reading.index;
+    const reply = isNew ? { ...now, isConfirmed: !reading.stale } : await this.poll(view, reading, request);
     for (const question of reply.reveals ?? []) request.authorize('query', question);
     return reply;
   }
@@ -161,9 +162,11 @@ export class Backend {
         // Only the leader can confirm that nothing has changed.
         const isConfirmed = isOver && !reading.stale;
         if (isConfirmed) await this.stillCurrent();
-        const reply = await this.rendered(view);
-        if (reply.index > reading.index || isOver || signal.aborted) return { ...reply, isConfirmed };
-        await change.within(Math.max(1, endsAtMs - performance.now()), signal);
+        const mayWait = !isOver && !signal.aborted;
+        const reply = await (mayWait ? this.rendered(view).catch(unlessCatchingUp) : this.rendered(view));
+        if (reply !== null && (reply.index > reading.index || isOver || signal.aborted))
+          return { ...reply, isConfirmed };
+        if (reply !== null) await change.within(Math.max(1, endsAtMs - performance.now()), signal);
         if (lost !== undefined) throw lost;
         // The caller may have lost the right during the wait.
         authorize('query', encodeJson(view.question));
@@ -243,6 +246,12 @@ export class Backend {
     this.polls.wakeAll();
     this.watch();
   }
+}
+
+/** A member that is still building its state refuses after some seconds of retries. A long poll then goes on waiting. */
+function unlessCatchingUp(error: unknown): null {
+  if (error instanceof CallError && error.rule === 'not-leader') return null;
+  throw error;
 }
 
 /** Callers in the same turn of the event loop share one call, which starts after the last of them arrived. */
