@@ -126,7 +126,7 @@ generation in its configuration or with --generation.`;
   }
 }
 
-/** The name is stored for good, so a mistyped flag must not become one. */
+/** The name cannot be changed later, so this also rejects a mistyped flag in its place. */
 function checkServiceMachine(name: string, { file, http }: NodeConfig): void {
   const hint = 'Give the name property of your state machine';
   if (isBuiltIn(name)) throw new UsageError(`--service-machine ${name}: this is a built-in state machine`, hint);
