@@ -7,6 +7,7 @@ import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
+import { until } from './lab.ts';
 
 interface InitialMember {
   readonly id: string;
@@ -71,6 +72,11 @@ export class NativeTrio {
       await promisify(execFile)(process.execPath, [bin, 'node', 'init', '--config', trio.config(id)]);
     }
     await Promise.all(trio.names.map((id) => trio.run(id, bin)));
+    const knowsLeader = (id: string): boolean => trio.log(id).some((line) => typeof line['leader'] === 'string');
+    await until('the first election', () => names.every(knowsLeader), 60_000).catch(async (error: unknown) => {
+      await trio.end();
+      throw error;
+    });
     return trio;
   }
 
