@@ -88,6 +88,8 @@ export function afterDoubtfulChange({ outcome, rule }: CallError): Verdict | nul
 
 /** Attempts that follow each other without a wait: a redirect, and one more. */
 const MAX_HOPS = 2;
+/** An attempt with hardly any time left would time out, and so turn a clear refusal into an unknown outcome. */
+const MIN_ATTEMPT_MS = 100;
 
 /**
  * Makes attempts until one succeeds, one fails permanently, or time runs out. Among failures that executed nothing, the
@@ -114,7 +116,8 @@ export async function withRetries<T>(
       if (verdict === 'give-up' || deadline.isOver) throw reported;
       hops = verdict === 'again-now' ? hops + 1 : 0;
       const waitMs = verdict === 'again-now' && hops <= MAX_HOPS ? 0 : backoffMs(number, pace);
-      if (waitMs >= deadline.remainingMs) throw reported;
+      const neededMs = error.outcome === 'failed' ? Math.min(MIN_ATTEMPT_MS, deadline.timeoutMs / 10) : 0;
+      if (waitMs + neededMs >= deadline.remainingMs) throw reported;
       if (waitMs > 0) await pace.sleep(waitMs);
     }
   }

@@ -103,6 +103,19 @@ describe('retries of a client', () => {
     assert.equal(await ended([refused, unknown]), unknown);
   });
 
+  it('keep a refusal rather than make an attempt that has no time for an answer', async () => {
+    const late = new CallError('unknown', 'timeout', 'no answer');
+    for (let timeoutMs = 300; timeoutMs < 1500; timeoutMs += 7) {
+      const pace = new TestPace(0.5);
+      const deadline = new Deadline(pace, timeoutMs);
+      const attempt = () => Promise.reject(deadline.remainingMs < 20 ? late : busy);
+      await assert.rejects(
+        withRetries(deadline, pace, attempt, () => 'again'),
+        busy,
+      );
+    }
+  });
+
   it('are not made when the attempts used up the time', async () => {
     const pace = new TestPace(0.5);
     const { done, attempts } = failing(pace, 100, 'again', 100);
