@@ -69,6 +69,23 @@ describe("live: the data of a service's own machine", function () {
     assert.equal((await members.start(config, { machine })).status().memberId, 'n2');
   });
 
+  it('is not created with a configuration that serves HTTP', async () => {
+    const config = await members.config('n2', { join: true, machine: 'registry' });
+    const init = ['node', 'init', '--config', members.path('n2.json'), '--service-machine', 'bookings'];
+    fs.writeFileSync(members.path('n2.json'), JSON.stringify({ ...config, http: { listen: await members.address() } }));
+    assert.match(await expectExit(2, ...init), /Remove http/);
+    assert.ok(!fs.existsSync(config.dataDir));
+    fs.writeFileSync(members.path('n2.json'), JSON.stringify(config));
+    await expectExit(0, ...init);
+  });
+
+  it('names the setting that starts the directory of a built-in machine', async () => {
+    const config = await members.founder();
+    await initMember({ config: { ...config, machine: 'jobs' } });
+    await assert.rejects(members.start(config), { rule: 'member-mismatch', hint: /Set machine: jobs/ });
+    assert.equal((await members.start({ ...config, machine: 'jobs' })).status().machine, 'jobs');
+  });
+
   for (const name of ['jobs', 'kv'])
     it(`is backed up and rehearsed if it already has the name ${name}`, async () => {
       const config = await members.founder();

@@ -1,12 +1,11 @@
 import { Flags } from '@oclif/core';
-import { isBuiltIn, MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
-import { MAX_ID_BYTES } from '../../engine/raft/native/position-records.ts';
+import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { command } from '../../engine/model/command.ts';
 import { countFlag } from '../../cli/flags/common.ts';
-import type { NodeConfig } from '../../engine/raft/node/config.ts';
+import { checkServiceMachine } from '../../engine/raft/node/own-machine.ts';
 
 export interface NodeInitReport {
   clusterId: string;
@@ -124,20 +123,4 @@ generation in its configuration or with --generation.`;
       },
     };
   }
-}
-
-/** The name cannot be changed later, so this also rejects a mistyped flag in its place. */
-function checkServiceMachine(name: string, { file, http }: NodeConfig): void {
-  const hint = 'Give the name property of your state machine';
-  if (isBuiltIn(name)) throw new UsageError(`--service-machine ${name}: this is a built-in state machine`, hint);
-  if (/^\s*$|^-|\p{Control}/u.test(name) || Buffer.byteLength(name) > MAX_ID_BYTES)
-    throw new UsageError(
-      `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes, without control characters or a leading hyphen`,
-      hint,
-    );
-  if (http !== null)
-    throw new UsageError(
-      `${file}: only the built-in machines are served by HTTP`,
-      'Remove http from the configuration',
-    );
 }

@@ -4,6 +4,7 @@ import { UsageError } from '../../errors.ts';
 import type { AnyMachine } from '../machines/memory/machine.ts';
 import { MAX_ID_BYTES } from '../native/position-records.ts';
 import type { NodeConfig } from './config.ts';
+import { isBuiltIn } from '../native/machine-names.ts';
 
 const SHAPE =
   'A state machine is an object with name, apply and query, and with either snapshot and restore, or snapshotStream ' +
@@ -44,4 +45,20 @@ export async function loadMachine(file: string): Promise<AnyMachine> {
       { cause },
     );
   }
+}
+
+/** Checks a name from the command line. It cannot be changed later, so a mistyped flag in its place is rejected too. */
+export function checkServiceMachine(name: string, { file, http }: NodeConfig): void {
+  const hint = 'Give the name property of your state machine';
+  if (isBuiltIn(name)) throw new UsageError(`--service-machine ${name}: this is a built-in state machine`, hint);
+  if (/^\s*$|^-|\p{Control}/u.test(name) || Buffer.byteLength(name) > MAX_ID_BYTES)
+    throw new UsageError(
+      `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes, without control characters or a leading hyphen`,
+      hint,
+    );
+  if (http !== null)
+    throw new UsageError(
+      `${file}: only the built-in machines are served by HTTP`,
+      'Remove http from the configuration',
+    );
 }
