@@ -55,6 +55,7 @@ import {
   type StartAdvice,
   startAdviceLines,
 } from '../render/new-member.ts';
+import { listAfterElection } from '../../engine/live/election.ts';
 
 /**
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,
@@ -130,7 +131,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     this.checkOverrides([]);
     return withCluster(flags, async (opened) => {
       const { cluster, isLab } = opened;
-      const found = await cluster.memberList({ timeoutMs: use.timeoutMs });
+      const found = await listAfterElection(cluster, { timeoutMs: use.timeoutMs });
       const list = use.look?.(found) ?? found;
       const { clusterId, pendingChange } = list;
       if (list.leader === null)

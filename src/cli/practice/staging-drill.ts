@@ -16,6 +16,7 @@ import { consentTo } from '../frame/change-command.ts';
 import { withCluster, type LiveFlagValues, type OpenedCluster } from '../cluster/live-command.ts';
 import { showOnStderr } from '../frame/output-options.ts';
 import { stagingPlanScreen } from '../render/drill.ts';
+import { listAfterElection } from '../../engine/live/election.ts';
 
 const ASK_MS = 10_000;
 const REACH_MS = 2000;
@@ -79,7 +80,7 @@ async function planAndRun<T>(
   { source, scenario, hooks, journal, request }: Prepared,
   work: Work<T>,
 ): Promise<T> {
-  const list = await cluster.memberList({ timeoutMs: ASK_MS });
+  const list = await listAfterElection(cluster, { timeoutMs: ASK_MS });
   const { clusterId } = list;
   const runId = `drill-${randomBytes(4).toString('hex')}`;
   const seed = source.file.seed ?? newSeed();

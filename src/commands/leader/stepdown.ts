@@ -11,6 +11,7 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { listAfterElection } from '../../engine/live/election.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -57,7 +58,7 @@ transfer-target if it is down or not a voter, and no-leader.`;
     const overrides = this.checkOverrides(OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     return withCluster(flags, async ({ cluster, isLab, connection }) => {
-      const list = await cluster.memberList({ timeoutMs });
+      const list = await listAfterElection(cluster, { timeoutMs });
       if (flags.to !== undefined && cluster.choosesLeader === false)
         throw new RefusedError(
           'transfer-target',

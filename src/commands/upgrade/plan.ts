@@ -23,6 +23,7 @@ import { FULL_VERSION } from '../../engine/model/version.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
+import { listAfterElection } from '../../engine/live/election.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */
@@ -75,7 +76,7 @@ read, the plan is written without it and the command exits 11.`;
     const file = flags.output ?? `upgrade-${asked}.yaml`;
     return readCluster(flags, async ({ cluster, endpoints, connection, through, hosts }) => {
       const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-      const list = await cluster.memberList({ timeoutMs });
+      const list = await listAfterElection(cluster, { timeoutMs });
       const to = wantedVersion(list, asked);
       const found = joinPreflights(
         await preflight(cluster, list, to, timeoutMs, connection),

@@ -5,7 +5,8 @@ export const MEMBERSHIP = {
   note: "These are the cluster's own rules, so none of them can be lifted.",
   rules: {
     'no-leader': {
-      cause: 'The cluster has no leader. `leader stepdown` checks this too.',
+      cause:
+        'The cluster has no leader. If a majority runs, the command first waits for an election, for half of its timeout and at most 10 seconds. `leader stepdown` checks this too.',
       remedy: 'Run `member list` to see which members answer. If the majority is lost, see `recover --help`.',
     },
     'unknown-member': {

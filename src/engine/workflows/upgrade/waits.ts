@@ -15,6 +15,7 @@ import type { Presence, ProcessSign } from './watch-presence.ts';
 import { isDenied, mayPass } from '../../live/failures.ts';
 import { trialKey } from './claim.ts';
 import { majorMinor } from '../../model/version.ts';
+import { listAfterElection } from '../../live/election.ts';
 
 const ASK_MS = 5000;
 const LIST_MS = 10_000;
@@ -150,7 +151,7 @@ export function readMembersAtStart(
   const isMidway = ['restart', 'stopped'].includes(events.findLast(({ event }) => event !== 'run')?.event ?? '');
   const retryOn = (error: unknown): boolean => error instanceof UnreachableError;
   const wait = { timeoutMs: isMidway ? RESTART_MS : 0, clock, retryOn };
-  return retry(() => cluster.memberList({ timeoutMs: LIST_MS }), wait);
+  return retry(() => listAfterElection(cluster, { timeoutMs: LIST_MS }, clock), wait);
 }
 
 /** Reads the member list at the end of a run, giving the last member a moment to answer. Returns null if none answers. */

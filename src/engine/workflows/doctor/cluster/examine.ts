@@ -22,6 +22,7 @@ import {
   knownReply,
   type OpenEndpoints,
 } from './probes.ts';
+import { possibleVoters } from '../../../live/election.ts';
 
 export interface Examination {
   readonly list: MemberList;
@@ -108,8 +109,7 @@ async function takeSecondSample(
   const { tls, route } = access;
   const probeMs = Math.min(options.timeoutMs, PROBE_MS);
   // Without a majority, no request that needs one is worth a long wait, and no election is worth watching.
-  const mayVote = first.members.filter(({ role, healthy, isUnknown }) => role === 'voter' && (healthy || isUnknown));
-  const hasMajority = mayVote.length >= first.quorum;
+  const hasMajority = possibleVoters(first).length >= first.quorum;
   const isStuck = first.leader === null && !hasMajority;
   const timeoutMs = hasMajority ? options.timeoutMs : probeMs;
   // While there is a leader, a server that was slow to answer is asked again.
