@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { sleep } from '../../../src/engine/system/wait.ts';
 import { labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { cli, TestLab, until } from '../../helpers/lab.ts';
@@ -70,8 +71,32 @@ describe('lab: members of a registry whose snapshots are increments', function (
     assert.equal(await count('n2', ''), 3);
   });
 
+  it('wake a waiting poll when the change arrives in a snapshot', async () => {
+    const link = (mode: 'cut' | null) =>
+      lab.order({ kind: 'links', links: ['n1', 'n2'].map((from) => ({ from, to: 'n3' })), fault: { mode } });
+    await lab.order({ kind: 'start', id: 'n3' });
+    const added = await cli('member', 'add', 'n3', '--lab', lab.dir, '--execute');
+    assert.equal(added.code, 0, added.stdout + added.stderr);
+    const before = await until('n3 to answer', async () => {
+      const answer = await ask('n3', 'health/service/web');
+      return answer.ok && answer.headers.get('x-consul-index');
+    });
+    await link('cut');
+    const poll = count('n3', `stale&index=${before}&wait=10m`);
+    await register({ ID: 'd' });
+    const changedAt = Number((await ask('n1', 'health/service/web')).headers.get('x-consul-index'));
+    const isTrimmed = async (): Promise<boolean> => {
+      await sleep(200);
+      await register({ Name: 'other' });
+      return ((await lab.member('n1')).firstIndex ?? 0) > changedAt;
+    };
+    await until('the change to leave the log', isTrimmed, 120_000);
+    await link(null);
+    assert.equal(await poll, 4);
+  });
+
   it('are read offline, also packed, and a lost base leaves the other chain', async () => {
-    await lab.order({ kind: 'kill', ids: ['n1', 'n2'], signal: 'SIGKILL' });
+    await lab.order({ kind: 'kill', ids: ['n1', 'n2', 'n3'], signal: 'SIGKILL' });
     const { dataDir } = await lab.member('n1');
     const snapshots = path.join(dataDir, 'snapshots');
     const files = fs
@@ -80,7 +105,7 @@ describe('lab: members of a registry whose snapshots are increments', function (
       .map((name) => path.join(snapshots, name));
     const { stdout } = await cli('snapshot', 'inspect', ...files);
     assert.match(stdout, /registry: instance +\d+/);
-    assert.match((await cli('inspect', 'log', dataDir)).stdout, /register +c +web/);
+    assert.match((await cli('inspect', 'log', dataDir)).stdout, /register +other +other/);
     const packed = path.join(lab.root, 'n1.tgz');
     execFileSync('tar', ['czf', packed, '-C', lab.dir, 'n1']);
     assert.equal((await cli('snapshot', 'list', packed)).code, 0);
