@@ -1,10 +1,13 @@
+import { UnreachableError } from '../errors.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../system/wait.ts';
 import type { CallOptions, LiveCluster } from './cluster.ts';
-import { unlessUnreachable } from './failures.ts';
+import { NoLeaderError } from './failures.ts';
 import { type LiveMember, type MemberList, memberOf } from './member-list.ts';
 
-/** With their default timing, Consul and Nomad can take this long to elect a leader. */
+/** Most elections are shorter. A longer wait would delay the answer when the majority is lost. */
 const ELECTION_MS = 10_000;
+/** Followers give up a dead leader sooner than this. One that they keep is only out of this machine's reach. */
+const SILENT_LEADER_MS = 3000;
 
 /** The voters that run, and those of which this is unknown. */
 export function possibleVoters({ members }: MemberList): LiveMember[] {
@@ -12,26 +15,46 @@ export function possibleVoters({ members }: MemberList): LiveMember[] {
 }
 
 /**
- * Reads the members for a command that needs a leader. If there is none although a majority may be running, it waits
- * for the election, for at most half of the timeout. The result may still have no leader.
+ * Reads the members for a command that needs a leader. If there is none although a majority may be running, it reads
+ * them again, until about half of the timeout has passed. The last read decides, so the result may have no leader.
  */
 export async function listAfterElection(
   cluster: Pick<LiveCluster, 'memberList'>,
-  options: CallOptions,
+  { timeoutMs }: CallOptions,
   clock: Clock = REAL_CLOCK,
 ): Promise<MemberList> {
   const startedMs = clock.nowMs();
   const spentMs = (): number => clock.nowMs() - startedMs;
-  let list = await cluster.memberList(options);
-  const voters = possibleVoters(list);
-  const timeoutMs = Math.min(ELECTION_MS, options.timeoutMs / 2) - spentMs();
-  if (list.leader !== null || voters.length < list.quorum || timeoutMs <= 0) return list;
+  const read = (limitMs: number): Promise<MemberList | UnreachableError> =>
+    cluster.memberList({ timeoutMs: Math.max(1, limitMs) }).catch((error: unknown) => {
+      if (error instanceof UnreachableError) return error;
+      throw error;
+    });
+  const first = await read(timeoutMs);
+  let last = first;
   const isSettled = async (): Promise<boolean> => {
-    const askMs = Math.max(1, (options.timeoutMs - spentMs()) / 2);
-    list = (await unlessUnreachable(cluster.memberList({ timeoutMs: askMs }))) ?? list;
-    // A new leader reports the others as down until it has heard from them.
-    return list.leader !== null && voters.every(({ id }) => memberOf(list, id)?.healthy !== false);
+    last = await read(0.8 * (timeoutMs - spentMs()));
+    return !(last instanceof Error) && isElected(last, first instanceof Error ? null : first);
   };
-  await waitUntil(isSettled, { timeoutMs, clock, endsEarly: true });
-  return list;
+  const waitMs = Math.min(expectedWaitMs(first), timeoutMs / 2) - spentMs();
+  if (waitMs > 0) await waitUntil(isSettled, { timeoutMs: waitMs, clock, endsEarly: true });
+  if (last instanceof Error) throw last;
+  return last;
+}
+
+function expectedWaitMs(answer: MemberList | UnreachableError): number {
+  if (answer instanceof Error) return answer instanceof NoLeaderError ? ELECTION_MS : 0;
+  if (hasLiveLeader(answer) || possibleVoters(answer).length < answer.quorum) return 0;
+  return answer.leader === null ? ELECTION_MS : SILENT_LEADER_MS;
+}
+
+function hasLiveLeader(list: MemberList): boolean {
+  return list.leader !== null && memberOf(list, list.leader)?.healthy !== false;
+}
+
+/** A new leader reports the others as down until it has heard from them. */
+function isElected(list: MemberList, before: MemberList | null): boolean {
+  const expected = before === null ? [] : possibleVoters(before);
+  const areHeard = expected.every(({ id }) => memberOf(list, id)?.healthy !== false);
+  return hasLiveLeader(list) && areHeard && possibleVoters(list).length >= list.quorum;
 }

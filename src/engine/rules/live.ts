@@ -6,7 +6,7 @@ export const MEMBERSHIP = {
   rules: {
     'no-leader': {
       cause:
-        'The cluster has no leader. If a majority runs, the command first waits for an election, for half of its timeout and at most 10 seconds. `leader stepdown` checks this too.',
+        'The cluster has no leader. If a majority may be running, the command first waits about 10 seconds for an election, or half of its timeout if that is less. `leader stepdown` checks this too.',
       remedy: 'Run `member list` to see which members answer. If the majority is lost, see `recover --help`.',
     },
     'unknown-member': {

@@ -2,7 +2,7 @@ import type { MemberId, LogIndex } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
-import { mayPass, unlessUnreachable } from '../../live/failures.ts';
+import { mayPass, retryChange, unlessUnreachable } from '../../live/failures.ts';
 import {
   memberOf,
   type LiveMember,
@@ -12,7 +12,7 @@ import {
   unknownMember,
 } from '../../live/member-list.ts';
 import type { PlannedStep, MembershipPlan } from './plan.ts';
-import { type Clock, retry, waitUntil } from '../../system/wait.ts';
+import { type Clock, waitUntil } from '../../system/wait.ts';
 import { productNamed } from '../../products/index.ts';
 import { commandText } from '../../model/command.ts';
 
@@ -140,7 +140,7 @@ async function takeStep(
       ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
       : mayPass(error);
   const request = { changeId, expectedIndex: null, ...(options.controlsServer === true && { controlsServer: true }) };
-  return await retry((timeoutMs) => cluster.changeMembership(change, { ...request, timeoutMs }), {
+  return await retryChange((timeoutMs) => cluster.changeMembership(change, { ...request, timeoutMs }), {
     timeoutMs: endsAt - options.nowMs(),
     intervalMs: 100,
     maxIntervalMs: 1000,

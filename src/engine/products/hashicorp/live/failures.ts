@@ -1,5 +1,5 @@
 import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
-import { OutcomeUnknownError, RateLimitedError } from '../../../live/failures.ts';
+import { NoLeaderError, OutcomeUnknownError, RateLimitedError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import type { Call, HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
@@ -15,6 +15,8 @@ export function isLeaderless({ status, body }: HttpAnswer): boolean {
 
 /** Answers of a server that never wrote the request to its log. */
 const NOT_APPENDED = /not the leader|leadership transfer in progress|rate limit|rpc error getting client/i;
+/** Answers of a follower whose leader has just ended. */
+const NOT_FORWARDED = /^rpc error.*(?:failed to get conn|EOF$)/i;
 
 /**
  * Converts an error response to the error that a command exits with.
@@ -34,12 +36,14 @@ export function toHttpFailure(
   const { status } = answer;
   const unreachable = (problem: string, hint: string): UnreachableError =>
     new UnreachableError(`${what}: ${problem}`, hint, { problem });
-  if (isLeaderless(answer)) return unreachable('the cluster has no leader', SEE_WHO_IS_UP);
+  const noLeader = (problem: string): NoLeaderError =>
+    new NoLeaderError(`${what}: ${problem}`, SEE_WHO_IS_UP, { problem });
+  if (isLeaderless(answer)) return noLeader('the cluster has no leader');
   if (status === 401 || status === 403 || (status === 400 && /missing client token/.test(said)))
     return toDenial(what, said, product, call);
   // A Vault standby that cannot pass a request on redirects it to the node that was active last.
   if (status === 307 && answer.headers.location?.endsWith(call.path) === true)
-    return unreachable('it is a standby, and has no leader that it can reach', SEE_WHO_IS_UP);
+    return noLeader('it is a standby, and has no leader that it can reach');
   if (status >= 300 && status < 400)
     return unreachable(
       `it redirects to ${String(answer.headers.location ?? 'another address').slice(0, SHOWN_CHARACTERS)} (HTTP ${status})`,
@@ -62,7 +66,7 @@ export function toHttpFailure(
   const words = `HTTP ${status}${said === '' ? '' : `, ${said}`}`;
   if (effect === 'possible' && status >= 500 && !NOT_APPENDED.test(said))
     return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, SEE_WHO_IS_UP);
-  return unreachable(words, SEE_WHO_IS_UP);
+  return NOT_FORWARDED.test(said) ? noLeader(words) : unreachable(words, SEE_WHO_IS_UP);
 }
 
 export function toDenial(what: string, said: string, product: HashicorpApi, call: Call): RefusedError {
