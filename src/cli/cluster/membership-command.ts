@@ -56,6 +56,7 @@ import {
   startAdviceLines,
 } from '../render/new-member.ts';
 import { listAfterElection } from '../../engine/live/election.ts';
+import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
 
 /**
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,
@@ -94,8 +95,10 @@ type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> &
 /** What a command passes to `MembershipCommand.change`. */
 export interface MembershipUse {
   readonly request: (kind: ClusterKind) => MembershipRequest;
-  /** The member that joins, and the one that it replaces. With hosts, these take the place of `request`. */
-  readonly joining?: NamedMember & { readonly old: string | null };
+  /** The member that joins. With hosts, this and `leaving` take the place of `request`. */
+  readonly joining?: NamedMember;
+  /** The member that is removed or replaced. */
+  readonly leaving?: string;
   /** Lets the command adjust the member list, or throw a refusal because of it. */
   readonly look?: (list: MemberList) => MemberList;
   /** The command as it was given, without the flags for the connection and the confirmation. */
@@ -131,7 +134,9 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     this.checkOverrides([]);
     return withCluster(flags, async (opened) => {
       const { cluster, isLab } = opened;
-      const found = await listAfterElection(cluster, { timeoutMs: use.timeoutMs });
+      const call = { timeoutMs: use.timeoutMs };
+      const listed = await listAfterElection(cluster, call);
+      const found = await confirmOtherVoters(cluster, listed, use.leaving ?? null, call);
       const list = use.look?.(found) ?? found;
       const { clusterId, pendingChange } = list;
       if (list.leader === null)
@@ -265,14 +270,14 @@ function withFailure<T>(answer: Answer<T>, failure: Error): Answer<T> {
  * @throws {InspectorError} When it is on none of the hosts that `--host` names.
  */
 async function findHostChange(
-  { joining }: MembershipUse,
+  { joining, leaving }: MembershipUse,
   { hosts }: OpenedCluster,
   list: MemberList,
   flags: FlagValues,
 ): Promise<HostChange | null> {
   if (joining === undefined || hosts === null) return null;
   const { planOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
-  const change = await planOnHosts(joining, joining.old, list, { ...hosts, ...joinOptions(flags) });
+  const change = await planOnHosts(joining, leaving ?? null, list, { ...hosts, ...joinOptions(flags) });
   if (change !== null || (flags.host === undefined && joining.address !== undefined)) return change;
   const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);
   if (unusable !== undefined) throw unusable.error;

@@ -17,6 +17,7 @@ import { withCluster, type LiveFlagValues, type OpenedCluster } from '../cluster
 import { showOnStderr } from '../frame/output-options.ts';
 import { stagingPlanScreen } from '../render/drill.ts';
 import { listAfterElection } from '../../engine/live/election.ts';
+import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
 
 const ASK_MS = 10_000;
 const REACH_MS = 2000;
@@ -80,7 +81,8 @@ async function planAndRun<T>(
   { source, scenario, hooks, journal, request }: Prepared,
   work: Work<T>,
 ): Promise<T> {
-  const list = await listAfterElection(cluster, { timeoutMs: ASK_MS });
+  const listed = await listAfterElection(cluster, { timeoutMs: ASK_MS });
+  const list = await confirmOtherVoters(cluster, listed, listed.leader, { timeoutMs: 2 * ASK_MS });
   const { clusterId } = list;
   const runId = `drill-${randomBytes(4).toString('hex')}`;
   const seed = source.file.seed ?? newSeed();

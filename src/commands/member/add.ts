@@ -52,7 +52,7 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
         name: flags.name ?? id,
         address: checkPeerAddress(kind, address ?? missingAddress(id)),
       }),
-      joining: { id, name: flags.name, address, old: null },
+      joining: { id, name: flags.name, address },
       command: command('member add', address === undefined ? [id] : [id, address], {
         name: flags.name,
         'ca-key': flags['ca-key'],

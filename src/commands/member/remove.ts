@@ -35,6 +35,7 @@ change-pending, and member-up (only if --if-down is given).`;
     const { args, flags } = await this.parse(MemberRemove);
     return this.change(flags, {
       request: () => ({ kind: 'remove', id: args.id }),
+      leaving: args.id,
       look: (list) => asPlanned(list, args.id, flags),
       command: command('member remove', [args.id], givenFlags(EARLIER, flags)),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,

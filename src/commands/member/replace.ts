@@ -46,7 +46,8 @@ After an interruption (exit 8), run the same command again. It continues where i
         name: flags.name ?? id,
         address: checkPeerAddress(kind, address ?? missingAddress(id)),
       }),
-      joining: { id, name: flags.name, address, old: args.old },
+      leaving: args.old,
+      joining: { id, name: flags.name, address },
       command: command('member replace', address === undefined ? [args.old, id] : [args.old, id, address], {
         name: flags.name,
         'ca-key': flags['ca-key'],

@@ -184,6 +184,11 @@ export interface LiveCluster {
    * @throws {UnreachableError} When no member answers.
    */
   memberList(options: CallOptions): Promise<MemberList>;
+  /**
+   * Waits for a new sign of life from these followers, and returns those that give none. Absent if the health in the
+   * member list is current.
+   */
+  findSilent?(ids: readonly MemberId[], options: CallOptions): Promise<MemberId[]>;
   leader(options: CallOptions): Promise<LeaderView>;
   /** Resolves once the change is committed. */
   changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome>;

@@ -1,10 +1,13 @@
 import type { MemberId } from '../../../raft/core/types.ts';
 import type { ServerHealth } from './api.ts';
-import { type Clock, REAL_CLOCK } from '../../../system/wait.ts';
+import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
+import { UnreachableError } from '../../../errors.ts';
 
 /** Autopilot polls every server every 2 s, so this is two missed polls in a row. */
 const SILENT_MS = 5000;
 const RECHECK_MS = 500;
+/** A Vault standby reports every 5 s, and autopilot shows that up to 2 s later. */
+const HEARD_WITHIN_MS = 10_000;
 
 /**
  * Finds out whether a server is running. Autopilot's verdict is not enough, because a new leader reports all others as
@@ -26,6 +29,38 @@ export async function isRunning(
     if (nowMs() >= endsAt) return false;
     await pause(RECHECK_MS);
   }
+}
+
+/**
+ * Waits until the leader has heard from these servers after this call began, and returns those that stayed silent.
+ * @throws {UnreachableError} When the timeout is too short to tell.
+ */
+export async function findSilent(
+  ids: readonly MemberId[],
+  readHealths: () => Promise<ReadonlyMap<MemberId, ServerHealth>>,
+  timeoutMs: number,
+  clock: Clock = REAL_CLOCK,
+): Promise<MemberId[]> {
+  const startedMs = clock.nowMs();
+  let before = { healths: await readHealths(), atMs: 0 };
+  let silent = [...ids];
+  const areAllHeard = async (): Promise<boolean> => {
+    const now = { atMs: clock.nowMs() - startedMs, healths: await readHealths() };
+    silent = silent.filter((id) => {
+      const health = now.healths.get(id);
+      // A changed report was made after the previous read, and its time of contact counts back from then.
+      const isNew = health?.healthy === true && health.contact !== before.healths.get(id)?.contact;
+      return !isNew || (health.lastContactMs ?? Infinity) > before.atMs;
+    });
+    before = now;
+    return silent.length === 0;
+  };
+  const wait = { timeoutMs: Math.min(timeoutMs, HEARD_WITHIN_MS), intervalMs: RECHECK_MS / 2, clock, endsEarly: true };
+  if ((await waitUntil(areAllHeard, wait)) !== null || timeoutMs >= HEARD_WITHIN_MS) return silent;
+  throw new UnreachableError(
+    'the time was too short to confirm that the other voters are up, so nothing was changed',
+    'Run it again with --timeout 30s',
+  );
 }
 
 /**

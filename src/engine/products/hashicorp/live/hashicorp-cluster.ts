@@ -27,7 +27,7 @@ import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { openDrillKeyStore } from './drill-keys.ts';
-import { Contacts, isRunning } from './contacts.ts';
+import { Contacts, findSilent, isRunning } from './contacts.ts';
 import {
   isLeaderless,
   mostUsefulFailure,
@@ -58,6 +58,7 @@ import { compareVersions } from '../../../model/version.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import { membership } from '../membership.ts';
 import { hasLostMajority } from './lost-majority.ts';
+import { withinTimeLimit } from '../../../system/time-limit.ts';
 
 /** The timeout for one endpoint, which leaves time for the next. */
 const ENDPOINT_MS = 2000;
@@ -152,6 +153,10 @@ export class HashicorpCluster implements LiveCluster {
       failuresTolerated,
       ...(this.named.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
+  }
+
+  findSilent(ids: readonly MemberId[], options: CallOptions): Promise<MemberId[]> {
+    return findSilent(ids, () => this.healths(options), withinTimeLimit(options.timeoutMs));
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Contacts, isRunning } from '../../../../../src/engine/products/hashicorp/live/contacts.ts';
+import { Contacts, findSilent, isRunning } from '../../../../../src/engine/products/hashicorp/live/contacts.ts';
 import type { ServerHealth } from '../../../../../src/engine/products/hashicorp/live/api.ts';
 
 describe('contacts of Consul, Nomad and Vault', () => {
@@ -14,6 +14,34 @@ describe('contacts of Consul, Nomad and Vault', () => {
     assert.deepEqual(look(4000, '0s', '7.613528ms', '11.9ms', null), [null, null, null, null]);
     assert.deepEqual(look(6000, '0s', '7.613528ms', '2.8ms', null), [null, 6000, null, null]);
     assert.deepEqual(look(8000, '0s', '9.1ms', '2.8ms', null), [null, null, null, null]);
+  });
+
+  describe('waiting for a new sign of life', () => {
+    /** A stand-in for autopilot, which reports every 2 s how long ago it heard from a server. */
+    function watch(contactMs: (reportAt: number) => number, timeoutMs = 15_000): Promise<string[]> {
+      let now = 1000;
+      const read = async () => {
+        const lastContactMs = contactMs(now - (now % 2000));
+        return new Map([['s1', { healthy: true, lastContactMs, contact: `${lastContactMs}ms` } as ServerHealth]]);
+      };
+      return findSilent(['s1'], read, timeoutMs, { nowMs: () => now, pause: async (ms) => void (now += ms) });
+    }
+
+    it('accepts a server that reports every five seconds, whenever it does', async () => {
+      for (let phase = 0; phase < 5000; phase += 50) assert.deepEqual(await watch((at) => (at + phase) % 5000), []);
+    });
+
+    it('accepts neither a report that stands still nor a contact from before the wait', async () => {
+      assert.deepEqual(await watch(() => 40), ['s1']);
+      assert.deepEqual(await watch((at) => (at === 0 ? 4100 : at - 900)), ['s1']);
+    });
+
+    it('gives no verdict if the timeout is too short', async () => {
+      await assert.rejects(
+        watch(() => 40, 3000),
+        { code: 'UNREACHABLE', hint: /--timeout/ },
+      );
+    });
   });
 
   it('a new leader calls every server unhealthy: one that runs is told from one that is gone', async () => {

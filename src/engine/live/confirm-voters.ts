@@ -1,0 +1,24 @@
+import type { CallOptions, LiveCluster } from './cluster.ts';
+import { type MemberList, memberNamed, toleranceOf } from './member-list.ts';
+
+/**
+ * Some products call a member healthy for a while after it has failed. Before a working voter is taken away, this marks
+ * the others as down unless they give a new sign of life.
+ * @param leaving The id or name of the member that is taken away, or null if there is none.
+ */
+export async function confirmOtherVoters(
+  cluster: LiveCluster,
+  list: MemberList,
+  leaving: string | null,
+  options: CallOptions,
+): Promise<MemberList> {
+  const target = leaving === null ? undefined : memberNamed(list, leaving);
+  const working = list.members.filter(({ role, healthy }) => role === 'voter' && healthy);
+  if (cluster.findSilent === undefined || target === undefined || !working.includes(target)) return list;
+  const followers = working.filter((member) => member !== target && !member.isLeader).map(({ id }) => id);
+  const silent = await cluster.findSilent(followers, options);
+  const members = list.members.map((member) =>
+    silent.includes(member.id) ? { ...member, healthy: false, problem: 'its leader no longer hears from it' } : member,
+  );
+  return { ...list, members, failuresTolerated: toleranceOf(members).failuresTolerated };
+}
