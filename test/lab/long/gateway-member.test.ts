@@ -7,33 +7,35 @@ import { labPaths } from '../../../src/engine/workflows/lab/lab-file.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { cli, TestLab, until } from '../../helpers/lab.ts';
 
+let lab: TestLab;
+
+const ask = async (id: string, place: string, method = 'GET', body?: object): Promise<Response> =>
+  await fetch(`http://${(await lab.member(id)).http}/v1/${place}`, {
+    method,
+    ...(body && { body: JSON.stringify(body) }),
+  });
+const count = async (id: string, query: string): Promise<number> =>
+  ((await (await ask(id, `health/service/web?${query}`)).json()) as unknown[]).length;
+const register = (fields: object) =>
+  until(
+    'a registration',
+    async () => (await ask('n1', 'agent/service/register', 'PUT', { Name: 'web', ...fields })).ok,
+  );
+
+async function startLab(): Promise<void> {
+  ensureBuilt();
+  lab = await TestLab.up(1, '--sm', 'registry');
+  fs.appendFileSync(
+    labPaths.config(lab.dir, 'n1'),
+    'snapshot: { entries: 10, increments: 8 }\nlimits: { compactionMargin: 0 }\n',
+  );
+  await lab.order({ kind: 'kill', ids: ['n1'], signal: 'SIGTERM' });
+  await lab.order({ kind: 'start', id: 'n1' });
+}
+
 describe('lab: members of a registry whose snapshots are increments', function () {
   this.timeout(300_000);
-  let lab: TestLab;
-
-  const ask = async (id: string, place: string, method = 'GET', body?: object): Promise<Response> =>
-    await fetch(`http://${(await lab.member(id)).http}/v1/${place}`, {
-      method,
-      ...(body && { body: JSON.stringify(body) }),
-    });
-  const count = async (id: string, query: string): Promise<number> =>
-    ((await (await ask(id, `health/service/web?${query}`)).json()) as unknown[]).length;
-  const register = (fields: object) =>
-    until(
-      'a registration',
-      async () => (await ask('n1', 'agent/service/register', 'PUT', { Name: 'web', ...fields })).ok,
-    );
-
-  before(async () => {
-    ensureBuilt();
-    lab = await TestLab.up(1, '--sm', 'registry');
-    fs.appendFileSync(
-      labPaths.config(lab.dir, 'n1'),
-      'snapshot: { entries: 10, increments: 8 }\nlimits: { compactionMargin: 0 }\n',
-    );
-    await lab.order({ kind: 'kill', ids: ['n1'], signal: 'SIGTERM' });
-    await lab.order({ kind: 'start', id: 'n1' });
-  });
+  before(startLab);
   after(() => lab?.end());
 
   it('select instances by tags, and refuse a filter that they would ignore', async () => {
@@ -71,32 +73,8 @@ describe('lab: members of a registry whose snapshots are increments', function (
     assert.equal(await count('n2', ''), 3);
   });
 
-  it('wake a waiting poll when the change arrives in a snapshot', async () => {
-    const link = (mode: 'cut' | null) =>
-      lab.order({ kind: 'links', links: ['n1', 'n2'].map((from) => ({ from, to: 'n3' })), fault: { mode } });
-    await lab.order({ kind: 'start', id: 'n3' });
-    const added = await cli('member', 'add', 'n3', '--lab', lab.dir, '--execute');
-    assert.equal(added.code, 0, added.stdout + added.stderr);
-    const before = await until('n3 to answer', async () => {
-      const answer = await ask('n3', 'health/service/web');
-      return answer.ok && answer.headers.get('x-consul-index');
-    });
-    await link('cut');
-    const poll = count('n3', `stale&index=${before}&wait=10m`);
-    await register({ ID: 'd' });
-    const changedAt = Number((await ask('n1', 'health/service/web')).headers.get('x-consul-index'));
-    const isTrimmed = async (): Promise<boolean> => {
-      await sleep(200);
-      await register({ Name: 'other' });
-      return ((await lab.member('n1')).firstIndex ?? 0) > changedAt;
-    };
-    await until('the change to leave the log', isTrimmed, 120_000);
-    await link(null);
-    assert.equal(await poll, 4);
-  });
-
   it('are read offline, also packed, and a lost base leaves the other chain', async () => {
-    await lab.order({ kind: 'kill', ids: ['n1', 'n2', 'n3'], signal: 'SIGKILL' });
+    await lab.order({ kind: 'kill', ids: ['n1', 'n2'], signal: 'SIGKILL' });
     const { dataDir } = await lab.member('n1');
     const snapshots = path.join(dataDir, 'snapshots');
     const files = fs
@@ -105,7 +83,7 @@ describe('lab: members of a registry whose snapshots are increments', function (
       .map((name) => path.join(snapshots, name));
     const { stdout } = await cli('snapshot', 'inspect', ...files);
     assert.match(stdout, /registry: instance +\d+/);
-    assert.match((await cli('inspect', 'log', dataDir)).stdout, /register +other +other/);
+    assert.match((await cli('inspect', 'log', dataDir)).stdout, /register +c +web/);
     const packed = path.join(lab.root, 'n1.tgz');
     execFileSync('tar', ['czf', packed, '-C', lab.dir, 'n1']);
     assert.equal((await cli('snapshot', 'list', packed)).code, 0);
@@ -116,5 +94,36 @@ describe('lab: members of a registry whose snapshots are increments', function (
       const ran = await cli('recover', ...words, ...inCase);
       assert.equal(ran.code, 0, ran.stdout + ran.stderr);
     }
+  });
+});
+
+describe('lab: a member of a registry that was cut off', function () {
+  this.timeout(300_000);
+  before(startLab);
+  after(() => lab?.end());
+
+  it('wakes a waiting poll when the change arrives in a snapshot', async () => {
+    const link = (mode: 'cut' | null) =>
+      lab.order({ kind: 'links', links: [{ from: 'n1', to: 'n2' }], fault: { mode } });
+    await register({ ID: 'a' });
+    await lab.order({ kind: 'start', id: 'n2' });
+    const added = await cli('member', 'add', 'n2', '--lab', lab.dir, '--execute');
+    assert.equal(added.code, 0, added.stdout + added.stderr);
+    const before = await until('n2 to answer', async () => {
+      const answer = await ask('n2', 'health/service/web');
+      return answer.ok && answer.headers.get('x-consul-index');
+    });
+    await link('cut');
+    const poll = count('n2', `stale&index=${before}&wait=10m`);
+    await register({ ID: 'b' });
+    const changedAt = Number((await ask('n1', 'health/service/web')).headers.get('x-consul-index'));
+    const isTrimmed = async (): Promise<boolean> => {
+      await sleep(200);
+      await register({ Name: 'other' });
+      return ((await lab.member('n1')).firstIndex ?? 0) > changedAt;
+    };
+    await until('the change to leave the log', isTrimmed, 120_000);
+    await link(null);
+    assert.equal(await poll, 2);
   });
 });
