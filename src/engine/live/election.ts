@@ -8,6 +8,8 @@ import { type LiveMember, type MemberList, memberOf } from './member-list.ts';
 const ELECTION_MS = 10_000;
 /** Followers give up a dead leader sooner than this. One that they keep is only out of this machine's reach. */
 const SILENT_LEADER_MS = 3000;
+/** A repeated read gets this share of the remaining time, so that its own error comes before the command's timeout. */
+const READ_SHARE = 0.8;
 
 /** The voters that run, and those of which this is unknown. */
 export function possibleVoters({ members }: MemberList): LiveMember[] {
@@ -33,7 +35,7 @@ export async function listAfterElection(
   const first = await read(timeoutMs);
   let last = first;
   const isSettled = async (): Promise<boolean> => {
-    last = await read(0.8 * (timeoutMs - spentMs()));
+    last = await read(READ_SHARE * (timeoutMs - spentMs()));
     return !(last instanceof Error) && isElected(last, first instanceof Error ? null : first);
   };
   const waitMs = Math.min(expectedWaitMs(first), timeoutMs / 2) - spentMs();

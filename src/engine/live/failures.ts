@@ -1,7 +1,6 @@
 import { EXIT, InspectorError, RefusedError, UnreachableError, UsageError, type RuleId } from '../errors.ts';
 import { CallError } from '../raft/ports/node-api.ts';
 import { commandText, placeholder } from '../model/command.ts';
-import { retry } from '../system/wait.ts';
 
 /** The request was sent and no answer came. It may have taken effect, may still do so, or may never. */
 export class OutcomeUnknownError extends InspectorError {
@@ -22,23 +21,6 @@ export function isDenied(error: unknown): error is RefusedError {
 /** Whether the same call may succeed in a moment, because no majority answered or the answer was lost. */
 export function mayPass(error: unknown): boolean {
   return error instanceof UnreachableError || error instanceof OutcomeUnknownError;
-}
-
-/** Like `retry`. Once an attempt may have taken effect, a later one that reaches nobody does not hide that. */
-export async function retryChange<T>(
-  attempt: (leftMs: number) => Promise<T>,
-  options: Parameters<typeof retry>[1],
-): Promise<T> {
-  let doubt: OutcomeUnknownError | undefined;
-  const remember = (error: unknown): never => {
-    if (error instanceof OutcomeUnknownError) doubt = error;
-    throw error;
-  };
-  try {
-    return await retry((leftMs) => attempt(leftMs).catch(remember), options);
-  } catch (error) {
-    throw error instanceof UnreachableError ? (doubt ?? error) : error;
-  }
 }
 
 /** Resolves to null if the cluster is unreachable, and passes on every other error. */

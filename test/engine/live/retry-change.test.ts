@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
-import { mayPass, OutcomeUnknownError, retryChange } from '../../../src/engine/live/failures.ts';
+import { mayPass, OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
+import { retryChange } from '../../../src/engine/live/retry-change.ts';
 
 describe('repeating a change', () => {
   const unknown = new OutcomeUnknownError('the answer was lost', 'Check the members');

@@ -2,7 +2,7 @@ import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from
 import { measureData, setDataAside } from '../../hosts/data.ts';
 import { HostError } from '../../hosts/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { mayPass, retryChange, SEE_MEMBERS, unlessUnreachable } from '../../live/failures.ts';
+import { mayPass, SEE_MEMBERS, unlessUnreachable } from '../../live/failures.ts';
 import type { ConfiguredIdentity, Issuing, JoinedCluster, JoinRules, NewSettings } from '../../live/join-rules.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
@@ -20,6 +20,7 @@ import {
   waitUntilServing,
   watchProcess,
 } from './start-server.ts';
+import { retryChange } from '../../live/retry-change.ts';
 
 export type { StartOptions };
 

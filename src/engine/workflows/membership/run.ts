@@ -2,7 +2,7 @@ import type { MemberId, LogIndex } from '../../raft/core/types.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
-import { mayPass, retryChange, unlessUnreachable } from '../../live/failures.ts';
+import { mayPass, unlessUnreachable } from '../../live/failures.ts';
 import {
   memberOf,
   type LiveMember,
@@ -15,6 +15,7 @@ import type { PlannedStep, MembershipPlan } from './plan.ts';
 import { type Clock, waitUntil } from '../../system/wait.ts';
 import { productNamed } from '../../products/index.ts';
 import { commandText } from '../../model/command.ts';
+import { retryChange } from '../../live/retry-change.ts';
 
 /** The result of a step. */
 export interface StepReport {
