@@ -22,7 +22,7 @@ export class DrillRepository implements ObjectStore {
 
   readonly list: ObjectStore['list'] = (folder, after) => this.store.list(folder, after);
   readonly get: ObjectStore['get'] = (name) => this.store.get(name);
-  readonly remove: ObjectStore['remove'] = (name) => this.store.remove(name);
+  readonly remove: ObjectStore['remove'] = (names) => this.store.remove(names);
 
   async put(name: string, content: Chunks): Promise<void> {
     if (this.isCutOff) throw new UnreachableError('the shipper of the drill is gone', 'Run the drill again');
@@ -38,6 +38,6 @@ export class DrillRepository implements ObjectStore {
   async clear(): Promise<void> {
     this.isCutOff = true;
     await Promise.allSettled(this.written.values());
-    for (const name of this.written.keys()) await this.store.remove(name);
+    for (const name of this.written.keys()) await this.store.remove([name]);
   }
 }

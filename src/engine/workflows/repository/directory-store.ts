@@ -7,7 +7,7 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import { syncDirectory } from '../../system/new-file.ts';
 import { orElse } from '../../system/or-else.ts';
 import { permissionError } from '../../system/permission.ts';
-import type { Chunks, ListedObject, ObjectStore } from './object-store.ts';
+import type { Chunks, ListedObject, ObjectStore, Removal } from './object-store.ts';
 
 /** Objects are written in this folder, and then renamed. */
 export const UNFINISHED = 'unfinished';
@@ -46,12 +46,13 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async remove(name: string): Promise<void> {
-    const file = this.pathTo(name);
-    await this.unlessMissing(file, fs.promises.unlink(file));
+  async remove(names: readonly string[]): Promise<Removal> {
+    for (const file of names.map((name) => this.pathTo(name))) await this.unlessMissing(file, fs.promises.unlink(file));
     // Only an empty folder can be removed. The folders at the top stay.
-    for (let folder = path.dirname(name); folder.includes('/'); folder = path.dirname(folder))
-      orElse(() => fs.rmdirSync(this.pathTo(folder)), undefined);
+    for (const parent of new Set(names.map((name) => path.dirname(name))))
+      for (let folder = parent; folder.includes('/'); folder = path.dirname(folder))
+        orElse(() => fs.rmdirSync(this.pathTo(folder)), undefined);
+    return { keepsVersions: false };
   }
 
   private pathTo(name: string): string {

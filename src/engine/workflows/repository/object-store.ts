@@ -18,7 +18,16 @@ export interface ObjectStore {
   get(name: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** The object appears completely or not at all, and is durable when this resolves. */
   put(name: string, content: Chunks): Promise<void>;
-  remove(name: string): Promise<void>;
+  /** Removes up to `REMOVED_AT_ONCE` objects, in any order. An object that does not exist is not an error. */
+  remove(names: readonly string[]): Promise<Removal>;
+}
+
+/** S3 deletes this many objects in one request. */
+export const REMOVED_AT_ONCE = 1000;
+
+export interface Removal {
+  /** Set if the store only hid the objects, as a bucket with versioning does, so that no space was freed. */
+  readonly keepsVersions: boolean;
 }
 
 /** Returns null if the object is missing. Of one that is too large, it returns only the beginning. */

@@ -81,10 +81,10 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     for await (const segment of listSegments(store))
       if (segment.tip.index < (firstNeeded.get(segment.history) ?? 0)) yield segment;
   }
-  if (options.act) for (const record of dropped.toReversed()) await store.remove(recordName(record));
+  if (options.act) for (const record of dropped.toReversed()) await store.remove([recordName(record)]);
   const removed = { objects: 0, bytes: 0 };
   const remove = async ({ name, bytes }: ListedObject): Promise<number> => {
-    if (options.act) await store.remove(name);
+    if (options.act) await store.remove([name]);
     return bytes;
   };
   for await (const bytes of inParallel(garbage(), REQUESTS_AT_ONCE, remove)) {

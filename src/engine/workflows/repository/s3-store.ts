@@ -5,7 +5,7 @@ import { RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import { HttpClient, type HttpRequest, NoAnswerError, readAnswer } from '../../system/http.ts';
 import { readPem } from '../../system/pem-file.ts';
 import { sleep } from '../../system/wait.ts';
-import type { Chunks, ListedObject, ObjectStore } from './object-store.ts';
+import type { Chunks, ListedObject, ObjectStore, Removal } from './object-store.ts';
 
 /** S3 takes up to 10,000 parts, so an object can have 160 GiB. */
 const PART_BYTES = 16 << 20;
@@ -111,8 +111,13 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async remove(name: string): Promise<void> {
-    (await this.send({ method: 'DELETE', name }))?.resume();
+  async remove(names: readonly string[]): Promise<Removal> {
+    let keepsVersions = false;
+    for (const name of names) {
+      const response = (await this.send({ method: 'DELETE', name }))?.resume();
+      keepsVersions ||= response?.headers['x-amz-delete-marker'] === 'true';
+    }
+    return { keepsVersions };
   }
 
   private async *download(response: IncomingMessage): AsyncGenerator<Uint8Array> {
