@@ -15,6 +15,16 @@ export const repoReadFlags = {
   identity: repository.text('<file>', 'File with the private age key, if the repository is encrypted'),
 };
 
+export const repoRestoreFlags = {
+  ...repoReadFlags,
+  timeline: Flags.integer({
+    helpGroup: 'REPOSITORY',
+    helpValue: '<n>',
+    dependsOn: ['repo'],
+    summary: 'Use this timeline from snapshot list --repo, such as one from before a restore (default: the newest)',
+  }),
+};
+
 export const repoWriteFlags = {
   repo: repoFlag,
   recipient: repository.texts(

@@ -14,13 +14,15 @@ import type { Lines, Style } from '../render/style.ts';
 import {
   readOptions,
   replayOptions,
-  type repoReadFlags,
+  type repoRestoreFlags,
   type serverFlags,
   type sourceFlags,
   type targetFlags,
 } from './flags.ts';
 
-type ReplayFlagValues = Values<typeof repoReadFlags & typeof serverFlags & typeof sourceFlags & typeof targetFlags> & {
+type ReplayFlagValues = Values<
+  typeof repoRestoreFlags & typeof serverFlags & typeof sourceFlags & typeof targetFlags
+> & {
   replay?: string[] | undefined;
 };
 
@@ -30,7 +32,13 @@ export async function planFromFlags(
   flags: ReplayFlagValues,
   { progress, overrides }: { progress: Progress; overrides: readonly string[] },
 ): Promise<Replay | undefined> {
-  const options = { ...replayOptions(flags), ...readOptions(flags, progress), identity: flags.identity, overrides };
+  const options = {
+    ...replayOptions(flags),
+    ...readOptions(flags, progress),
+    identity: flags.identity,
+    timeline: flags.timeline,
+    overrides,
+  };
   if (flags.repo === undefined && flags.replay === undefined) {
     if ((flags.until ?? flags.before) === undefined) return undefined;
     throw new UsageError(
@@ -72,13 +80,12 @@ export function* replayLines(
   edge: readonly EdgeRow[],
   style: Style,
 ): Lines {
-  const { entries, sources, inDoubt, dropped, state } = replay;
+  const { entries, sources, inDoubt, state } = replay;
   const applier = replay.isAppliedBeforehand ? '' : '; the server applies them when it starts';
   yield* paragraphs(style, [
     ['replay', entries === 0 ? 'no entries follow the snapshot' : `${counted(entries, 'entry', 'entries')}${applier}`],
     ['', sources.map((source) => `${describeRange(source)} from ${source.label}`)],
     ['in doubt', inDoubt && `${describeRange(inDoubt)}: kept, although no source shows the commit (see --in-doubt)`],
-    ['dropped', dropped && describeRange(dropped)],
     [
       'result',
       state && `${state.keys} ${state.keys === 1 ? 'key' : 'keys'} at revision ${state.revision}, hash ${state.hash}`,

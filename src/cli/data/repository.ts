@@ -3,12 +3,9 @@ import { EXIT } from '../../engine/errors.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
-import {
-  type Catalog,
-  openRepository,
-  readExistingCatalog,
-  type SnapshotRecord,
-} from '../../engine/workflows/repository/catalog.ts';
+import { openRepository, readExistingCatalog } from '../../engine/workflows/repository/catalog.ts';
+import { type Catalog, isFuture } from '../../engine/workflows/repository/history/types.ts';
+import type { SnapshotRecord } from '../../engine/workflows/repository/record.ts';
 import { fetchBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
 import { type RepositoryVerification, verifyRepository } from '../../engine/workflows/repository/verify.ts';
 import type { Answer } from '../frame/base-command.ts';
@@ -22,6 +19,7 @@ interface RestorableRange {
   firstIndex: number;
   lastIndex: number;
   clusterId: string | null;
+  timeline: number;
 }
 
 export interface RepositoryData {
@@ -44,7 +42,7 @@ export async function listRepository(repo: string): Promise<Answer<RepositoryDat
     data,
     findings,
     next: [command('snapshot verify', [], { repo })],
-    screen: (style) => repositoryLines(findings.length === 0 ? 'BACKUPS' : 'DAMAGED', data, findings, style),
+    screen: (style) => repositoryLines(isDamaged(findings) ? 'DAMAGED' : 'BACKUPS', data, findings, style),
   };
 }
 
@@ -55,10 +53,12 @@ export async function checkRepository(
 ): Promise<Answer<RepositoryData>> {
   const store = await openRepository(repo);
   const catalog = await readExistingCatalog(store);
-  const ageMs = Date.now() - Math.max(...catalog.backups.map(({ lastMs }) => lastMs));
+  const newestMs = catalog.timelines.flatMap(({ ranges }) => ranges)[0]?.to.atMs ?? 0;
+  const ageMs = catalog.nowMs - newestMs;
+  const isAgeUnknown = maxAgeMs !== Infinity && isFuture(newestMs, catalog.nowMs);
   const { findings: damage, ...verified } = await verifyRepository(store, catalog, options);
   const findings = [...catalog.findings.filter(({ file }) => !damage.some((each) => each.file === file)), ...damage];
-  const verdict = findings.length > 0 ? 'BAD' : verified.undecrypted > 0 ? 'UNVERIFIABLE' : 'VERIFIED';
+  const verdict = isDamaged(findings) ? 'BAD' : verified.undecrypted > 0 || isAgeUnknown ? 'UNVERIFIABLE' : 'VERIFIED';
   if (ageMs > maxAgeMs)
     findings.push(
       finding('snapshot-too-old', 'warn', `the newest state that can be restored is ${showDuration(ageMs)} old`),
@@ -70,43 +70,53 @@ export async function checkRepository(
     findings,
     exits: [
       ...(ageMs > maxAgeMs ? [EXIT['objective-missed']] : []),
-      ...(verified.undecrypted > 0 ? [EXIT.unverifiable] : []),
+      ...(verified.undecrypted > 0 || isAgeUnknown ? [EXIT.unverifiable] : []),
     ],
     next: verdict === 'BAD' ? [] : [command('snapshot rehearse', [], { repo, identity })],
     screen: (style) => repositoryLines(verdict, data, findings, style),
   };
 }
 
-function describeCatalog(repository: string, { backups, findings }: Catalog): RepositoryData {
-  // The snapshots of one history end at the same entry, and the oldest one comes last.
-  const ranges = new Map<string, RestorableRange>();
-  for (const { record, history, lastIndex, lastMs } of backups) {
-    if (findings.some(({ file }) => file === record.object)) continue;
-    const { takenAt: from, index: firstIndex, clusterId } = record;
-    ranges.set(`${history ?? record.object} ${lastIndex}`, {
-      from,
-      to: new Date(lastMs).toISOString(),
-      firstIndex,
-      lastIndex,
-      clusterId,
-    });
-  }
-  return { repository, ranges: [...ranges.values()], snapshots: backups.map(({ record }) => record) };
+function isDamaged(findings: readonly Finding[]): boolean {
+  return findings.some(({ severity }) => severity === 'error');
+}
+
+function describeCatalog(repository: string, { timelines, backups }: Catalog): RepositoryData {
+  const iso = (atMs: number): string => new Date(atMs).toISOString();
+  return {
+    repository,
+    ranges: timelines.flatMap(({ number: timeline, ranges }) =>
+      ranges.map(({ from, to, clusterId }) => ({
+        from: iso(from.atMs),
+        to: iso(to.atMs),
+        firstIndex: from.index,
+        lastIndex: to.index,
+        clusterId,
+        timeline,
+      })),
+    ),
+    snapshots: backups.flatMap(({ record, defect, timeline }) =>
+      defect === 'no-record' ? [] : [{ ...record, timeline }],
+    ),
+  };
 }
 
 function* repositoryLines(verdict: string, data: RepositoryData, findings: readonly Finding[], style: Style): Lines {
   const { repository, ranges, snapshots, verified } = data;
+  const hasTimelines = new Set([...ranges, ...snapshots].map(({ timeline }) => timeline)).size > 1;
   yield* head(style, verdict, repository, `${snapshots[0]?.product}  ${counted(snapshots.length, 'snapshot')}`);
   yield* table(style, ranges, [
     { header: 'RESTORABLE FROM', cell: ({ from }) => showTime(from, 'up') },
     { header: 'TO', cell: ({ from, to }) => (from === to ? 'only that moment' : showTime(to, 'up')) },
     { header: 'ENTRIES', cell: ({ firstIndex, lastIndex }) => [...new Set([firstIndex, lastIndex])].join('-') },
+    { header: 'TIMELINE', cell: ({ timeline }) => timeline, when: hasTimelines },
     { header: 'CLUSTER', cell: ({ clusterId }) => clusterId, drop: 1 },
   ]);
   yield '';
   yield* shortTable(style, snapshots, [
     { header: 'SNAPSHOT TAKEN', cell: ({ takenAt }) => showTime(takenAt, 'up') },
     { header: 'ENTRY', cell: ({ index }) => index },
+    { header: 'TIMELINE', cell: ({ timeline = null }) => timeline, when: hasTimelines },
     { header: 'SIZE', cell: ({ bytes }) => showSize(bytes), align: 'right' },
     { header: 'OBJECT', cell: ({ object }) => object, drop: 1 },
   ]);

@@ -1,3 +1,4 @@
+import { describeStateAsOf } from '../../engine/model/state-as-of.ts';
 import { showDuration, showTime } from '../../engine/model/measure-words.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { checks, head, paragraphs, steps } from './screen.ts';
@@ -22,6 +23,7 @@ export function* snapshotRehearsalLines(report: SnapshotRehearsal, recordFile: s
       : ['unproven', isExplained ? null : detail],
     ['restore', verdict === 'pass' && restoreMs !== null ? `serving after ${showDuration(restoreMs)}` : null],
     ['taken', snapshot.takenAt === null ? null : showTime(snapshot.takenAt)],
+    ['reaches', snapshot.verdict === 'bad' ? null : `the state as of ${describeStateAsOf(report.asOf)}`],
     ['needs', needs],
     ['isolation', isolation?.detail ?? null, isolation?.kind === 'settings' ? style.caution : undefined],
     ['limits', limits],

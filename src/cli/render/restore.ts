@@ -1,4 +1,5 @@
 import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
+import { describeStateAsOf } from '../../engine/model/state-as-of.ts';
 import { type RestoreReport, restoreFindings } from '../../engine/workflows/recover/restore/restore.ts';
 import { showSize } from '../flags/measure.ts';
 import { manualLines, warningLines, capitals, checks, head, paragraphs } from './screen.ts';
@@ -23,10 +24,8 @@ export function* restoreLines(report: RestoreReport, style: Style, replayed: Ite
   const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
   yield* paragraphs(style, [
     ['from', `${snapshot.path}, ${snapshot.verdict}`],
-    [
-      'holds',
-      state?.revision == null ? null : `${held}${report.replay === undefined ? '; later writes are not included' : ''}`,
-    ],
+    ['holds', state?.revision == null ? null : held],
+    ['reaches', `the state as of ${describeStateAsOf(report.asOf)}`],
   ]);
   yield* replayed;
   yield* paragraphs(style, [

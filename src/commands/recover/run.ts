@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
-import { repoReadFlags } from '../../cli/data/flags.ts';
+import { repoRestoreFlags } from '../../cli/data/flags.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
 import { MACHINE_MODULE_SUMMARY } from '../../cli/flags/rehearsal.ts';
@@ -69,7 +69,7 @@ and 9 if there is no data to recover from.`;
     'machine-module': choices.text('<file>', MACHINE_MODULE_SUMMARY),
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
-    ...repoReadFlags,
+    ...repoRestoreFlags,
     ...changeFlags,
     ...clusterFlags,
     ...encryptionFlags,
@@ -139,6 +139,7 @@ and 9 if there is no data to recover from.`;
       snapshot: flags.snapshot,
       repo: flags.repo,
       identity: flags.identity,
+      timeline: flags.timeline,
       binary: flags.binary,
       keep: flags.keep,
       replace: splitCommas(flags.replace ?? []),

@@ -1,20 +1,28 @@
 import { Args, Flags } from '@oclif/core';
-import { liveFlags, openCluster } from '../../cli/cluster/live-command.ts';
+import { liveFlags, openCluster, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import { repoWriteFlags, requireRepo } from '../../cli/data/flags.ts';
-import { durationFlag, textFlag } from '../../cli/flags/common.ts';
+import { durationFlag, textFlag, type Values } from '../../cli/flags/common.ts';
 import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { showSize, showTime } from '../../engine/model/measure-words.ts';
+import { DEFAULT_KIND } from '../../engine/products/index.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { openRepository } from '../../engine/workflows/repository/catalog.ts';
+import { encryptTo } from '../../engine/workflows/repository/encryption.ts';
 import { Follower, type FollowEvent } from '../../engine/workflows/repository/follow.ts';
 import type { HistoryStart } from '../../engine/workflows/repository/shipper.ts';
+import {
+  type BackedUpCluster,
+  openMember,
+  type ShippedMember,
+  toBackedUpCluster,
+} from '../../engine/workflows/repository/source.ts';
 
 const SHORTEST_INTERVAL_MS = 50;
 
 const REASONS: Readonly<Record<HistoryStart, string>> = {
   first: 'there was no log to continue',
-  gap: 'entries are missing from the member or from the repository',
+  gap: 'the member or the repository lacks something that a restore needs',
   restored: 'the cluster no longer continues the stored log',
   'upgraded-or-recovered': 'the cluster was upgraded, recovered or given new unseal keys',
   'new-keys': 'the encryption keys have changed',
@@ -24,7 +32,8 @@ export default class SnapshotFollow extends StreamCommand<null> {
   static override summary = "Ship a member's log to a backup repository continuously";
   static override description = `Runs on the host of a member until it is stopped, and only reads its data directory. It
 begins with a snapshot, and then stores the committed entries. After a restart it continues where the repository ends,
-also on another member. It takes a new snapshot at a gap, and after the cluster was restored.
+also on another member. It takes a new snapshot at a gap, and after the cluster was restored. It waits for a server
+or a repository that does not answer, also at its start.
 
 Name the endpoints of all members, so that it notices when its own falls behind. One shipper writes to a repository at
 a time. Run one on each member with --standby, and another takes over when a host is lost.
@@ -53,41 +62,47 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     if ((intervalMs ?? Infinity) < SHORTEST_INTERVAL_MS)
       throw new UsageError('--interval is too short', `Give at least ${SHORTEST_INTERVAL_MS}ms`);
     const store = await openRepository(requireRepo(flags));
-    const options = {
-      directory: args.dir,
-      walDir: flags['wal-dir'],
-      intervalMs,
-      isStandby,
-      recipients,
-      scratch,
-      overrides,
-    };
     const { stopped, globals } = this;
     this.stopAtTimeout();
 
     async function* events(): AsyncGenerator<FollowEvent & { time: string }> {
-      const opened = await openCluster(flags, { looks: true });
-      const status = await opened.openStatusReader();
-      let stopMetrics: (() => void) | undefined;
+      const cleanups: (() => unknown)[] = [];
+      const member = await openMember(args.dir, flags['wal-dir']);
+      await encryptTo(recipients ?? []);
+      const connect = async (): Promise<BackedUpCluster> => {
+        const opened = await openClusterOf(member, flags);
+        const status = await opened.openStatusReader();
+        cleanups.push(opened.close, () => status.close());
+        return toBackedUpCluster({ ...opened, ask: status.ask }, { scratch });
+      };
+      const follower = new Follower(store, member, connect, { intervalMs, isStandby, recipients, overrides });
       try {
-        const follower = await Follower.open(store, { ...opened, ask: status.ask }, options);
-        if (metrics !== undefined)
-          stopMetrics = await (
-            await import('../../engine/workflows/repository/metrics.ts')
-          ).serveMetrics(metrics, follower, store.location);
+        if (metrics !== undefined) {
+          const { serveMetrics } = await import('../../engine/workflows/repository/metrics.ts');
+          cleanups.push(await serveMetrics(metrics, follower, store.location));
+        }
         for await (const event of follower.run(stopped))
           if (globals.verbose || event.event !== 'shipped') yield { time: new Date().toISOString(), ...event };
       } finally {
-        stopMetrics?.();
-        status.close();
-        await opened.close();
+        for (const cleanUp of cleanups.toReversed()) await cleanUp();
       }
+      // A script that limits the time must not take a run that stored nothing for a backup.
+      if (globals.timeout !== undefined && follower.startFailure !== null) throw follower.startFailure;
     }
     async function* frames(): AsyncGenerator<string[]> {
       for await (const event of events()) yield [`${showTime(event.time)}  ${describeEvent(event)}`];
     }
     return { data: null, screen: () => [], live: { mode: 'append', rows: events, frames } };
   }
+}
+
+/** A server that is down cannot be detected, so the data directory then tells the product. */
+async function openClusterOf({ product }: ShippedMember, flags: Values<typeof liveFlags>): Promise<OpenedCluster> {
+  const opened = await openCluster(flags, { looks: true });
+  const isGuess = opened.cluster.kind === DEFAULT_KIND && (flags['cluster-kind'] ?? flags.lab) === undefined;
+  if (!isGuess || product.name === DEFAULT_KIND) return opened;
+  await opened.close();
+  return openCluster({ ...flags, 'cluster-kind': product.name }, { looks: true });
 }
 
 function describeEvent(event: FollowEvent): string {

@@ -1,3 +1,4 @@
+import { Flags } from '@oclif/core';
 import { repoFlag, requireRepo } from '../../cli/data/flags.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
@@ -7,7 +8,8 @@ import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 import { counted, showSize, showTime } from '../../engine/model/measure-words.ts';
 import { openRepository } from '../../engine/workflows/repository/catalog.ts';
-import { type KeepReason, prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
+import type { KeepReason } from '../../engine/workflows/repository/history/retention.ts';
+import { prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
 
 type PruneData = Omit<PruneReport, 'findings'> & { state: 'preview' | 'done'; repository: string };
 
@@ -17,13 +19,15 @@ const REASONS: Readonly<Record<KeepReason, string>> = {
   'newest-restore': 'keep: the newest restore needs it',
   shipper: 'keep: the running shipper continues it',
   damaged: 'keep: damaged, and not counted',
+  unexplained: 'keep: see the finding below',
 };
 
 export default class SnapshotPrune extends ChangeCommand<PruneData> {
   static override summary = 'Remove old backups from a repository';
   static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that only
 they need. It never removes what the newest good restore needs, and counts a snapshot only after it has checked its
-checksum. It needs no private key, and can run beside snapshot follow.
+checksum. It keeps whatever it cannot explain, such as a log without its snapshot, and reports that as a finding. It
+needs no private key, and can run beside snapshot follow.
 
 Without --execute, this command only previews the change.`;
   static override examples = [
@@ -33,12 +37,15 @@ Without --execute, this command only previews the change.`;
     repo: repoFlag,
     keep: countFlag(1, 'Keep this many of the newest intact snapshots'),
     'keep-within': durationFlag({ summary: 'Keep what is needed to restore any moment of this period, such as 7d' }),
+    'remove-unexplained': Flags.boolean({
+      summary: 'Also remove the objects that the findings name, unless they are newer than the newest good restore',
+    }),
     execute: changeFlags.execute,
   };
 
   protected async execute(): Promise<Answer<PruneData>> {
     const { flags } = await this.parse(SnapshotPrune);
-    const { keep, 'keep-within': keepWithinMs, execute: act } = flags;
+    const { keep, 'keep-within': keepWithinMs, 'remove-unexplained': removesUnexplained, execute: act } = flags;
     const repo = requireRepo(flags);
     if ((keep ?? keepWithinMs) === undefined)
       throw new UsageError('you did not say what to keep', 'Add --keep <n> or --keep-within <duration>');
@@ -48,11 +55,18 @@ Without --execute, this command only previews the change.`;
         : keepWithinMs % 3_600_000 === 0
           ? `${keepWithinMs / 3_600_000}h`
           : `${keepWithinMs / 1000}s`;
-    const again = command('snapshot prune', [], { repo, keep, 'keep-within': period, execute: true });
+    const again = command('snapshot prune', [], {
+      repo,
+      keep,
+      'keep-within': period,
+      'remove-unexplained': removesUnexplained,
+      execute: true,
+    });
     if (act) this.changing(again);
     const { findings, ...report } = await prune(await openRepository(repo), {
       keep,
       keepWithinMs,
+      removesUnexplained,
       act,
       progress: this.progress,
     });

@@ -10,7 +10,7 @@ import { snapshotRehearsalLines } from '../../cli/render/rehearsal.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
 import { command, commandText, formatCommand, placeholder } from '../../engine/model/command.ts';
-import { finding } from '../../engine/model/finding.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { withLocalCopies } from '../../engine/places/ssh.ts';
@@ -18,7 +18,7 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
 import { recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
 import { rehearseSnapshot } from '../../engine/workflows/rehearsal/rehearse-snapshot.ts';
-import { repoReadFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
+import { repoRestoreFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
 import { planFromFlags } from '../../cli/data/replay.ts';
 
 /** `drillId` names the record in the history. It is null if the product of a damaged file is unknown. */
@@ -50,7 +50,7 @@ because the server program is not installed or Vault stayed sealed.`;
     check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy; may be repeated"),
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
-    ...repoReadFlags,
+    ...repoRestoreFlags,
     ...rehearsalFlags,
   };
 
@@ -71,7 +71,13 @@ because the server program is not installed or Vault stayed sealed.`;
     const { progress } = this;
     const { snapshot: given } = args;
     const isLocal = given !== undefined && parseHostPath(given) === null;
-    const openReplay = given === undefined ? () => planFromFlags(given, flags, { progress, overrides }) : undefined;
+    const replayed: Finding[] = [];
+    const openRepository = async () => {
+      const replay = await planFromFlags(undefined, flags, { progress, overrides });
+      replayed.push(...(replay?.findings ?? []));
+      return replay;
+    };
+    const openReplay = given === undefined ? openRepository : undefined;
     const found = await withLocalCopies([given ?? '.'], ([file]) =>
       rehearseSnapshot({ ...options, file, openReplay, progress }),
     );
@@ -91,6 +97,7 @@ because the server program is not installed or Vault stayed sealed.`;
     const recordFile = record === null ? null : keepRecord(flags.history, record);
     const kept = givenFlags({ history: SnapshotRehearse.flags.history }, flags);
     const warnings = [
+      ...replayed,
       ...past.findings,
       ...(record === null ? [] : findRegressions(record, past.records)).map((regression) =>
         finding('drill-regression', 'warn', describeRegression(regression), {

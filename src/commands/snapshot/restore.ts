@@ -21,7 +21,7 @@ import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/comm
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
 import {
   replayFlag,
-  repoReadFlags,
+  repoRestoreFlags,
   requireFileOrRepo,
   serverFlags,
   sourceFlags,
@@ -72,7 +72,7 @@ hosts.`;
     replay: replayFlag,
     ...targetFlags,
     ...serverFlags,
-    ...repoReadFlags,
+    ...repoRestoreFlags,
     ...sourceFlags,
     execute: changeFlags.execute,
   };

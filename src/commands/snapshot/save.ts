@@ -3,6 +3,8 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { showSize } from '../../cli/flags/measure.ts';
+import { findingLines } from '../../cli/render/screen.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { writeOnHost } from '../../engine/places/ssh.ts';
@@ -34,7 +36,8 @@ has been fully verified, so a file with that name is always complete.
 For etcd, the creation time is stored in an unused part of the snapshot file, so that its age is still known after it
 is copied. The snapshot comes from one of the endpoints that you name, unless they all lag behind another member.
 
-With --repo, the snapshot is stored in a backup repository, together with its time and its cluster.`;
+With --repo, the snapshot is stored in a backup repository, together with its time and its cluster. A snapshot
+of a member that is cut off and behind is stored with a warning, and does not count as the newest state.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',
     '<%= config.bin %> <%= command.id %> -o backup.snap --endpoint 10.0.0.11:7001 ' +
@@ -60,11 +63,17 @@ With --repo, the snapshot is stored in a backup repository, together with its ti
       const overrides = [...this.checkOverrides(OVERRIDES['snapshot save'])];
       const store = await (await import('../../engine/workflows/repository/catalog.ts')).openRepository(repo);
       const { saveToRepository } = await import('../../engine/workflows/repository/save.ts');
-      const { record, taken } = await readCluster(flags, (opened) =>
-        saveToRepository(store, opened, { ...options, recipients, overrides, scratch }),
+      const { toBackedUpCluster } = await import('../../engine/workflows/repository/source.ts');
+      const { record, taken, findings } = await readCluster(flags, (opened) =>
+        saveToRepository(store, toBackedUpCluster(opened, { ...options, scratch }), {
+          ...options,
+          recipients,
+          overrides,
+        }),
       );
       const { object, bytes, sha256 } = record;
-      return answer({ ...taken, path: `${repo}/${object}`, bytes, sha256 }, command('snapshot list', [], { repo }));
+      const stored = { ...taken, path: `${repo}/${object}`, bytes, sha256 };
+      return answer(stored, command('snapshot list', [], { repo }), findings);
     }
     if (flags.output === undefined)
       throw new UsageError(
@@ -88,16 +97,21 @@ With --repo, the snapshot is stored in a backup repository, together with its ti
   }
 }
 
-function answer(taken: DownloadedSnapshot, next: Command): Answer<SnapshotSaveReport> {
+function answer(taken: DownloadedSnapshot, next: Command, placed: readonly Finding[] = []): Answer<SnapshotSaveReport> {
   const { path: file, bytes, sha256, id, member, memberName = member } = taken;
   const { index, term } = taken.report;
   const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
+  const message = `no majority confirmed this snapshot, so ${memberName} may lack writes that the cluster acknowledged`;
+  const fix = 'Keep it, and take another one when the cluster has a leader';
+  const findings = [...(taken.isCurrent ? [] : [finding('snapshot-unconfirmed', 'warn', message, { fix })]), ...placed];
   return {
+    findings,
     data: { path: file, bytes, sha256, id, member, index, term },
     next: [next],
     screen: (style) => [
       `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(bytes)}`,
       `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${sha256}`)}`,
+      ...findingLines(findings, style),
     ],
   };
 }

@@ -60,8 +60,13 @@ export interface SnapshotOffer {
   /** The last entry that it covers, or null if only the file records that. */
   readonly index: LogIndex | null;
   readonly term: Term | null;
+  /** Whether a majority has confirmed that it holds every write that was acknowledged before it was requested. */
+  readonly isCurrent: boolean;
   chunks(): AsyncIterable<Uint8Array>;
 }
+
+/** How long a majority may take to confirm a snapshot. */
+export const CONFIRM_MS = 10_000;
 
 /** The versions that a member operates at. After an upgrade they may be older than its software. */
 export interface FeatureLevel {

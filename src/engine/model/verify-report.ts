@@ -1,5 +1,6 @@
 import type { CheckLine } from './check-line.ts';
 import type { SnapshotFileReport } from './snapshot-file.ts';
+import type { StateAsOf } from './state-as-of.ts';
 
 /** The answer of `recover verify`: the running result against its plan. */
 export interface VerifyReport {
@@ -46,6 +47,7 @@ export interface SnapshotRehearsal {
   /** The program that was started, such as `etcd 3.4.23`. */
   server: string | null;
   snapshot: SnapshotFileReport;
+  asOf: StateAsOf;
   /** Null if no server ran. */
   isolation: Isolation | null;
   phases: SnapshotPhase[];

@@ -11,6 +11,14 @@ export const FAMILIES: readonly ProductFamily[] = [etcd, embedded, hashicorp];
 export const STORES: readonly Store[] = FAMILIES.flatMap((family) => family.stores);
 export const SNAPSHOT_FORMATS = new Map(STORES.flatMap(({ snapshots }) => Object.entries(snapshots?.formats ?? {})));
 
+/** Whether the snapshots of a product have a revision that never falls. */
+export function countsRevisions(product: string): boolean {
+  return STORES.some(
+    ({ traits, snapshots }) =>
+      traits.hasRevisions && Object.values(snapshots?.formats ?? {}).some((format) => format.product === product),
+  );
+}
+
 /** The kind that is assumed for `host:port` when no product is detected. Practice clusters are of this kind. */
 export const DEFAULT_KIND = 'native';
 /** The kind that is assumed for a URL when no product is detected. Its variables win over those of other products. */

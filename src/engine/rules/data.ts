@@ -8,7 +8,8 @@ export const REPLAYING = {
       remedy: 'Leave out the source that the message names, or use a snapshot from after the restore.',
     },
     'log-gap': {
-      cause: 'An entry between the snapshot and the target is missing or damaged in every source.',
+      cause:
+        'An entry between the snapshot and the target is missing or damaged in every source, or the target is in a period that the repository does not cover.',
       remedy: 'Add the data of another member, use a later snapshot, or stop before the gap with `--until`.',
     },
     'snapshot-too-late': {
@@ -57,7 +58,8 @@ export const REPOSITORY = {
       remedy: 'Name the file with the private key in `--identity`.',
     },
     'no-good-backup': {
-      cause: 'No snapshot in the repository is intact, so `snapshot prune` deletes nothing.',
+      cause:
+        'No snapshot in the repository is intact, so `snapshot prune` deletes nothing. For a restore, none leads to the target.',
       remedy: 'Take a new one with `snapshot save --repo`.',
     },
   },

@@ -24,7 +24,10 @@ export class RunningShipper extends RunningCli {
   /** Waits until the repository holds everything that the cluster has applied by now. */
   async catchUp(): Promise<void> {
     const [index, objects] = [await this.store.appliedIndex(), await openRepository(this.repo, this.options.env)];
-    await this.until(`entry ${index}`, async () => ((await readCatalog(objects)).backups[0]?.lastIndex ?? 0) >= index);
+    await this.until(
+      `entry ${index}`,
+      async () => ((await readCatalog(objects)).timelines[0]?.ranges[0]?.to.index ?? 0) >= index,
+    );
   }
 
   async end(): Promise<void> {

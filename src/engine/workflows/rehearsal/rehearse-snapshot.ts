@@ -16,6 +16,7 @@ import type { CheckLine } from '../../model/check-line.ts';
 import { commandText } from '../../model/command.ts';
 import { showList, showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
+import { stateOfSnapshot } from '../../model/state-as-of.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { SnapshotPhase, SnapshotRehearsal } from '../../model/verify-report.ts';
 import { scratchRoom } from '../../places/unpack-room.ts';
@@ -90,6 +91,7 @@ class Trial {
       product: this.product?.name ?? null,
       server: this.software,
       snapshot,
+      asOf: this.replay?.asOf ?? stateOfSnapshot(snapshot),
       isolation: this.running?.isolation ?? null,
       phases,
       checks,

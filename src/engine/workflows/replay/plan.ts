@@ -6,16 +6,19 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showTime } from '../../model/measure-words.ts';
 import type { ReplicatedEntry } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { StateAsOf } from '../../model/state-as-of.ts';
 import type { Product } from '../../products/product.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
 import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import { verifyOne } from '../snapshot/one-snapshot.ts';
 import { mergeSources, otherHistory } from './proof.ts';
 import { identifyProduct, type SnapshotSource } from './sources.ts';
-import type { EntryStream, LogSource } from './stream.ts';
-import { findEntriesBefore, readMarks } from './times.ts';
+import type { EntryStream, LogSource, TimeMark } from './stream.ts';
+import { boundTimes, findEntriesBefore, readMarks } from './times.ts';
 
 const SHOWN_ENTRIES = 3;
+/** How far back a time is looked for that dates the last entry. */
+const DATED_ENTRIES = 10_000;
 /** Entries that follow each other faster than this may belong to one call. */
 const ONE_CALL_MS = 50;
 
@@ -33,6 +36,10 @@ export interface ReplaySources {
   readonly members: readonly ComparedMember[];
   /** The log that a repository holds for the snapshot. */
   readonly shipped?: LogSource | undefined;
+  /** The last entry of that log, and until when it was the cluster's last one. */
+  readonly complete?: TimeMark;
+  /** The last entry that the repository knows of, which it may not hold. */
+  readonly knownEnd?: TimeMark;
 }
 
 export interface ReplayOptions extends ReplayTarget {
@@ -69,6 +76,7 @@ export interface Replay {
   readonly machine: string | null;
   readonly base: Replayed;
   readonly report: ReplayReport;
+  readonly asOf: StateAsOf;
   readonly findings: readonly Finding[];
   /** The last entries that are kept, and the first ones that are dropped. */
   readEdge(): ReplicatedEntry[];
@@ -103,6 +111,7 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
     machine: snapshot.origin.machine ?? null,
     base,
     findings,
+    asOf: describeState(sources, stream, rules, to),
     report: {
       from: after + 1,
       to,
@@ -126,6 +135,25 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
         return work({ file, snapshot: await checkResult(file, to, members) });
       });
     },
+  };
+}
+
+function describeState(sources: ReplaySources, stream: EntryStream, rules: ReplayRules, index: LogIndex): StateAsOf {
+  const { snapshot, complete, knownEnd } = sources;
+  const marks = readMarks(stream, [snapshot], rules, Math.max(snapshot.report.index ?? 0, index - DATED_ENTRIES));
+  const { after = null, before = null } = boundTimes(marks, [index]).get(index) ?? {};
+  const isComplete = complete?.index === index;
+  const last = Math.max(stream.lastKnown, knownEnd?.index ?? 0);
+  return {
+    index,
+    time: isComplete ? new Date(complete.atMs).toISOString() : ((before ?? after)?.at ?? null),
+    bound:
+      isComplete || after?.at === before?.at || index === snapshot.report.index
+        ? 'exact'
+        : before === null
+          ? 'after'
+          : 'before',
+    missing: last > index ? { from: index + 1, to: last } : null,
   };
 }
 

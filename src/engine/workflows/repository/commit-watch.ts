@@ -1,34 +1,41 @@
 import { UnreachableError } from '../../errors.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
-import type { BackedUpCluster } from './save.ts';
+import type { BackedUpCluster } from './source.ts';
 
+/** A server gets the first time to answer. Each round without any answer doubles it, up to the second. */
 const ASK_MS = 1500;
+const PATIENT_MS = 24_000;
 
 export type CommitState = EndpointState & { readonly index: number };
 
 /** Finds out how far the cluster has committed. It prefers the leader, because a member that is cut off looks idle. */
 export class CommitWatch {
   private last: CommitState | null = null;
+  private askMs = ASK_MS;
 
   constructor(private readonly source: Pick<BackedUpCluster, 'ask' | 'endpoints'>) {}
 
   /** @throws {UnreachableError} If no endpoint serves and shows its index. */
   async read(): Promise<CommitState> {
-    const { last, source } = this;
+    const { last, source, askMs } = this;
     this.last = null;
-    const again = last && (await source.ask(last.endpoint, ASK_MS));
-    if (again && isUsable(again) && again.term === last.term && again.isLeader === last.isLeader)
+    const askedAt = performance.now();
+    const again = last && (await source.ask(last.endpoint, askMs));
+    if (again && isUsable(again) && again.term === last.term && again.isLeader === last.isLeader) {
+      this.askMs = Math.max(ASK_MS, Math.min(askMs, Math.ceil(4 * (performance.now() - askedAt))));
       return (this.last = again);
-    const states = await Promise.all(source.endpoints.map((endpoint) => source.ask(endpoint, ASK_MS)));
+    }
+    const states = await Promise.all(source.endpoints.map((endpoint) => source.ask(endpoint, askMs)));
     const [best] = states
       .filter(isUsable)
       .sort((a, b) => (b.term ?? 0) - (a.term ?? 0) || Number(b.isLeader) - Number(a.isLeader) || b.index - a.index);
     if (best !== undefined) return (this.last = best);
+    this.askMs = Math.min(PATIENT_MS, 2 * askMs);
     throw new UnreachableError(
       states
-        .map(({ endpoint, problem }) => `${endpoint}: ${problem ?? 'it does not show its applied index'}`)
+        .map(({ endpoint, problem }) => `${endpoint}: ${problem ?? 'it does not show its applied index in time'}`)
         .join('; '),
-      'Name the endpoints of all servers, with credentials that may read their status',
+      'If the servers are running, check their endpoints, and that the credentials may read their status',
     );
   }
 }

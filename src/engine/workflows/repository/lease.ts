@@ -2,9 +2,9 @@ import crypto from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
-import { tryParseJson } from '../../model/is-record.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
-import { type ObjectStore, readObject } from './object-store.ts';
+import type { ObjectStore } from './object-store.ts';
+import { readJson, SKEW_MS } from './record.ts';
 
 const NAME = 'shipper.json';
 const LEASE_MS = 20_000;
@@ -17,19 +17,28 @@ const LEASE = z.object({
   /** Identifies the boot and the container in which `pid` is valid. */
   pidSpace: z.string().nullable(),
   expiresAtMs: z.number(),
-  /** The last shipped entry, and the last time at which the cluster had no later one. */
-  shipped: z.object({ history: z.string(), index: z.int(), completeAtMs: z.number() }).nullable(),
+  isReleased: z.boolean().optional(),
+  /** The last shipped entry, the last time at which the cluster had no later one, and its revision then. */
+  shipped: z
+    .object({ history: z.string(), index: z.int(), completeAtMs: z.number(), revision: z.int().optional() })
+    .nullable(),
 });
 
 type LeaseRecord = z.output<typeof LEASE>;
+export type Shipped = NonNullable<LeaseRecord['shipped']>;
 
-export async function readLease(store: ObjectStore): Promise<LeaseRecord | null> {
-  return LEASE.safeParse(tryParseJson((await readObject(store, NAME, 1 << 16))?.toString('utf8') ?? '')).data ?? null;
+export function readLease(store: ObjectStore): Promise<LeaseRecord | null> {
+  return readJson(store, { name: NAME, schema: LEASE });
 }
 
-export function isHeld({ expiresAtMs, pid, pidSpace }: LeaseRecord): boolean {
-  const hasEnded = pidSpace !== null && pidSpace === readPidSpace() && !readProcFile('/proc', String(pid), 'cmdline');
-  return Date.now() < expiresAtMs && !hasEnded;
+export async function isShipping(store: ObjectStore): Promise<boolean> {
+  const lease = await readLease(store);
+  return lease !== null && !hasEnded(lease) && Date.now() < lease.expiresAtMs;
+}
+
+function hasEnded({ isReleased, pid, pidSpace }: LeaseRecord): boolean {
+  if (isReleased === true) return true;
+  return pidSpace !== null && pidSpace === readPidSpace() && !readProcFile('/proc', String(pid), 'cmdline');
 }
 
 function readPidSpace(): string | null {
@@ -43,26 +52,51 @@ function readPidSpace(): string | null {
  */
 export class Lease {
   private readonly id = crypto.randomUUID();
+  /** The renewal that was seen last, and when it runs out by the monotonic clock of this process. */
+  private seen: { readonly renewal: string; readonly endsAt: number } | null = null;
 
   constructor(private readonly store: ObjectStore) {}
 
   /**
-   * Takes or renews the lease. Returns whether this shipper has held it without a break.
+   * Takes, renews or releases the lease. Returns whether this shipper has held it without a break.
    * @throws {RefusedError} `shipper-running`.
    */
-  async renew(shipped: LeaseRecord['shipped'], forMs = LEASE_MS): Promise<boolean> {
+  async write(shipped: Shipped | null, { isReleased = false } = {}): Promise<boolean> {
     const found = await readLease(this.store);
-    const isOwn = found?.id === this.id;
-    if (found !== null && !isOwn && isHeld(found))
+    const [isOwn, isHeld] = [found?.id === this.id, found !== null && this.isHeld(found)];
+    if (found !== null && !isOwn && isHeld)
       throw new RefusedError(
         'shipper-running',
         `process ${found.pid} on ${found.host} is shipping to ${this.store.location}`,
         `Stop it, or add --standby to take over when it fails. If it is gone, its claim ends within ${LEASE_MS / 1000} s`,
       );
-    const holder = { id: this.id, host: os.hostname(), pid: process.pid, pidSpace: readPidSpace() };
-    const progress = (isOwn ? shipped : null) ?? found?.shipped ?? null;
-    const lease: LeaseRecord = { ...holder, expiresAtMs: Date.now() + forMs, shipped: progress };
+    const lease: LeaseRecord = {
+      id: this.id,
+      host: os.hostname(),
+      pid: process.pid,
+      pidSpace: readPidSpace(),
+      expiresAtMs: Date.now() + (isReleased ? 0 : LEASE_MS),
+      ...(isReleased && { isReleased }),
+      shipped: (isOwn ? shipped : null) ?? found?.shipped ?? null,
+    };
+    const endsAt = performance.now() + LEASE_MS;
     await this.store.put(NAME, [Buffer.from(`${JSON.stringify(lease)}\n`)]);
-    return isOwn && isHeld(found);
+    this.seen = { renewal: identifyRenewal(lease), endsAt };
+    return isOwn && isHeld;
   }
+
+  /** The holder's clock may be wrong, so it counts only at the first look. After that, a lease lasts while it changes. */
+  private isHeld(found: LeaseRecord): boolean {
+    const renewal = identifyRenewal(found);
+    if (renewal !== this.seen?.renewal) {
+      const claimedMs = found.expiresAtMs - Date.now();
+      const firstMs = claimedMs > LEASE_MS + SKEW_MS ? 0 : Math.min(claimedMs, LEASE_MS);
+      this.seen = { renewal, endsAt: performance.now() + (this.seen === null ? firstMs : LEASE_MS) };
+    }
+    return !hasEnded(found) && performance.now() < this.seen.endsAt;
+  }
+}
+
+function identifyRenewal({ id, expiresAtMs }: LeaseRecord): string {
+  return `${id} ${expiresAtMs}`;
 }

@@ -10,26 +10,32 @@ export async function serveMetrics(address: string, follower: Follower, reposito
   const registry = new Registry();
   registry.setDefaultLabels({ repository });
   const describe = (name: string, help: string) => ({ name: `raft_backup_${name}`, help, registers: [registry] });
-  const secondsSince = (ms: number | null | undefined): number => (Date.now() - (ms ?? follower.startedAtMs)) / 1000;
-  const gauges = new Map([
-    [
-      new Gauge(describe('lag_seconds', 'Time since the repository last held every committed entry')),
-      () => secondsSince(follower.completeAtMs),
-    ],
-    [
-      new Gauge(describe('newest_entry_age_seconds', 'Age of the newest shipped entry')),
-      () => secondsSince(follower.shipper.history?.atMs),
-    ],
-    [
-      new Gauge(describe('shipped_index', 'Index of the newest shipped entry')),
-      () => follower.shipper.history?.cursor.index ?? 0,
-    ],
-    [new Gauge(describe('active', '1 if this shipper has the repository')), () => Number(follower.isActive)],
-  ]);
+  const secondsSince = (atMs: number): number => Math.max(0, Date.now() - atMs) / 1000;
+  const gauge = (name: string, help: string, read: () => number) => [new Gauge(describe(name, help)), read] as const;
+  const gauges = [
+    gauge(
+      'complete_timestamp_seconds',
+      'Unix time up to which every committed write can be restored, or 0 if that is not known',
+      () => follower.progress.completeAtMs / 1000,
+    ),
+    gauge('lag_seconds', 'Time since the repository last held every committed entry', () =>
+      secondsSince(follower.progress.completeAtMs),
+    ),
+    gauge(
+      'newest_entry_timestamp_seconds',
+      'Unix time of the newest write that can be restored, or 0 if that is not known',
+      () => follower.progress.newestEntryAtMs / 1000,
+    ),
+    gauge('newest_entry_age_seconds', 'Age of the newest shipped entry', () =>
+      secondsSince(follower.progress.newestEntryAtMs),
+    ),
+    gauge('shipped_index', 'Index of the newest shipped entry', () => follower.progress.index),
+    gauge('active', '1 if this shipper has the repository', () => Number(follower.isActive)),
+  ];
   const failures = new Counter(describe('failures_total', 'Rounds that have failed'));
   const server = http.createServer((request, response) => {
     if (request.url?.split('?')[0] !== '/metrics') return void response.writeHead(404).end();
-    for (const [gauge, read] of gauges) gauge.set(read());
+    for (const [each, read] of gauges) each.set(read());
     failures.reset();
     failures.inc(follower.failures);
     void registry.metrics().then((text) => response.writeHead(200, { 'content-type': registry.contentType }).end(text));

@@ -22,12 +22,25 @@ export interface ObjectStore {
   remove(names: readonly string[]): Promise<Removal>;
 }
 
+export const REQUESTS_AT_ONCE = 8;
 /** S3 deletes this many objects in one request. */
 export const REMOVED_AT_ONCE = 1000;
 
 export interface Removal {
   /** Set if the store only hid the objects, as a bucket with versioning does, so that no space was freed. */
   readonly keepsVersions: boolean;
+}
+
+/** Removes any number of objects, with as few requests as possible. */
+export async function removeAll(store: ObjectStore, names: Iterable<string> | AsyncIterable<string>): Promise<Removal> {
+  const batch: string[] = [];
+  let keepsVersions = false;
+  const flush = async (): Promise<void> => {
+    if (batch.length > 0 && (await store.remove(batch.splice(0))).keepsVersions) keepsVersions = true;
+  };
+  for await (const name of names) if (batch.push(name) === REMOVED_AT_ONCE) await flush();
+  await flush();
+  return { keepsVersions };
 }
 
 /** Returns null if the object is missing. Of one that is too large, it returns only the beginning. */

@@ -1,154 +1,118 @@
-import { RefusedError } from '../../errors.ts';
-import type { Finding } from '../../model/finding.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { type Finding, finding } from '../../model/finding.ts';
 import type { Progress } from '../../model/reading.ts';
-import { inParallel } from '../../system/parallel.ts';
-import {
-  type Backup,
-  listSegments,
-  readExistingCatalog,
-  readRecords,
-  recordName,
-  REQUESTS_AT_ONCE,
-  SNAPSHOTS,
-  timeInName,
-} from './catalog.ts';
+import { readExistingCatalog } from './catalog.ts';
 import { UNFINISHED } from './directory-store.ts';
-import { chooseBackups } from './fetch.ts';
-import { isHeld, readLease } from './lease.ts';
-import type { ListedObject, ObjectStore } from './object-store.ts';
+import { isExpired } from './history/logs.ts';
+import { type KeepReason, planPrune, type Retention } from './history/retention.ts';
+import type { Catalog } from './history/types.ts';
+import { joinSegments } from './join.ts';
+import { isShipping } from './lease.ts';
+import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
+import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix, writeJson } from './record.ts';
+import { listSegments } from './segment.ts';
 import { checkStoredSnapshot, findDamage } from './verify.ts';
 
-/** An upload that has no record after this long was interrupted. */
+/** An upload that is unfinished after this long was interrupted. */
 const ABANDONED_MS = 86_400_000;
 
-export interface PruneOptions {
-  /** The number of intact snapshots to keep. */
-  readonly keep: number | undefined;
-  /** Every moment in this period stays restorable. */
-  readonly keepWithinMs: number | undefined;
+export interface PruneOptions extends Retention {
   readonly act: boolean;
   readonly progress?: Progress;
 }
 
-/** Why a snapshot stays. A damaged one stays until it is older than all that are kept. */
-export type KeepReason = 'count' | 'age' | 'newest-restore' | 'shipper' | 'damaged';
-
 export interface PruneReport {
   readonly snapshots: { object: string; takenAt: string; index: number; keptFor: KeepReason | null }[];
   readonly removed: { objects: number; bytes: number };
+  /** The number of segments that were joined into larger objects. */
+  readonly joined: number;
   readonly findings: Finding[];
 }
 
 /**
- * Removes the snapshots that no rule keeps, and the log that only they need. Records go first, so an interrupted run
- * leaves nothing that seems restorable and is not.
+ * Removes the snapshots that no rule keeps, and the log that only they need. It first records what it will remove, so
+ * the remains of an interrupted run are neither restored nor taken for damage, and the next run removes them.
  * @throws {RefusedError} `no-good-backup`.
  */
 export async function prune(store: ObjectStore, options: PruneOptions): Promise<PruneReport> {
   const catalog = await readExistingCatalog(store);
-  const { backups } = catalog;
-  const findings = [...catalog.findings];
-  const kept = await chooseKept(store, backups, options, findings);
-  const dropped = backups.filter((backup) => !kept.has(backup)).map(({ record }) => record);
-
-  const firstNeeded = new Map([...catalog.ends.keys()].map((history) => [history, Infinity]));
-  const keepFrom = (history: string | null, index: number): void => {
-    if (history !== null) firstNeeded.set(history, Math.min(firstNeeded.get(history) ?? 0, index));
+  const { plan, damage } = await planWithChecksums(store, catalog, options);
+  const earlier = catalog.contents.expired;
+  const expired: Expired = {
+    snapshots: [...earlier.snapshots, ...plan.expired.snapshots],
+    logs: { ...earlier.logs },
   };
-  for (const { history, record } of kept.keys()) keepFrom(history, record.index);
-  // A shipper may have begun a history after the records were first read.
-  const { records, findings: unreadable } = await readRecords(store);
-  for (const { object, history } of records)
-    if (!backups.some(({ record }) => record.object === object)) keepFrom(history, 0);
-  const hasUnknownRecord = unreadable.some(({ file }) => file?.endsWith('.json'));
+  for (const [history, index] of Object.entries(plan.expired.logs))
+    expired.logs[history] = Math.max(index, expired.logs[history] ?? 0);
 
-  async function* garbage(): AsyncGenerator<ListedObject> {
-    for (const { object, bytes } of dropped) yield { name: object, bytes };
-    // Nothing shows what a damaged record needs.
-    if (hasUnknownRecord) return;
-    const abandonedAt = Date.now() - ABANDONED_MS;
-    const known = new Set(records.map(({ object }) => object));
-    for await (const object of store.list(SNAPSHOTS))
-      if (
-        /-[0-9a-f]{8}\.snap(?:\.age)?$/.test(object.name) &&
-        !known.has(object.name) &&
-        timeInName(object.name) < abandonedAt
-      )
-        yield object;
-    for await (const object of store.list(UNFINISHED))
-      if (Number(/\/(\d{13})-/.exec(object.name)?.[1]) < abandonedAt) yield object;
-    // The segment that ends at a snapshot stays, because a shipper recognises its member's log by it.
-    for await (const segment of listSegments(store))
-      if (segment.tip.index < (firstNeeded.get(segment.history) ?? 0)) yield segment;
-  }
-  if (options.act) for (const record of dropped.toReversed()) await store.remove([recordName(record)]);
   const removed = { objects: 0, bytes: 0 };
-  const remove = async ({ name, bytes }: ListedObject): Promise<number> => {
-    if (options.act) await store.remove([name]);
-    return bytes;
-  };
-  for await (const bytes of inParallel(garbage(), REQUESTS_AT_ONCE, remove)) {
-    removed.objects++;
-    removed.bytes += bytes;
+  async function* counted(objects: AsyncIterable<ListedObject>): AsyncGenerator<string> {
+    for await (const { name, bytes } of objects) {
+      removed.objects++;
+      removed.bytes += bytes;
+      yield name;
+    }
   }
-  const snapshots = backups.map((backup) => {
+  let findings = [...catalog.findings, ...damage];
+  let joined = 0;
+  if (options.act) {
+    // A repository that is full takes no journal, and needs the prune all the more.
+    await unlessFailed(writeJson(store, EXPIRED.name, expired));
+    await removeAll(store, listNames(listExpiredSnapshots(store, expired, 'records')));
+    const { keepsVersions } = await removeAll(store, counted(listGarbage(store, expired)));
+    await store.remove([EXPIRED.name]);
+    // Some findings were about what is gone now.
+    if (catalog.findings.length > 0) findings = [...(await readExistingCatalog(store)).findings, ...damage];
+    if (keepsVersions) findings.push(VERSIONS_KEPT);
+    for (const history of new Set(Array.from(plan.kept.keys(), (backup) => backup.history)))
+      if (history !== null) joined += (await unlessFailed(joinSegments(store, history))) ?? 0;
+  } else for await (const _ of counted(listGarbage(store, expired)));
+
+  const snapshots = catalog.backups.map((backup) => {
     const { object, takenAt, index } = backup.record;
-    return { object, takenAt, index, keptFor: kept.get(backup) ?? null };
+    return { object, takenAt, index, keptFor: plan.kept.get(backup) ?? null };
   });
-  return { snapshots, removed, findings };
+  return { snapshots, removed, joined, findings };
 }
 
+const VERSIONS_KEPT = finding('versions-kept', 'warn', 'the bucket keeps old versions, so no space was freed yet', {
+  fix: 'Give it a lifecycle rule that expires noncurrent versions',
+});
+
 /** A snapshot was decoded completely before it was stored, so it is good as long as it has the same checksum. */
-async function chooseKept(store: ObjectStore, backups: readonly Backup[], options: PruneOptions, findings: Finding[]) {
-  const kept = new Map<Backup, KeepReason>();
-  const checked = new Set<Backup>();
-  async function keepFirst(count: number, candidates: readonly Backup[], reason: KeepReason): Promise<number> {
-    let found = 0;
-    for (const backup of candidates) {
-      if (found === count) break;
-      const { record } = backup;
-      const damage = checked.has(backup)
-        ? []
-        : await findDamage(record.object, checkStoredSnapshot(store, record, options));
-      checked.add(backup);
-      if (!findings.some(({ file }) => file === record.object)) findings.push(...damage);
-      kept.set(backup, damage.length > 0 ? 'damaged' : (kept.get(backup) ?? reason));
-      if (kept.get(backup) !== 'damaged') found++;
+async function planWithChecksums(store: ObjectStore, catalog: Catalog, options: PruneOptions) {
+  const facts = { damaged: new Set<string>(), isShipping: await isShipping(store) };
+  const [checked, damage] = [new Set<string>(), [] as Finding[]];
+  for (;;) {
+    const plan = planPrune(catalog, options, facts);
+    const unchecked = [...plan.trusted].filter(({ record }) => !checked.has(record.object));
+    if (unchecked.length === 0) return { plan, damage };
+    for (const { record } of unchecked) {
+      const found = await findDamage(record.object, checkStoredSnapshot(store, record, options));
+      checked.add(record.object);
+      if (found.length > 0) facts.damaged.add(record.object);
+      damage.push(...found);
     }
-    return found;
   }
-  await keepFirst(options.keep ?? 0, backups, 'count');
-  if (options.keepWithinMs !== undefined) {
-    const sinceMs = Date.now() - options.keepWithinMs;
-    for (const backup of backups)
-      if (Date.parse(backup.record.takenAt) >= sinceMs && !kept.has(backup)) kept.set(backup, 'age');
-    // The beginning of the period is restored from the last snapshot before it.
-    await keepFirst(
-      1,
-      chooseBackups(backups, { beforeMs: sinceMs }).filter(({ lastMs }) => lastMs >= sinceMs),
-      'age',
-    );
-  }
-  if ((await keepFirst(1, chooseBackups(backups, {}), 'newest-restore')) === 0)
-    throw new RefusedError(
-      'no-good-backup',
-      `no snapshot in ${store.location} is intact`,
-      'Nothing was removed. Take a new one with snapshot save --repo',
-    );
-  await keepFirst(
-    1,
-    chooseBackups(
-      backups.filter((backup) => kept.get(backup) !== 'damaged'),
-      {},
-    ),
-    'newest-restore',
-  );
-  const lease = await readLease(store);
-  if (lease !== null && isHeld(lease))
-    await keepFirst(
-      1,
-      backups.filter(({ history }) => history !== null),
-      'shipper',
-    );
-  return kept;
+}
+
+async function* listNames(objects: AsyncIterable<ListedObject>): AsyncGenerator<string> {
+  for await (const { name } of objects) yield name;
+}
+
+async function* listExpiredSnapshots(store: ObjectStore, expired: Expired, kind: 'records' | 'objects') {
+  const names = new Set(expired.snapshots);
+  for await (const object of store.list(SNAPSHOTS))
+    if (names.has(withoutSuffix(object.name)) && object.name.endsWith('.json') === (kind === 'records')) yield object;
+}
+
+async function* listGarbage(store: ObjectStore, expired: Expired): AsyncGenerator<ListedObject> {
+  yield* listExpiredSnapshots(store, expired, 'objects');
+  for await (const object of store.list(UNFINISHED))
+    if (Number(/\/(\d{13})-/.exec(object.name)?.[1]) < Date.now() - ABANDONED_MS) yield object;
+  for (const [history, firstNeeded] of Object.entries(expired.logs))
+    for await (const segment of listSegments(store, history)) {
+      if (segment.first >= firstNeeded) break;
+      if (isExpired(segment, expired)) yield segment;
+    }
 }

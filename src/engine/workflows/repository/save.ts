@@ -1,138 +1,213 @@
 import crypto from 'node:crypto';
-import fs from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
-import { RefusedError } from '../../errors.ts';
-import type { LiveCluster } from '../../live/cluster.ts';
-import type { StatusReader } from '../../live/endpoint-state.ts';
-import { unlessFailed } from '../../live/failures.ts';
-import { withScratch } from '../../live/servers/child-server.ts';
+import { RefusedError, UnreachableError, UsageError } from '../../errors.ts';
+import type { EndpointState } from '../../live/endpoint-state.ts';
+import { SEE_MEMBERS, unlessFailed } from '../../live/failures.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
-import { type DownloadedSnapshot, downloadSnapshot } from '../snapshot/save.ts';
+import type { DownloadedSnapshot } from '../snapshot/save.ts';
+import { readCatalog } from './catalog.ts';
+import { encryptTo } from './encryption.ts';
+import { describeUnplaced } from './history/findings.ts';
+import {
+  isStranger,
+  mayBeRefused,
+  type Observed,
+  type Placement,
+  placeSnapshot,
+  seemsEmptied,
+} from './history/placement.ts';
+import { describePoint } from './history/target.ts';
+import type { Catalog } from './history/types.ts';
+import { isShipping } from './lease.ts';
+import type { Chunks, ObjectStore } from './object-store.ts';
 import {
   FORMAT,
   nameByTime,
-  type Backup,
-  readCatalog,
+  nameHistory,
   recordName,
+  type Refusal,
+  REFUSAL,
   type SnapshotRecord,
   SNAPSHOTS,
   tagCluster,
-} from './catalog.ts';
-import { encryptTo } from './encryption.ts';
-import type { ObjectStore } from './object-store.ts';
-
-const ASK_MS = 3000;
-
-/** A running cluster that is backed up. */
-export interface BackedUpCluster extends Pick<StatusReader, 'ask'> {
-  readonly cluster: LiveCluster;
-  readonly endpoints: readonly string[];
-}
+  writeJson,
+} from './record.ts';
+import { type BackedUpCluster, STATUS_MS } from './source.ts';
 
 export interface SaveOptions {
   /** By default, those of the newest snapshot, so that an encrypted repository stays encrypted. */
   readonly recipients: readonly string[] | undefined;
   readonly overrides: readonly string[];
-  readonly scratch?: string | undefined;
-  readonly timeoutMs?: number | undefined;
   readonly progress?: Progress;
-  /** Set by a shipper. It checks the snapshot against its member, and the snapshot then begins a history. */
-  readonly checkForHistory?: (snapshot: DownloadedSnapshot) => Promise<void>;
+  /**
+   * Set by a shipper, whose snapshot then begins a history. It checks the snapshot against its member, and returns
+   * whether that member has committed other entries than the repository holds.
+   */
+  readonly compareWithMember?: (snapshot: DownloadedSnapshot, catalog: Catalog) => Promise<boolean>;
 }
 
-/** Takes a snapshot, decodes all of it, and stores it. @throws {RefusedError} `other-cluster`. */
-export async function saveToRepository(store: ObjectStore, source: BackedUpCluster, options: SaveOptions) {
-  const [newest] = (await readCatalog(store)).backups;
-  const recipients = [...(options.recipients ?? newest?.record.recipients ?? [])];
-  const encrypt = await encryptTo(recipients);
-  const { clusterId, addresses } = await identifyCluster(source);
-  return withScratch(options.scratch ?? os.tmpdir(), 'snapshot', async (scratch) => {
-    const taken = await downloadSnapshot(source.cluster, path.join(scratch, 'snapshot'), {
-      ...options,
-      isThorough: true,
-    });
-    const { index, term, state, confState } = taken.report;
-    const members = [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
-    const identity = {
-      product: source.cluster.kind,
-      clusterId,
-      members,
-      addresses: [...new Set([...addresses, ...(taken.origin.addresses ?? [])])],
-    };
-    if (newest !== undefined && !options.overrides.includes('other-cluster')) {
-      refuseStranger(identity, newest.record, store);
-      refuseEmptySuccessor(taken, newest, store);
-    }
-    await options.checkForHistory?.(taken);
+export interface SavedSnapshot {
+  readonly record: SnapshotRecord;
+  readonly taken: DownloadedSnapshot;
+  readonly relation: Placement['relation'];
+  readonly findings: readonly Finding[];
+}
 
-    const name = nameByTime(taken.takenAtMs);
-    const object = `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
-    const hash = crypto.createHash('sha256');
-    let bytes = 0;
-    async function* measured(): AsyncGenerator<Uint8Array> {
-      for await (const chunk of await encrypt(fs.createReadStream(taken.path))) {
-        hash.update(chunk);
-        bytes += chunk.length;
-        options.progress?.(bytes, taken.bytes, object);
-        yield chunk;
-      }
-    }
-    await store.put(object, measured());
-    const record: SnapshotRecord = {
-      format: FORMAT,
-      object,
-      bytes,
-      sha256: hash.digest('hex'),
-      recipients,
-      takenAt: new Date(taken.takenAtMs).toISOString(),
-      ...identity,
+/** Takes a snapshot, decides where it belongs, and stores it. @throws {RefusedError} `other-cluster`. */
+export async function saveToRepository(
+  store: ObjectStore,
+  source: BackedUpCluster,
+  options: SaveOptions,
+): Promise<SavedSnapshot> {
+  // The catalog comes first, so a cluster that continues it cannot seem to be behind it.
+  const catalog = await readCatalog(store);
+  const known = findKnownRecord(catalog);
+  const recipients = chooseRecipients(catalog, options.recipients);
+  const encrypt = await encryptTo(recipients);
+  const isGuarded = !options.overrides.includes('other-cluster');
+  const askAll = () => Promise.all(source.endpoints.map((endpoint) => source.ask(endpoint, STATUS_MS)));
+  const [addresses, earlier] = await Promise.all([source.readAddresses(), askAll()]);
+  if (isGuarded) upholdRefusal(catalog, earlier);
+
+  return source.withSnapshot(async (taken, read) => {
+    const isShipper = options.compareWithMember !== undefined;
+    if (isShipper && !taken.isCurrent)
+      throw new UnreachableError(`no majority has confirmed the snapshot of ${taken.memberName}`, SEE_MEMBERS);
+    const states = await askAll();
+    const { index, term, state, confState } = taken.report;
+    const facts = {
+      product: source.kind,
+      clusterId: findClusterId([...states, ...earlier], taken),
+      members: [...(confState?.voters ?? []), ...(confState?.learners ?? [])],
+      addresses: [...new Set([...addresses, ...(taken.origin.addresses ?? [])])],
       index: index ?? 0,
       term,
       revision: state?.revision ?? null,
-      history: options.checkForHistory === undefined ? null : `${name}-${tagCluster({ clusterId, recipients })}`,
     };
-    await store.put(recordName(record), [Buffer.from(`${JSON.stringify(record, null, 2)}\n`)]);
-    return { record, taken };
+    if (isGuarded && known !== undefined && isStranger(facts, known)) throw refuseStranger(store, known);
+    const observed: Observed = {
+      ...facts,
+      isCurrent: taken.isCurrent,
+      leader: findLeader(states),
+      hasDiverged: false,
+      isShipping: !isShipper && (await isShipping(store)),
+    };
+    // An empty cluster is refused for that reason, also if the shipper's own member is not part of it.
+    if (isGuarded) await refuseEmptySuccessor(store, catalog, observed);
+    const compared = { ...observed, hasDiverged: (await options.compareWithMember?.(taken, catalog)) ?? false };
+    if (isGuarded && compared.hasDiverged) await refuseEmptySuccessor(store, catalog, compared);
+    const { relation, ...place } = placeSnapshot(catalog, compared);
+
+    const name = nameByTime(taken.takenAtMs);
+    const object = `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
+    const clusterId = facts.clusterId ?? (relation === 'continues' ? (known?.clusterId ?? null) : null);
+    const record: SnapshotRecord = {
+      format: FORMAT,
+      object,
+      ...(await upload(store, object, await encrypt(read()), (bytes) =>
+        options.progress?.(bytes, taken.bytes, object),
+      )),
+      recipients,
+      takenAt: new Date(taken.takenAtMs).toISOString(),
+      ...facts,
+      clusterId,
+      history: isShipper ? nameHistory(name, place.timeline, tagCluster({ clusterId, recipients })) : null,
+      ...place,
+    };
+    await writeJson(store, recordName(record), record);
+    if (catalog.refusal !== null && relation === 'replaces') await unlessFailed(store.remove([REFUSAL.name]));
+    return { record, taken, relation, findings: explainPlacement(catalog, record, relation) };
   });
 }
 
-/** Credentials that may only take snapshots show neither the id nor the addresses. */
-async function identifyCluster({ cluster, endpoints, ask }: BackedUpCluster) {
-  const [list, ...states] = await Promise.all([
-    unlessFailed(cluster.memberList({ timeoutMs: ASK_MS })),
-    ...endpoints.map((endpoint) => ask(endpoint, ASK_MS)),
-  ]);
-  return {
-    clusterId: states.find(({ state, clusterId }) => state === 'serving' && clusterId !== null)?.clusterId ?? null,
-    addresses: list?.members.flatMap(({ addresses }) => addresses) ?? [],
-  };
+/** The newest record that describes the cluster. */
+function findKnownRecord({ backups }: Catalog): SnapshotRecord | undefined {
+  return backups.find(({ defect }) => defect !== 'no-record')?.record;
 }
 
-type Identity = Pick<SnapshotRecord, 'product' | 'clusterId' | 'members' | 'addresses'>;
+/** @throws {UsageError} If the repository is encrypted, and the record that names the keys is lost. */
+export function chooseRecipients(catalog: Catalog, given: readonly string[] | undefined): string[] {
+  const recipients = given ?? findKnownRecord(catalog)?.recipients;
+  if (recipients === undefined && [...catalog.contents.sizes.keys()].some((name) => name.endsWith('.age')))
+    throw new UsageError('the repository is encrypted, and no record names its keys', 'Name them with --recipient');
+  return [...(recipients ?? [])];
+}
 
-/** A restore gives a cluster new ids, so one that runs at the same addresses counts as the same. */
-function refuseStranger(own: Identity, known: Identity, { location }: ObjectStore): void {
-  const shares = (field: 'members' | 'addresses'): boolean => own[field].some((each) => known[field].includes(each));
-  const hasOtherId = own.clusterId !== null && known.clusterId !== null && own.clusterId !== known.clusterId;
-  if (own.product === known.product && (shares('addresses') || (shares('members') && !hasOtherId))) return;
-  throw new RefusedError(
+/** Credentials that may only take snapshots do not show it. */
+function findClusterId(states: readonly EndpointState[], { member }: DownloadedSnapshot): string | null {
+  const telling = states.filter(({ clusterId }) => clusterId !== null);
+  return (
+    (telling.find(({ memberId }) => memberId === member) ?? telling.find(({ state }) => state === 'serving'))
+      ?.clusterId ?? null
+  );
+}
+
+function findLeader(states: readonly EndpointState[]): Observed['leader'] {
+  const [leader] = states
+    .filter(({ state, isLeader }) => state === 'serving' && isLeader)
+    .sort((a, b) => (b.term ?? 0) - (a.term ?? 0));
+  return leader?.index == null ? null : { index: leader.index, term: leader.term ?? null };
+}
+
+async function upload(store: ObjectStore, object: string, content: Chunks, progress: (bytes: number) => void) {
+  const hash = crypto.createHash('sha256');
+  let bytes = 0;
+  async function* measured(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of content) {
+      hash.update(chunk);
+      progress((bytes += chunk.length));
+      yield chunk;
+    }
+  }
+  await store.put(object, measured());
+  return { bytes, sha256: hash.digest('hex') };
+}
+
+function explainPlacement({ timelines: [newest] }: Catalog, record: SnapshotRecord, relation: Placement['relation']) {
+  if (relation === 'unplaced') return [describeUnplaced({ record })];
+  if (relation !== 'replaces' || newest === undefined) return [];
+  const message = `the cluster does not continue the backups that ended at ${describePoint(newest.end)}, so this snapshot begins timeline ${record.timeline}`;
+  const fix =
+    'That is expected after a restore or a forced recovery. Otherwise, find out why the cluster has lost writes';
+  return [finding('history-replaced', 'warn', message, { fix })];
+}
+
+function refuseStranger({ location }: ObjectStore, known: SnapshotRecord): RefusedError {
+  return new RefusedError(
     'other-cluster',
     `${location} holds the backups of the ${known.product} cluster ${known.clusterId ?? `of ${known.members.join(', ')}`}, and this is another one`,
     'Give each cluster its own repository. If this one has replaced the other, add --override other-cluster once',
   );
 }
 
-/**
- * Servers that lost their disks can found a new cluster with the same addresses and ids. Its backup would become the
- * newest, and in time replace the real ones. A restore keeps either the index or the revision.
- */
-function refuseEmptySuccessor({ report }: DownloadedSnapshot, known: Backup, { location }: ObjectStore): void {
-  const [index, revision] = [report.index ?? 0, report.state?.revision ?? 0];
-  if (index >= known.lastIndex / 2 || revision > Math.max(1, (known.record.revision ?? 0) / 2)) return;
-  throw new RefusedError(
+/** The refusal is stored, because the empty cluster would pass this check as soon as it has taken enough writes. */
+async function refuseEmptySuccessor(store: ObjectStore, catalog: Catalog, observed: Observed): Promise<void> {
+  const [newest] = catalog.timelines;
+  if (newest === undefined || placeSnapshot(catalog, observed).relation !== 'replaces') return;
+  if (!seemsEmptied(catalog, newest, observed)) return;
+  const refusal: Refusal = {
+    refusedAt: new Date(Date.now()).toISOString(),
+    clusterId: observed.clusterId,
+    foundIndex: observed.index,
+    timeline: newest.number,
+    index: newest.end.index,
+  };
+  await writeJson(store, REFUSAL.name, refusal);
+  throw describeRefusal(refusal);
+}
+
+/** This needs no snapshot, so a shipper that is refused does not burden the cluster. */
+function upholdRefusal({ refusal }: Catalog, states: readonly EndpointState[]): void {
+  const serving = states.filter(({ state }) => state === 'serving');
+  if (refusal !== null && serving.every((state) => mayBeRefused(refusal, { ...state, index: state.index ?? Infinity })))
+    throw describeRefusal(refusal);
+}
+
+function describeRefusal({ refusedAt, foundIndex, index }: Refusal): RefusedError {
+  return new RefusedError(
     'other-cluster',
-    `the cluster seems to have started again without its data: it is at entry ${index}, and ${location} reaches entry ${known.lastIndex}`,
-    'Restore it from the repository. If its present data is what you want to back up, add --override other-cluster once',
+    `the cluster seems to have started again without its data: at ${showTime(refusedAt)} it was at entry ${foundIndex}, and the repository reaches entry ${index}`,
+    'Restore it from the repository. When its present data is what you want to back up, run snapshot save --repo once with --override other-cluster',
   );
 }

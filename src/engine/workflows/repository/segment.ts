@@ -4,7 +4,7 @@ import { ProtobufReader } from '../../formats/protobuf.ts';
 import { bytesField, numbersAndBytes } from '../../formats/protobuf-writer.ts';
 import type { ReplicatedEntry } from '../../model/reading.ts';
 import type { LogIndex, LogPosition } from '../../raft/core/types.ts';
-import type { ListedObject } from './object-store.ts';
+import type { ListedObject, ObjectStore } from './object-store.ts';
 
 export const LOG = 'log';
 /** A segment ends with the entry that takes it beyond this size. */
@@ -13,7 +13,7 @@ export const SEGMENT_BYTES = 4 << 20;
 export const MAX_SEGMENT_BYTES = 80 << 20;
 
 const NAME =
-  /^log\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.gz(?:\.age)?$/;
+  /^log\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.(tgz|gz(?:\.age)?)$/;
 const FOLDER_DIGITS = 11;
 
 /** The last entry of a segment, by which a member's log is recognised as its continuation. */
@@ -28,6 +28,8 @@ export interface Segment extends ListedObject {
   readonly tip: Tip;
   /** When its entries were known to be committed. */
   readonly atMs: number;
+  /** Set if it is an archive of several segments. The other fields then describe the last of them. */
+  readonly isJoined: boolean;
 }
 
 export function toTip({ index, term, kind, data, extensions, lockedBy }: ReplicatedEntry): Tip {
@@ -36,22 +38,37 @@ export function toTip({ index, term, kind, data, extensions, lockedBy }: Replica
   return { index, term, digest: crypto.createHash('sha256').update(kind).update(content).digest('hex').slice(0, 8) };
 }
 
-/** The checksum also covers the rest of the name, so a segment cannot be moved to another history or range. */
+/** How the names of the segments begin that start with this entry. */
+export function namePrefix(history: string, first: LogIndex): string {
+  const digits = String(first).padStart(16, '0');
+  return `${LOG}/${history}/${digits.slice(0, FOLDER_DIGITS)}/${digits}`;
+}
+
+/**
+ * Returns the name without its suffix. The checksum also covers the rest of the name, so a segment cannot be moved to
+ * another history or range.
+ */
 export function nameSegment(
-  { history, first, tip, atMs }: Omit<Segment, keyof ListedObject>,
+  { history, first, tip, atMs }: Pick<Segment, 'history' | 'first' | 'tip' | 'atMs'>,
   stored: Uint8Array,
 ): string {
-  const digits = String(first).padStart(16, '0');
-  const stem = `${LOG}/${history}/${digits.slice(0, FOLDER_DIGITS)}/${digits}-${tip.index}-${tip.term}-${atMs}-${tip.digest}`;
-  return `${stem}-${crypto.createHash('sha256').update(stem).update(stored).digest('hex').slice(0, 32)}.gz`;
+  const stem = `${namePrefix(history, first)}-${tip.index}-${tip.term}-${atMs}-${tip.digest}`;
+  return `${stem}-${crypto.createHash('sha256').update(stem).update(stored).digest('hex').slice(0, 32)}`;
+}
+
+export async function* listSegments(store: ObjectStore, history?: string, after?: string): AsyncGenerator<Segment> {
+  for await (const object of store.list(history === undefined ? LOG : `${LOG}/${history}`, after)) {
+    const segment = parseSegment(object);
+    if (segment !== null) yield segment;
+  }
 }
 
 /** Returns null for an object that is not a segment. */
 export function parseSegment({ name, bytes }: ListedObject): Segment | null {
-  const [, history, first, index, term, atMs, digest = ''] = NAME.exec(name) ?? [];
+  const [, history, first, index, term, atMs, digest = '', suffix] = NAME.exec(name) ?? [];
   if (history === undefined) return null;
   const tip = { index: Number(index), term: Number(term), digest };
-  return { name, bytes, history, first: Number(first), tip, atMs: Number(atMs) };
+  return { name, bytes, history, first: Number(first), tip, atMs: Number(atMs), isJoined: suffix === 'tgz' };
 }
 
 const TEXT_FIELDS = { 4: 'kind', 6: 'appendedAt', 7: 'requestId', 8: 'lockedBy' } as const;

@@ -1,30 +1,28 @@
 import zlib from 'node:zlib';
-import type { LogTail, ReplayRules } from '../../disk/replay.ts';
-import { CorruptDataError, UnreadableError, UsageError } from '../../errors.ts';
-import { loadReaders, storeNamed } from '../../products/index.ts';
+import { CorruptDataError, UnreadableError } from '../../errors.ts';
+import { countsRevisions } from '../../products/index.ts';
 import type { LogIndex, LogPosition } from '../../raft/core/types.ts';
-import { readPermitted } from '../../system/permission.ts';
-import { otherHistory } from '../replay/proof.ts';
-import { identifyProduct } from '../replay/sources.ts';
-import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import type { DownloadedSnapshot } from '../snapshot/save.ts';
 import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
-import { readCatalog, type SnapshotRecord, tagCluster } from './catalog.ts';
+import { readCatalog } from './catalog.ts';
 import type { CommitState } from './commit-watch.ts';
 import { encryptTo, type Transform, transformBytes } from './encryption.ts';
+import type { Catalog } from './history/types.ts';
 import type { ObjectStore } from './object-store.ts';
-import { type BackedUpCluster, type SaveOptions, saveToRepository } from './save.ts';
+import { type SnapshotRecord, SNAPSHOTS, tagCluster } from './record.ts';
+import { chooseRecipients, type SaveOptions, saveToRepository } from './save.ts';
 import { nameSegment } from './segment.ts';
+import type { BackedUpCluster, ShippedMember } from './source.ts';
 
 /** A read that overlaps a write can look like a gap, and a new leader is behind for a moment. */
 const ROUNDS_TO_BELIEVE = 3;
 /** A server does not read its index and its revision at the same instant. */
 const REVISION_SLACK = 1000;
+/** The names of the snapshots are checked this often, and the whole catalog whenever they change or after the second time. */
+const CHECK_SNAPSHOTS_MS = 15_000;
+const CHECK_LOG_MS = 300_000;
 
-export interface ShipperOptions extends Pick<SaveOptions, 'recipients' | 'overrides' | 'scratch'> {
-  readonly directory: string;
-  readonly walDir?: string | undefined;
-}
+export type ShipperOptions = Pick<SaveOptions, 'recipients' | 'overrides'>;
 
 /** Why a new history begins. */
 export type HistoryStart = 'first' | 'gap' | 'restored' | 'upgraded-or-recovered' | 'new-keys';
@@ -44,41 +42,28 @@ interface History {
   atMs: number;
 }
 
-/** Copies the committed entries of one member into a repository. It never writes to the member, or locks its files. */
+/** Copies the committed entries of one member into a repository. */
 export class Shipper {
   history: History | null = null;
   /** Set while a new history is needed and its snapshot has not been stored. */
   private due: HistoryStart | null = null;
   private doubts = 0;
-  private readonly tail: LogTail;
+  /** An override counts for the cluster that the operator saw, and not for one that replaces it months later. */
+  private overrides: readonly string[];
+  private checked = { snapshots: '', snapshotsAt: 0, logAt: 0 };
 
-  private constructor(
+  constructor(
     private readonly store: ObjectStore,
     private readonly source: BackedUpCluster,
+    private readonly member: ShippedMember,
     private readonly options: ShipperOptions,
-    private readonly rules: ReplayRules,
-    private readonly hasRevisions: boolean,
   ) {
-    this.tail = rules.openTail(options.directory, options.walDir === undefined ? {} : { walDir: options.walDir });
-  }
-
-  /** @throws {UsageError} If the directory is of another product than the cluster. */
-  static async open(store: ObjectStore, source: BackedUpCluster, options: ShipperOptions): Promise<Shipper> {
-    const member = await readMember(options);
-    const { name, title, data } = identifyProduct({ snapshots: [], members: [member] });
-    if (name !== source.cluster.kind)
-      throw new UsageError(
-        `${options.directory} holds data of ${title}, and the endpoint does not answer like it`,
-        `Check the endpoint, or add --cluster-kind ${name}`,
-      );
-    await encryptTo(options.recipients ?? []);
-    const { hasRevisions } = storeNamed(member.reading.report.store).traits;
-    return new Shipper(store, source, options, await data.loadReplayRules(), hasRevisions);
+    this.overrides = options.overrides;
   }
 
   /** Call it when another process may have changed the repository. */
   forget(): void {
-    [this.history, this.due] = [null, null];
+    [this.history, this.due, this.doubts] = [null, null, 0];
   }
 
   /** Ships what the member has of the entries up to this state. */
@@ -86,16 +71,19 @@ export class Shipper {
     const commit = this.readCommit(state);
     const atMs = Date.now();
     if (this.history === null && this.due === null) yield* this.resume(state);
+    else if (this.history !== null && this.due === null && !(await this.isRestorable(this.history)))
+      [this.history, this.due] = [null, 'gap'];
     for (const { history } = this; history !== null && commit !== null && this.due === null;) {
       const batch = this.contradicts(state, history) ? 'diverged' : this.read(history.cursor, commit);
       this.doubts = batch === 'gap' || batch === 'diverged' ? this.doubts + 1 : 0;
+      if (this.doubts === 0) this.overrides = [];
       if (this.doubts >= ROUNDS_TO_BELIEVE) this.due = batch === 'gap' ? 'gap' : 'restored';
       if (typeof batch === 'string') break;
       yield await this.upload(history, batch, atMs);
       if (batch.needsSnapshot) this.due = 'upgraded-or-recovered';
       if (batch.tip.index >= commit.index) break;
     }
-    if (this.due !== null) yield await this.begin(this.due);
+    if (this.due !== null) yield await this.begin(this.due, commit);
   }
 
   /** Whether the repository is known to hold the cluster's entries up to this index. */
@@ -116,12 +104,12 @@ export class Shipper {
 
   /** If a server reports no term, its state file has that of the last applied entry. */
   private readCommit({ term, index }: CommitState): LogPosition | null {
-    return term == null ? (this.tail.readApplied?.() ?? null) : { term, index };
+    return term == null ? (this.member.tail.readApplied?.() ?? null) : { term, index };
   }
 
   private read(cursor: Cursor, commit: LogPosition): Batch | NoBatch {
     try {
-      return readBatch(this.tail, cursor, commit, this.rules);
+      return readBatch(this.member.tail, cursor, commit, this.member.rules);
     } catch (error) {
       // The server was rewriting or purging the file. If that is not all, the backup is reported as falling behind.
       if (error instanceof CorruptDataError || error instanceof UnreadableError) return 'waiting';
@@ -133,65 +121,92 @@ export class Shipper {
   private contradicts({ clusterId, term, index, revision, isLeader }: CommitState, { base, cursor }: History): boolean {
     if (clusterId !== null && base.clusterId !== null && clusterId !== base.clusterId) return true;
     if ((term ?? Infinity) < (cursor.term ?? 0) || (isLeader && index < cursor.index)) return true;
-    return (
-      this.hasRevisions && (revision ?? 0) - (base.revision ?? 0) > Math.max(0, index - base.index) + REVISION_SLACK
+    const grown = (revision ?? 0) - (base.revision ?? 0);
+    return grown > Math.max(0, index - base.index) + REVISION_SLACK && countsRevisions(this.source.kind);
+  }
+
+  /** Whether a restore would still reach what has been shipped. Objects can be lost, or be removed by a lifecycle rule. */
+  private async isRestorable({ name, cursor }: History): Promise<boolean> {
+    const [{ checked }, now] = [this, performance.now()];
+    if (now - checked.snapshotsAt < CHECK_SNAPSHOTS_MS) return true;
+    let snapshots = '';
+    for await (const { name: object, bytes } of this.store.list(SNAPSHOTS)) snapshots += `${object} ${bytes}\n`;
+    if (snapshots === checked.snapshots && now - checked.logAt < CHECK_LOG_MS) {
+      this.checked = { ...checked, snapshotsAt: now };
+      return true;
+    }
+    const [newest] = (await readCatalog(this.store)).timelines;
+    this.checked = { snapshots, snapshotsAt: now, logAt: now };
+    return (newest?.backups ?? []).some(
+      ({ history, defect, lastIndex }) => history === name && defect === null && lastIndex >= cursor.index,
     );
   }
 
   private async *resume(state: CommitState): AsyncGenerator<ShipperEvent> {
-    const { backups, ends, findings } = await readCatalog(this.store);
-    const backup = backups.find(({ history }) => history !== null);
-    if (backup?.history == null) return void (this.due = 'first');
-    const { record: base, history: name } = backup;
-    const segments = (ends.get(name) ?? []).toSorted((a, b) => a.tip.index - b.tip.index);
-    const last = segments.at(-1);
-    const recipients = [...(this.options.recipients ?? backups[0]?.record.recipients ?? [])];
-    const cursor = last?.tip ?? { index: base.index, term: base.term, digest: null };
+    const catalog = await readCatalog(this.store);
+    const [newest] = catalog.timelines;
+    const [backup] = (newest?.backups ?? [])
+      .filter(({ history }) => history !== null)
+      .sort(
+        (a, b) =>
+          b.shippedTo - a.shippedTo ||
+          b.lastIndex - a.lastIndex ||
+          Number(a.defect !== null) - Number(b.defect !== null),
+      );
+    const log = newest?.histories.find(({ history }) => history === backup?.history);
+    if (backup === undefined || log === undefined) return void (this.due = 'first');
+    const [{ record: base }, { history: name, tips, spans }] = [backup, log];
+    const recipients = chooseRecipients(catalog, this.options.recipients);
     const history = {
       name,
       base,
-      cursor,
-      atMs: last?.atMs ?? Date.parse(base.takenAt),
+      cursor: tips.at(-1) ?? { index: base.index, term: base.term, digest: null },
+      atMs: spans.at(-1)?.atMs ?? backup.fromMs,
       encrypt: await encryptTo(recipients),
     };
-    const own = segments.flatMap(({ tip }) => {
-      const [entry] = this.tail.entries(tip.index);
+    const own = tips.flatMap((tip) => {
+      const [entry] = this.member.tail.entries(tip.index);
       return entry?.index === tip.index
-        ? [{ isSame: isAtCursor(entry, tip), endsHistory: this.rules.needsSnapshot(entry) }]
+        ? [{ isSame: isAtCursor(entry, tip), endsHistory: this.member.rules.needsSnapshot(entry) }]
         : [];
     });
-    if (backup.lastIndex < backup.shippedTo || findings.some(({ file }) => file === base.object)) this.due = 'gap';
-    else if (!name.endsWith(tagCluster({ ...base, recipients }))) this.due = 'new-keys';
+    const hasKeys = [base.clusterId, null].some((clusterId) => name.endsWith(tagCluster({ clusterId, recipients })));
+    if (backup.lastIndex < backup.shippedTo || backup.defect !== null) this.due = 'gap';
+    else if (!hasKeys) this.due = 'new-keys';
     else if (own.some(({ isSame }) => !isSame) || this.contradicts(state, history)) this.due = 'restored';
     else if (own.some(({ endsHistory }) => endsHistory)) this.due = 'upgraded-or-recovered';
     // Without a segment, nothing shows that this member's log continues the snapshot.
-    else if (last === undefined) this.due = 'first';
+    else if (tips.length === 0) this.due = 'first';
     if (this.due !== null) return;
-    this.history = history;
-    yield { event: 'resumed', history: name, index: cursor.index };
+    this.adopt(history);
+    yield { event: 'resumed', history: name, index: history.cursor.index };
   }
 
-  private async begin(reason: HistoryStart): Promise<ShipperEvent> {
-    const member = await readMember(this.options);
-    const checkForHistory = async ({ report, origin }: DownloadedSnapshot): Promise<void> => {
-      // The files of a running server can be misread once.
-      if (compareOrigin(report, origin, member).sameness !== 'other') return;
-      const compared = compareOrigin(report, origin, await readMember(this.options));
-      if (compared.sameness === 'other')
-        throw otherHistory(`${this.options.directory} is not of the cluster at the endpoint: ${compared.why}`);
+  private async begin(reason: HistoryStart, commit: LogPosition | null): Promise<ShipperEvent> {
+    await this.member.check();
+    const compareWithMember = async (snapshot: DownloadedSnapshot, { timelines: [newest] }: Catalog) => {
+      await this.member.check(snapshot);
+      const tips = newest?.histories.find((log) => log.tips.length > 0)?.tips ?? [];
+      return commit !== null && tips.some((tip) => this.read(tip, commit) === 'diverged');
     };
-    const { record: base } = await saveToRepository(this.store, this.source, { ...this.options, checkForHistory });
+    const { recipients } = this.options;
+    const options = { recipients, overrides: this.overrides, compareWithMember };
+    const { record: base, relation } = await saveToRepository(this.store, this.source, options);
     const { index, term, object } = base;
-    const encrypt = await encryptTo(base.recipients);
-    this.history = {
+    this.overrides = [];
+    this.adopt({
       name: base.history ?? '',
       base,
-      encrypt,
+      encrypt: await encryptTo(base.recipients),
       cursor: { index, term, digest: null },
       atMs: Date.parse(base.takenAt),
-    };
-    [this.due, this.doubts] = [null, 0];
-    return { event: 'snapshot', reason, object, index };
+    });
+    return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
+  }
+
+  private adopt(history: History): void {
+    [this.history, this.due, this.doubts] = [history, null, 0];
+    this.checked = { snapshots: '', snapshotsAt: performance.now(), logAt: performance.now() };
   }
 
   private async upload(history: History, { content, tip }: Batch, atMs: number): Promise<ShipperEvent> {
@@ -201,14 +216,8 @@ export class Shipper {
     );
     const first = history.cursor.index + 1;
     const name = nameSegment({ history: history.name, first, tip, atMs }, stored);
-    await this.store.put(history.base.recipients.length === 0 ? name : `${name}.age`, [stored]);
+    await this.store.put(`${name}.gz${history.base.recipients.length === 0 ? '' : '.age'}`, [stored]);
     [history.cursor, history.atMs] = [tip, atMs];
     return { event: 'shipped', from: first, index: tip.index, bytes: stored.length };
   }
-}
-
-async function readMember({ directory, walDir }: ShipperOptions): Promise<ComparedMember> {
-  const options = { depth: 'log', ...(walDir !== undefined && { walDir }) } as const;
-  const { readerFor } = await loadReaders();
-  return { directory, reading: readPermitted(() => readerFor(directory, directory, options).read(directory, options)) };
 }

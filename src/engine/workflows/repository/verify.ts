@@ -2,11 +2,15 @@ import { CorruptDataError, RefusedError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import { scratchDirectory } from '../../places/unpack-room.ts';
 import { inParallel } from '../../system/parallel.ts';
-import { type Catalog, damageFinding, listSegments, REQUESTS_AT_ONCE, type SnapshotRecord } from './catalog.ts';
 import { decryptWith, type Transform } from './encryption.ts';
-import { type FetchOptions, fetchSnapshot, readSegment, readStoredSnapshot } from './fetch.ts';
-import type { ObjectStore } from './object-store.ts';
-import type { Segment } from './segment.ts';
+import { type FetchOptions, fetchSnapshot, readStoredSnapshot } from './fetch.ts';
+import { damageFinding } from './history/findings.ts';
+import { isExpired } from './history/logs.ts';
+import type { Catalog } from './history/types.ts';
+import { type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
+import { openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
+import type { SnapshotRecord } from './record.ts';
+import { listSegments, type Segment } from './segment.ts';
 
 export interface RepositoryVerification {
   readonly snapshots: number;
@@ -19,13 +23,14 @@ export interface RepositoryVerification {
 /** Reads every object that a restore could need. @throws {RefusedError} `wrong-key`. */
 export async function verifyRepository(
   store: ObjectStore,
-  { backups }: Catalog,
+  { backups, contents }: Catalog,
   options: FetchOptions,
 ): Promise<RepositoryVerification> {
   const result = { snapshots: backups.length, segments: 0, undecrypted: 0, findings: [] as Finding[] };
   const histories = new Map<string, Transform | null>();
   const directory = scratchDirectory(options.scratch);
-  for (const { record, history } of backups) {
+  for (const backup of backups) {
+    const { record, history } = backup;
     const isLocked = options.identity === undefined && record.recipients.length > 0;
     const decrypt = isLocked ? null : await decryptWith(options.identity, record.recipients);
     if (history !== null) histories.set(history, decrypt);
@@ -33,19 +38,29 @@ export async function verifyRepository(
     const reading =
       decrypt === null
         ? checkStoredSnapshot(store, record, options)
-        : fetchSnapshot(store, record, decrypt, directory, options);
+        : fetchSnapshot(store, backup, decrypt, directory, options);
     result.findings.push(...(await findDamage(record.object, reading)));
   }
   for (const [history, decrypt] of histories) {
-    const check = (segment: Segment) => findDamage(segment.name, readSegment(store, segment, decrypt));
-    for await (const damage of inParallel(listSegments(store, history), REQUESTS_AT_ONCE, check)) {
+    const read = async (segment: Segment): Promise<void> => {
+      if (isExpired(segment, contents.expired)) return;
+      for (const inner of await unpackSegments(store, await readStored(store, segment))) {
+        if (decrypt === null) result.undecrypted++;
+        else await openSegment(store, inner, decrypt);
+        result.segments++;
+        options.progress?.(0, 0, `${result.segments} segments of the log`);
+      }
+    };
+    // The catalog reports what is missing. A segment that goes after it was listed has been joined or pruned.
+    const check = (segment: Segment) => findDamage(segment.name, read(segment).catch(unlessVanished));
+    for await (const damage of inParallel(listSegments(store, history), REQUESTS_AT_ONCE, check))
       result.findings.push(...damage);
-      if (decrypt === null) result.undecrypted++;
-      result.segments++;
-      options.progress?.(0, 0, `${result.segments} segments of the log`);
-    }
   }
   return result;
+}
+
+function unlessVanished(error: unknown): void {
+  if (!(error instanceof VanishedError)) throw error;
 }
 
 export async function checkStoredSnapshot(

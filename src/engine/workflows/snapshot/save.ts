@@ -67,7 +67,8 @@ export async function withTime(chunks: AsyncIterable<Uint8Array>, takenAt: Date)
 
 const TIMEOUT_MS = 5 * 60_000;
 
-export interface DownloadedSnapshot extends SavedFile, Pick<SnapshotOffer, 'id' | 'member' | 'memberName'> {
+export interface DownloadedSnapshot
+  extends SavedFile, Pick<SnapshotOffer, 'id' | 'member' | 'memberName' | 'isCurrent'> {
   /** When its first bytes arrived. It holds no later write. */
   readonly takenAtMs: number;
   readonly report: SnapshotFileReport;
@@ -105,7 +106,7 @@ export async function downloadSnapshot(
       progress?.(0, 0, `${showSize(bytes)} of snapshot ${id}`);
     },
   );
-  return { ...saved, ...verified, id, member, memberName, takenAtMs };
+  return { ...saved, ...verified, id, member, memberName, takenAtMs, isCurrent: offer.isCurrent };
 }
 
 /** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */

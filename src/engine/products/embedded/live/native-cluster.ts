@@ -15,7 +15,8 @@ import type {
   SnapshotOffer,
   StateHash,
 } from '../../../live/cluster.ts';
-import { toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
+import { CONFIRM_MS } from '../../../live/cluster.ts';
+import { mayPass, toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
@@ -31,6 +32,8 @@ import type { RegistryCounts } from '../../../raft/ports/registry-counts.ts';
 const STATUS_MS = 2000;
 /** A majority elects a leader sooner than this. */
 const ELECTION_MS = 10_000;
+/** A follower that keeps up has applied an entry this soon after its leader. */
+const CATCH_UP_MS = 500;
 /** The key that a probe reads. Its value does not matter. */
 const PROBE_KEY: Uint8Array = Buffer.from('raft-inspector/probe');
 
@@ -98,10 +101,18 @@ class NativeCluster implements LiveCluster {
         'take a snapshot: the cluster has no leader',
         `See which members are up: ${commandText('member list')}`,
       );
-    const { id, index, term, member } = await client
-      .takeSnapshot({ timeoutMs })
-      .catch(failAs('take a snapshot', 'You can run it again'));
+    const confirming = { timeoutMs: Math.min(timeoutMs, CONFIRM_MS) };
+    // A token for backups may not read keys. The status of the members then has to do.
+    const hasMajority = await this.probe(confirming).then(
+      () => true,
+      (error: unknown) => !mayPass(error),
+    );
+    const applied = Math.max(...(await this.statuses(confirming)).map(({ appliedIndex }) => appliedIndex));
+    const take = () => client.takeSnapshot({ timeoutMs }).catch(failAs('take a snapshot', 'You can run it again'));
+    const first = await take();
+    const { id, index, term, member } = first.index >= applied ? first : await sleep(CATCH_UP_MS).then(take);
     return {
+      isCurrent: hasMajority && index >= applied,
       id,
       index,
       term,

@@ -15,6 +15,7 @@ import type {
   MemberSpace,
   RaisedAlarm,
 } from '../../../live/cluster.ts';
+import { CONFIRM_MS } from '../../../live/cluster.ts';
 import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
 import { MixedClustersError, refuseMixed } from '../../../live/mixed-clusters.ts';
@@ -179,7 +180,15 @@ class EtcdCluster implements LiveCluster {
     if (best === undefined) throw new UnreachableError('take a snapshot: no voter answers', SEE_MEMBERS);
     const { endpoint, memberId } = best;
     const name = nameOf({ members }, memberId);
+    // A member answers a linearizable read only after it has applied all that its cluster has committed.
+    const confirm = () =>
+      client.call(endpoint, METHODS.range, PROBE, Math.min(timeoutMs, CONFIRM_MS)).then(
+        () => true,
+        (error: unknown) => isPermissionDenied(toEtcdFailure(error, 'probe', 'none', '')),
+      );
+    const isCurrent = best.leader !== null && (await confirm());
     return {
+      isCurrent,
       id: `revision ${best.revision}`,
       member: memberId,
       memberName: name,

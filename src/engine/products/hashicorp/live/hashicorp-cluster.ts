@@ -278,6 +278,8 @@ export class HashicorpCluster implements LiveCluster {
       memberName: leader.name,
       index: null,
       term: null,
+      // The leader verifies its leadership before it takes a snapshot.
+      isCurrent: true,
       chunks: () => downloadSnapshot({ client, anonymous, product, endpoints: this.bestFirst }, left().timeoutMs),
     };
   }

@@ -7,10 +7,12 @@ import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { openStatusReader } from '../../connect/ask-endpoint.ts';
 import { restoreSnapshot } from '../../recover/restore/restore.ts';
 import { describeRange, planReplay } from '../../replay/plan.ts';
-import { nameByTime, openRepository } from '../../repository/catalog.ts';
+import { openRepository } from '../../repository/catalog.ts';
 import { DirectoryStore } from '../../repository/directory-store.ts';
 import { fetchBackup } from '../../repository/fetch.ts';
 import { Follower } from '../../repository/follow.ts';
+import { nameByTime } from '../../repository/record.ts';
+import { openMember, toBackedUpCluster } from '../../repository/source.ts';
 import { DrillRepository } from '../drill-repository.ts';
 import { audit } from '../finish.ts';
 import { regrow, targetSize } from '../rescue.ts';
@@ -137,7 +139,6 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
   const { scratch, signal } = stage.options;
   const [member, connection] = [await stage.follower(), stage.connection()];
   const recipients = stage.file.encrypt === true ? [await createKey(stage)] : [];
-  const options = { directory: stage.dataDir(member), recipients, overrides: [], scratch };
   const flags = { repo: repository.location, recipient: recipients, ...stage.flags };
   const status = await openStatusReader(productNamed(stage.kind), connection);
   const tooLate = new AbortController();
@@ -145,8 +146,9 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
   try {
     return await stage.recorder.step(commandText('snapshot follow', [member], flags), () =>
       stage.live(async (cluster) => {
-        const source = { cluster, endpoints: connection.endpoints, ask: status.ask };
-        const follower = await Follower.open(repository, source, options);
+        const source = toBackedUpCluster({ cluster, endpoints: connection.endpoints, ask: status.ask }, { scratch });
+        const shipped = await openMember(stage.dataDir(member), undefined);
+        const follower = new Follower(repository, shipped, async () => source, { recipients, overrides: [] });
         let [shippedTo, problem] = [0, 'it made too few uploads'];
         for await (const event of follower.run(AbortSignal.any([signal, tooLate.signal]))) {
           if (repository.isCutOff) return shippedTo;

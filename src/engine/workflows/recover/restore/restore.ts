@@ -22,6 +22,7 @@ import {
   readTargetState,
   findUnmoved,
 } from '../../../system/settle.ts';
+import { type StateAsOf, stateOfSnapshot } from '../../../model/state-as-of.ts';
 import { listTree } from '../../../system/tree.ts';
 import { followLink } from '../apply/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../../replay/plan.ts';
@@ -170,6 +171,7 @@ export interface RestoreReport extends RestoreFacts {
   /** What to do on every other host of the old cluster before it is started. */
   otherHosts: ManualStep[];
   regrowth: Regrowth;
+  asOf: StateAsOf;
   /** Set if a log is applied to the snapshot. `state` is its result, if a server has already applied it. */
   replay?: ReplayReport & { state: SnapshotFileReport['state'] };
 }
@@ -214,7 +216,7 @@ export async function restoreSnapshot(
   const preview = await restoreFrom(replay.base, { ...request, act: false }, ops, target);
   const report = request.act ? await replay.withResult((result) => restoreFrom(result, request, ops, target)) : preview;
   const state = report.snapshot === snapshot ? null : report.snapshot.state;
-  return { ...report, snapshot, replay: { ...replay.report, state } };
+  return { ...report, snapshot, asOf: replay.asOf, replay: { ...replay.report, state } };
 }
 
 async function restoreFrom(
@@ -226,6 +228,7 @@ async function restoreFrom(
   const recipe = await findRecipe(snapshot, { ...request, log: log ?? request.log }, file);
   const report = {
     snapshot,
+    asOf: stateOfSnapshot(snapshot),
     into: request.into,
     member: recipe.member,
     start: recipe.start,

@@ -2,6 +2,7 @@ import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { asSentence, showList, showTime } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { describeStateAsOf, stateOfSnapshot } from '../../../model/state-as-of.ts';
 import { describeRange, findReach, planReplay, type Replay } from '../../replay/plan.ts';
 import { openSnapshotSource } from '../../replay/sources.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
@@ -20,12 +21,12 @@ export interface RunBackup {
 }
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
-  const { snapshot: file, repo, identity, overrides = [] } = options;
+  const { snapshot: file, repo, identity, timeline, overrides = [] } = options;
   if (file !== undefined) return { snapshot: await verifyForRestore({ file, overrides, ...readOptions(options) }) };
   if (repo === undefined) return { snapshot: null };
   const { openRepository } = await import('../../repository/catalog.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
-  const fetched = await fetchBackup(await openRepository(repo), { identity, ...readOptions(options) }).catch(
+  const fetched = await fetchBackup(await openRepository(repo), { identity, timeline, ...readOptions(options) }).catch(
     (error: unknown) => {
       if (!(error instanceof CorruptDataError)) throw error;
       // The hint names flags that this command does not have.
@@ -99,23 +100,26 @@ export function describeRestoreCourse(
     ...[...(fetched?.findings ?? []), ...(replay?.findings ?? [])].map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
   ];
+  const state = `This is the state as of ${describeStateAsOf(replay?.asOf ?? stateOfSnapshot(snapshot))}.`;
+  const shippedTo = fetched?.knownEnd.index ?? 0;
   if (replay === undefined || replay.report.entries === 0) {
     const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
     const holds = describeAmount(snapshot.index ?? 0, snapshot.state?.revision);
-    const lines = [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`, ...gap];
-    return { summary: `${why}, so the snapshot is restored.`, loss: { verdict: 'possible', lines }, risks };
+    const lines = [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`, state, ...gap];
+    const verdict = shippedTo > (snapshot.index ?? 0) ? 'certain' : 'possible';
+    return { summary: `${why}, so the snapshot is restored.`, loss: { verdict, lines }, risks };
   }
   const { to, sources } = replay.report;
   const logs = showList([...new Set(sources.map(({ label }) => label))]);
   const mark = fetched?.shipped.marks.find(({ index }) => index === to);
   const shipped = mark === undefined ? '' : `, which was shipped at ${showTime(mark.atMs)}`;
-  const committed = Math.max(floor, fetched?.shipped.commitFloor ?? 0);
+  const committed = Math.max(floor, shippedTo);
   const rest = committed > to ? `The cluster had committed up to entry ${committed}.` : 'Any later write is lost.';
   return {
     summary: `${why}, so the snapshot is restored, with a replay of ${describeRange(replay.report)} from ${logs}.`,
     loss: {
       verdict: committed > to ? 'certain' : 'possible',
-      lines: [`The replay ends at entry ${to}${shipped}. ${rest}`, ...gap],
+      lines: [`The replay ends at entry ${to}${shipped}. ${rest}`, state, ...gap],
     },
     risks,
   };

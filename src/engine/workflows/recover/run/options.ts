@@ -20,6 +20,7 @@ export interface RunOptions {
   /** A backup repository that takes the place of `snapshot`, and the file with its private key. */
   readonly repo?: string | undefined;
   readonly identity?: string | undefined;
+  readonly timeline?: number | undefined;
   /** The server program that replays a log. */
   readonly binary?: string | undefined;
   /** The host whose cluster is kept when the hosts disagree. */

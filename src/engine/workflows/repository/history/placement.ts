@@ -1,0 +1,120 @@
+// Decides where a new snapshot belongs. The answer is stored with it, so that no reader has to guess from a clock.
+import type { LogIndex, Term } from '../../../raft/core/types.ts';
+import { parseHistory, type Refusal, type SnapshotRecord } from '../record.ts';
+import type { Catalog, Timeline } from './types.ts';
+
+/** etcd does not store its index and its revision at the same instant. */
+const REVISION_SLACK = 2;
+/** The index of some snapshots leaves out the last entries if they changed nothing, such as that of an election. */
+const UNCOUNTED_ENTRIES = 64;
+const ADOPTED_HISTORIES = 100;
+
+type State = Pick<SnapshotRecord, 'clusterId' | 'index' | 'term' | 'revision'>;
+type Identity = Pick<SnapshotRecord, 'product' | 'clusterId' | 'members' | 'addresses'>;
+
+/** What is known about a snapshot that was taken after the catalog had been read. */
+export interface Observed extends State, Identity {
+  /** Whether a majority has confirmed it. */
+  readonly isCurrent: boolean;
+  /** What the leader had applied after the snapshot was taken, if it shows that. */
+  readonly leader: { readonly index: LogIndex; readonly term: Term | null } | null;
+  /** Set if the cluster has committed another entry at the end of the stored log. */
+  readonly hasDiverged: boolean;
+  /** Whether a shipper is running, which would have noticed a restore. */
+  readonly isShipping: boolean;
+}
+
+export interface Placement extends Pick<SnapshotRecord, 'adopts' | 'unplacedAt'> {
+  readonly relation: 'first' | 'continues' | 'replaces' | 'unplaced';
+  readonly timeline: number;
+}
+
+export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
+  const [newest] = catalog.timelines;
+  if (newest === undefined) return { relation: 'first', timeline: 1 };
+  const relation = relate(catalog, newest, observed);
+  if (relation === 'replaces') return { relation, timeline: newest.number + 1 };
+  const adopts = listUnnumbered(newest);
+  return {
+    relation,
+    timeline: newest.number,
+    ...(adopts.length > 0 && { adopts }),
+    ...(relation === 'unplaced' && { unplacedAt: newest.end.index }),
+  };
+}
+
+function relate({ contents, refusal }: Catalog, newest: Timeline, observed: Observed): Placement['relation'] {
+  const { index, term, leader } = observed;
+  const { end } = newest;
+  const last = findLastRecord(newest);
+  const isOther =
+    refusal !== null || observed.hasDiverged || (last !== undefined && contradicts(observed, last, contents));
+  const isAhead = index >= end.index && (term ?? Infinity) >= (end.term ?? 0);
+  // A member without a majority can be left over from before a restore, so it never begins a timeline.
+  if (!observed.isCurrent) return !isOther && isAhead && newest.number === 1 ? 'continues' : 'unplaced';
+  if (isOther) return 'replaces';
+  if (leader !== null) {
+    const hasGoneBack = Math.max(index, leader.index) < end.index || (leader.term ?? Infinity) < (end.term ?? 0);
+    if (hasGoneBack) return 'replaces';
+    if (leader.term !== null) return 'continues';
+  }
+  if (isAhead) return 'continues';
+  if (index >= end.index || index < (last?.index ?? 0) || index + UNCOUNTED_ENTRIES < end.index) return 'replaces';
+  return leader !== null || observed.isShipping ? 'continues' : 'unplaced';
+}
+
+export function findLastRecord({ backups }: Timeline): SnapshotRecord | undefined {
+  return backups.find(({ isUnplaced, defect }) => !isUnplaced && defect !== 'no-record')?.record;
+}
+
+/** Whether two states cannot be of one log. Along a log, an entry raises the revision by at most one. */
+export function contradicts(a: State, b: State, { hasRevisions }: { hasRevisions: boolean }): boolean {
+  if (a.clusterId !== null && b.clusterId !== null && a.clusterId !== b.clusterId) return true;
+  const [low, high] = a.index <= b.index ? [a, b] : [b, a];
+  const entries = high.index - low.index;
+  if (low.term !== null && high.term !== null && (entries === 0 ? low.term !== high.term : low.term > high.term))
+    return true;
+  if (!hasRevisions || low.revision === null || high.revision === null) return false;
+  return high.revision < low.revision || high.revision - low.revision > entries + REVISION_SLACK;
+}
+
+/** Format 1 does not name timelines, so a later record says which of its objects it continues. */
+function listUnnumbered({ histories, backups }: Timeline): string[] {
+  const logs = histories.map(({ history }) => history).filter((name) => parseHistory(name).timeline === undefined);
+  const snapshot = backups.find(({ record }) => record.timeline === undefined)?.record.object;
+  return [...logs.slice(0, ADOPTED_HISTORIES), ...(snapshot === undefined ? [] : [snapshot])];
+}
+
+/** A restore gives a cluster new ids, so one that runs at the same addresses counts as the same. */
+export function isStranger(own: Identity, known: Identity): boolean {
+  const shares = (field: 'members' | 'addresses'): boolean => own[field].some((each) => known[field].includes(each));
+  const hasOtherId = own.clusterId !== null && known.clusterId !== null && own.clusterId !== known.clusterId;
+  return own.product !== known.product || !(shares('addresses') || (shares('members') && !hasOtherId));
+}
+
+/** A cluster that began empty needs an entry for each revision. A restore keeps the revision and resets the index. */
+function isVisiblyRestored({ index, revision }: Pick<State, 'index' | 'revision'>): boolean {
+  return revision !== null && revision > index;
+}
+
+/**
+ * Servers that lost their disks can found a new cluster with the same addresses and ids. Its backups would become the
+ * newest, and in time replace the real ones. This is assumed if it has less than half of the old cluster's writes.
+ */
+export function seemsEmptied({ contents }: Catalog, newest: Timeline, observed: State): boolean {
+  const { hasRevisions, shipped } = contents;
+  const { end, histories } = newest;
+  if (!hasRevisions || observed.revision === null) return observed.index < end.index / 2;
+  const last = findLastRecord(newest);
+  const stored = last?.revision ?? 0;
+  const reported = histories.some(({ history }) => history === shipped?.history) ? shipped?.revision : undefined;
+  const logged = Math.max(stored, reported ?? stored + end.index - (last?.index ?? 0));
+  const known = isVisiblyRestored(observed) ? stored : logged;
+  return known > 1 && observed.revision <= Math.max(1, known / 2);
+}
+
+/** Whether a cluster may be the one that was refused. However far that one has come since, it is still refused. */
+export function mayBeRefused(refusal: Refusal, state: Pick<State, 'clusterId' | 'index' | 'revision'>): boolean {
+  const hasOtherId = state.clusterId !== null && refusal.clusterId !== null && state.clusterId !== refusal.clusterId;
+  return !hasOtherId && !isVisiblyRestored(state);
+}
