@@ -54,6 +54,10 @@ export async function bundleWithBugs(files: readonly string[], ids: readonly str
     assert.ok(bug !== undefined, `there is no bug ${id}; there are ${Object.keys(PLANTED_BUGS).join(', ')}`);
     return bug.edits;
   });
+  return bundleWithEdits(files, edits);
+}
+
+export async function bundleWithEdits(files: readonly string[], edits: readonly Edit[]): Promise<Bundle> {
   const planted = new Set<Edit>();
   fs.mkdirSync(path.join(ROOT, 'build'), { recursive: true });
   const directory = temporaryDirectory('planted-', path.join(ROOT, 'build')); // inside the repository: packages are found from there

@@ -4,7 +4,7 @@ import { escapeControl } from '../../cli/frame/escape.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { showSize } from '../../cli/flags/measure.ts';
 import { findingLines } from '../../cli/render/screen.ts';
-import { type Finding, finding } from '../../engine/model/finding.ts';
+import type { Finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { writeOnHost } from '../../engine/places/ssh.ts';
@@ -13,7 +13,7 @@ import { command, type Command, commandText } from '../../engine/model/command.t
 import { outputFlag } from '../../cli/flags/common.ts';
 import { repoWriteFlags } from '../../cli/data/flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { type DownloadedSnapshot, downloadSnapshot } from '../../engine/workflows/snapshot/save.ts';
+import { type DownloadedSnapshot, downloadSnapshot, warnIfUnconfirmed } from '../../engine/workflows/snapshot/save.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -93,17 +93,14 @@ of a member that is cut off and behind is stored with a warning, and does not co
       downloadSnapshot(cluster, local, { ...options, shown: file }),
     );
     if (place !== null) await writeOnHost(place, { file: local });
-    return answer({ ...taken, path: file }, command('snapshot verify', [file]));
+    return answer({ ...taken, path: file }, command('snapshot verify', [file]), warnIfUnconfirmed(taken));
   }
 }
 
-function answer(taken: DownloadedSnapshot, next: Command, placed: readonly Finding[] = []): Answer<SnapshotSaveReport> {
+function answer(taken: DownloadedSnapshot, next: Command, findings: readonly Finding[]): Answer<SnapshotSaveReport> {
   const { path: file, bytes, sha256, id, member, memberName = member } = taken;
   const { index, term } = taken.report;
   const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
-  const message = `no majority confirmed this snapshot, so ${memberName} may lack writes that the cluster acknowledged`;
-  const fix = 'Keep it, and take another one when the cluster has a leader';
-  const findings = [...(taken.isCurrent ? [] : [finding('snapshot-unconfirmed', 'warn', message, { fix })]), ...placed];
   return {
     findings,
     data: { path: file, bytes, sha256, id, member, index, term },

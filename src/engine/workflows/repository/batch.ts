@@ -3,11 +3,12 @@ import type { ReplicatedEntry } from '../../model/reading.ts';
 import type { LogIndex, LogPosition, Term } from '../../raft/core/types.ts';
 import { decodeEntries, encodeEntry, SEGMENT_BYTES, type Tip, toTip } from './segment.ts';
 
-/** The end of what a repository holds. A snapshot has no digest, and may have no term. */
+/** The end of what a repository holds. A snapshot may have no term, and has a digest only if a log showed its entry. */
 export interface Cursor {
   readonly index: LogIndex;
   readonly term: Term | null;
   readonly digest: string | null;
+  readonly isSnapshot?: true;
 }
 
 export interface Batch {
@@ -44,7 +45,7 @@ function readOnce(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: Rep
   let [bytes, next, isProven, isDiverged, needsSnapshot] = [0, cursor.index, false, false, false];
   for (const entry of tail.entries(cursor.index)) {
     // A log may begin directly after a snapshot.
-    if (next === cursor.index && cursor.digest === null && entry.index === next + 1) next++;
+    if (next === cursor.index && cursor.isSnapshot === true && entry.index === next + 1) next++;
     if (entry.index !== next && (!isProven || encoded.length === 0)) return 'gap';
     const isFull = needsSnapshot || bytes >= SEGMENT_BYTES;
     if (entry.index !== next || entry.index > commit.index || entry.term > commit.term || (isFull && isProven)) break;

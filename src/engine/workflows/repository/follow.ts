@@ -126,6 +126,8 @@ export class Follower {
     const { shipper, watch } = (this.connected ??= await this.open());
     const [at, atMs] = [performance.now(), Date.now()];
     const state = await watch.read();
+    // Without this, a shipper that has lost its member would vouch for an idle cluster.
+    this.member.detect();
     // A shipper that has failed takes the lease again only if it has a chance to work.
     if (!this.isActive && shipper.needsSnapshot) await this.member.check();
     else if (!this.isActive && this.isStalled && !shipper.canAdvance(state)) throw this.stalled();

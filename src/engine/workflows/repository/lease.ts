@@ -38,12 +38,16 @@ export async function isShipping(store: ObjectStore): Promise<boolean> {
 
 function hasEnded({ isReleased, pid, pidSpace }: LeaseRecord): boolean {
   if (isReleased === true) return true;
-  return pidSpace !== null && pidSpace === readPidSpace() && !readProcFile('/proc', String(pid), 'cmdline');
+  if (pidSpace === null || pidSpace !== readPidSpace() || pid === process.pid) return false;
+  return !readProcFile('/proc', String(pid), 'cmdline');
 }
 
+let ownPidSpace: string | null | undefined;
+
 function readPidSpace(): string | null {
+  if (ownPidSpace !== undefined) return ownPidSpace;
   const [boot, namespace] = [readProcFile('/proc/sys/kernel/random/boot_id'), tryReadLink('/proc/self/ns/pid')];
-  return boot === null || namespace === null ? null : `${boot.trim()} ${namespace}`;
+  return (ownPidSpace = boot === null || namespace === null ? null : `${boot.trim()} ${namespace}`);
 }
 
 /**

@@ -5,7 +5,7 @@ import { SEE_MEMBERS, unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
-import type { DownloadedSnapshot } from '../snapshot/save.ts';
+import { type DownloadedSnapshot, warnIfUnconfirmed } from '../snapshot/save.ts';
 import { readCatalog } from './catalog.ts';
 import { encryptTo } from './encryption.ts';
 import { describeUnplaced } from './history/findings.ts';
@@ -117,7 +117,12 @@ export async function saveToRepository(
     };
     await writeJson(store, recordName(record), record);
     if (catalog.refusal !== null && relation === 'replaces') await unlessFailed(store.remove([REFUSAL.name]));
-    return { record, taken, relation, findings: explainPlacement(catalog, record, relation) };
+    return {
+      record,
+      taken,
+      relation,
+      findings: [...warnIfUnconfirmed(taken), ...explainPlacement(catalog, record, relation)],
+    };
   });
 }
 

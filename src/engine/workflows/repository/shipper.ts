@@ -1,7 +1,9 @@
 import zlib from 'node:zlib';
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
+import type { ReplicatedEntry } from '../../model/reading.ts';
 import { countsRevisions } from '../../products/index.ts';
-import type { LogIndex, LogPosition } from '../../raft/core/types.ts';
+import type { LogIndex, LogPosition, Term } from '../../raft/core/types.ts';
+import { orElse } from '../../system/or-else.ts';
 import type { DownloadedSnapshot } from '../snapshot/save.ts';
 import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
 import { readCatalog } from './catalog.ts';
@@ -11,7 +13,7 @@ import type { Catalog } from './history/types.ts';
 import type { ObjectStore } from './object-store.ts';
 import { type SnapshotRecord, SNAPSHOTS, tagCluster } from './record.ts';
 import { chooseRecipients, type SaveOptions, saveToRepository } from './save.ts';
-import { nameSegment } from './segment.ts';
+import { nameSegment, toTip } from './segment.ts';
 import type { BackedUpCluster, ShippedMember } from './source.ts';
 
 /** A read that overlaps a write can look like a gap, and a new leader is behind for a moment. */
@@ -50,6 +52,7 @@ export class Shipper {
   private doubts = 0;
   /** An override counts for the cluster that the operator saw, and not for one that replaces it months later. */
   private overrides: readonly string[];
+  private readonly hasRevisions: boolean;
   private checked = { snapshots: '', snapshotsAt: 0, logAt: 0 };
 
   constructor(
@@ -59,6 +62,7 @@ export class Shipper {
     private readonly options: ShipperOptions,
   ) {
     this.overrides = options.overrides;
+    this.hasRevisions = countsRevisions(source.kind);
   }
 
   /** Call it when another process may have changed the repository. */
@@ -121,8 +125,10 @@ export class Shipper {
   private contradicts({ clusterId, term, index, revision, isLeader }: CommitState, { base, cursor }: History): boolean {
     if (clusterId !== null && base.clusterId !== null && clusterId !== base.clusterId) return true;
     if ((term ?? Infinity) < (cursor.term ?? 0) || (isLeader && index < cursor.index)) return true;
-    const grown = (revision ?? 0) - (base.revision ?? 0);
-    return grown > Math.max(0, index - base.index) + REVISION_SLACK && countsRevisions(this.source.kind);
+    if (!this.hasRevisions || revision === null || base.revision === null) return false;
+    const [entries, grown] = [index - base.index, revision - base.revision];
+    // The slack is for a busy server. One that stays at the entry of the snapshot has to have its revision.
+    return entries < 0 ? grown > REVISION_SLACK : grown < 0 || grown > entries + (entries === 0 ? 0 : REVISION_SLACK);
   }
 
   /** Whether a restore would still reach what has been shipped. Objects can be lost, or be removed by a lifecycle rule. */
@@ -164,12 +170,12 @@ export class Shipper {
       atMs: spans.at(-1)?.atMs ?? backup.fromMs,
       encrypt: await encryptTo(recipients),
     };
-    const own = tips.flatMap((tip) => {
-      const [entry] = this.member.tail.entries(tip.index);
-      return entry?.index === tip.index
-        ? [{ isSame: isAtCursor(entry, tip), endsHistory: this.member.rules.needsSnapshot(entry) }]
-        : [];
-    });
+    const own = tips.flatMap((tip) =>
+      this.readEntry(tip.index).map((entry) => ({
+        isSame: isAtCursor(entry, tip),
+        endsHistory: this.member.rules.needsSnapshot(entry),
+      })),
+    );
     const hasKeys = [base.clusterId, null].some((clusterId) => name.endsWith(tagCluster({ clusterId, recipients })));
     if (backup.lastIndex < backup.shippedTo || backup.defect !== null) this.due = 'gap';
     else if (!hasKeys) this.due = 'new-keys';
@@ -177,6 +183,8 @@ export class Shipper {
     else if (own.some(({ endsHistory }) => endsHistory)) this.due = 'upgraded-or-recovered';
     // Without a segment, nothing shows that this member's log continues the snapshot.
     else if (tips.length === 0) this.due = 'first';
+    // The cluster has no later entry that could show it either.
+    else if (own.length === 0 && state.index <= history.cursor.index) this.due = 'gap';
     if (this.due !== null) return;
     this.adopt(history);
     yield { event: 'resumed', history: name, index: history.cursor.index };
@@ -198,10 +206,21 @@ export class Shipper {
       name: base.history ?? '',
       base,
       encrypt: await encryptTo(base.recipients),
-      cursor: { index, term, digest: null },
+      cursor: { index, term, digest: this.readDigest(index, term), isSnapshot: true },
       atMs: Date.parse(base.takenAt),
     });
     return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
+  }
+
+  /** Lets the shipper notice a cluster that was replaced before its first entry was shipped. */
+  private readDigest(index: LogIndex, term: Term | null): string | null {
+    const [entry] = orElse(() => this.readEntry(index), []);
+    return entry?.term === term ? toTip(entry).digest : null;
+  }
+
+  private readEntry(index: LogIndex): ReplicatedEntry[] {
+    const [entry] = this.member.tail.entries(index);
+    return entry?.index === index ? [entry] : [];
   }
 
   private adopt(history: History): void {

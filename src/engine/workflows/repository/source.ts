@@ -55,6 +55,8 @@ export interface ShippedMember {
   readonly product: Pick<Product, 'name' | 'title'>;
   readonly rules: ReplayRules;
   readonly tail: LogTail;
+  /** Looks only at which files the directory has. @throws {InspectorError} If it no longer holds data. */
+  detect(): void;
   /**
    * Reads the directory, and compares it with the snapshot if one is given.
    * @throws {InspectorError} If it cannot be read. @throws {RefusedError} `other-history`.
@@ -78,6 +80,7 @@ export async function openMember(directory: string, walDir: string | undefined):
     product,
     rules,
     tail: rules.openTail(directory, place),
+    detect: () => void readPermitted(() => readerFor(directory, directory, options)),
     async check(snapshot) {
       const member = read();
       if (snapshot === undefined || compareOrigin(snapshot.report, snapshot.origin, member).sameness !== 'other')

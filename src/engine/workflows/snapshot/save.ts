@@ -7,6 +7,7 @@ import { ENCRYPTED_CHECK, isWholeCopy } from '../../disk/snapshots/check-list.ts
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { CorruptDataError } from '../../errors.ts';
 import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
+import { type Finding, finding } from '../../model/finding.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -107,6 +108,12 @@ export async function downloadSnapshot(
     },
   );
   return { ...saved, ...verified, id, member, memberName, takenAtMs, isCurrent: offer.isCurrent };
+}
+
+export function warnIfUnconfirmed({ isCurrent, member, memberName = member }: DownloadedSnapshot): Finding[] {
+  const message = `no majority confirmed this snapshot, so ${memberName} may lack writes that the cluster acknowledged`;
+  const fix = 'Keep it, and take another one when the cluster has a leader';
+  return isCurrent ? [] : [finding('snapshot-unconfirmed', 'warn', message, { fix })];
 }
 
 /** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */

@@ -1,0 +1,292 @@
+// Takes the steps of a sequence in a world, and checks the promises of a repository after each. It knows only what the
+// clients were told and what the tool has reported, and nothing about how the tool decides.
+import assert from 'node:assert/strict';
+import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { readObject } from '../../../src/engine/workflows/repository/object-store.ts';
+import { withoutSuffix } from '../../../src/engine/workflows/repository/record.ts';
+import { drawSteps, type Step } from './steps.ts';
+import type { Outcome, Restored, World } from './world.ts';
+
+type StepOf<Kind extends Step['kind']> = Extract<Step, { kind: Kind }>;
+
+/** How often each promise was put to the test. */
+export type Counts = Record<string, number>;
+
+const isPrefix = (keys: readonly string[], of: readonly string[]): boolean => keys.every((key, at) => of[at] === key);
+const hasRule = (restored: Restored, ...rules: string[]): boolean =>
+  restored.keys !== null && restored.findings.some(({ rule }) => rules.includes(rule));
+
+export async function runSequence(seed: number, world: World, counts: Counts, log?: (line: string) => void) {
+  const judge = new Judge(world, counts);
+  try {
+    for (const [at, step] of drawSteps(seed).entries()) {
+      log?.(`${at} ${JSON.stringify(step)}`);
+      await judge.take(step).catch((error: Error) => {
+        error.message = `seed ${seed}, step ${at} (${step.kind}): ${error.message}`;
+        throw error;
+      });
+    }
+  } finally {
+    await world.end();
+  }
+}
+
+class Judge {
+  /** The keys of the running cluster, and those that each earlier one had at its end. */
+  private keys: string[] = [];
+  private readonly earlierClusters: string[][] = [];
+  private written = 0;
+  /** What the tool last reported as backed up. */
+  private acknowledged: { keys: string[]; index: number } | null = null;
+  private readonly moments: { atMs: number; keys: string[] }[] = [];
+  private readonly lost = new Map<string, Buffer>();
+  /** Set from the loss of an object until it is put back or a new backup is complete. */
+  private mayLack = false;
+  /** Set if the operator had unexplained objects removed while something was lost. */
+  private wasDiscarded = false;
+  private isUnchecked = false;
+  private isShipping = false;
+  private hasWrongClock = false;
+  private isEmptySuccessor = false;
+  private isRefused = false;
+  private mustNameReplacement = false;
+
+  constructor(
+    private readonly world: World,
+    private readonly counts: Counts,
+  ) {}
+
+  async take(step: Step): Promise<void> {
+    await this.act(step);
+    await this.catchUp();
+    await this.world.pause();
+    this.moments.push({ atMs: this.world.nowMs(), keys: [...this.keys] });
+    await this.world.pause();
+    await this.checkNewest();
+    this.count(step.kind);
+  }
+
+  private count(what: string): void {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
+  private async act(step: Step): Promise<unknown> {
+    const { world } = this;
+    if ('clockErrorMs' in step && step.clockErrorMs !== 0) this.hasWrongClock = true;
+    switch (step.kind) {
+      case 'write':
+        return this.write(step.count);
+      case 'save':
+        return this.note(await world.save(step));
+      case 'save-lagging':
+        return this.saveLagging(step);
+      case 'follow':
+        if (!this.isShipping) await world.startShipper(step.clockErrorMs);
+        return (this.isShipping = true);
+      case 'stop':
+        if (this.isShipping) await world.stopShipper(step.isKilled);
+        return (this.isShipping = false);
+      case 'outage':
+        return this.outage(step);
+      case 'compact':
+        return world.compact();
+      case 'restore-and-continue':
+        return this.restoreAndContinue(step);
+      case 'wipe':
+        await world.replaceCluster('nothing', false);
+        this.replaceKeys([]);
+        this.isEmptySuccessor = true;
+        return this.write(step.count);
+      case 'override':
+        [this.isRefused, this.isEmptySuccessor] = [false, false];
+        return this.note(await world.save({ overrides: ['other-cluster'] }));
+      case 'lose':
+        return this.lose(step);
+      case 'put-back':
+        return this.putBack();
+      case 'prune':
+        return this.prune(step);
+      case 'restore-before':
+        return this.checkBefore(step.share);
+    }
+  }
+
+  private async write(count: number): Promise<void> {
+    const keys = Array.from({ length: count }, () => `k${String(++this.written).padStart(4, '0')}`);
+    await this.world.write(keys);
+    this.keys.push(...keys);
+  }
+
+  private replaceKeys(keys: string[]): void {
+    this.earlierClusters.push(this.keys);
+    this.keys = [...keys];
+  }
+
+  private async catchUp(): Promise<void> {
+    if (!this.isShipping) return;
+    const outcome = await this.world.catchUp(this.isUnchecked);
+    this.isUnchecked = false;
+    assert.notEqual(outcome, 'failed', 'no shipper has caught up');
+    await this.note(outcome);
+  }
+
+  private async note(outcome: Outcome): Promise<void> {
+    const before = this.acknowledged;
+    assert.notEqual(outcome, 'failed');
+    if (outcome === 'refused') {
+      assert.ok(this.isRefused || this.earlierClusters.length > 0, 'the only cluster was refused');
+      this.isRefused = true;
+      return this.count('refusals');
+    }
+    assert.ok(!(this.isRefused && this.isEmptySuccessor), 'a refusal has ended by itself');
+    const isFarBehind = before !== null && before.keys.length >= 20 && this.keys.length <= 2;
+    const isOther = before !== null && !isPrefix(before.keys, this.keys);
+    if (this.isEmptySuccessor && isOther && this.lost.size === 0)
+      assert.ok(!isFarBehind, 'an empty cluster was accepted');
+    const index = await this.world.index();
+    // A restored cluster that has overtaken the old one can look like its continuation.
+    if (isOther && index < before.index && this.lost.size === 0) this.mustNameReplacement = true;
+    this.acknowledged = { keys: [...this.keys], index };
+    [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
+  }
+
+  private assertOnceHeld(keys: readonly string[]): void {
+    const isReal = [this.keys, ...this.earlierClusters].some((cluster) => isPrefix(keys, cluster));
+    assert.ok(isReal, `the restore gives a state that no cluster ever had: ${keys.join(' ')}`);
+  }
+
+  /** A restore returns every write that the repository has acknowledged, or says what is missing. */
+  private async checkNewest(): Promise<void> {
+    if (this.acknowledged === null) return;
+    const restored = await this.world.restore({});
+    if (restored.keys !== null) this.assertOnceHeld(restored.keys);
+    if (restored.keys !== null && isPrefix(this.acknowledged.keys, restored.keys)) {
+      if (this.mustNameReplacement && !this.mayLack) {
+        assert.ok(hasRule(restored, 'history-replaced'), 'the restore does not say that the cluster was replaced');
+        this.count('restores that name a replacement');
+      }
+      return this.count('complete restores');
+    }
+    const result = restored.keys === null ? restored.error : `${restored.keys.length} keys`;
+    assert.ok(this.mayLack, `nothing is lost, and a restore of ${this.acknowledged.keys.length} keys gives ${result}`);
+    const isSaid =
+      restored.keys === null ||
+      hasRule(restored, 'entries-missing', 'earlier-history') ||
+      restored.findings.some(({ file }) =>
+        [...this.lost.keys()].some((name) => withoutSuffix(name) === withoutSuffix(file ?? '')),
+      );
+    assert.ok(
+      isSaid,
+      `the restore gives ${result} of ${this.acknowledged.keys.length}, and does not say what is missing`,
+    );
+    this.count('restores that say what is missing');
+  }
+
+  private async checkBefore(share: number): Promise<void> {
+    const moment = this.moments[Math.floor(share * this.moments.length)]!;
+    const restored = await this.world.restore({ beforeMs: moment.atMs });
+    if (restored.keys === null) return this.count('times refused');
+    this.assertOnceHeld(restored.keys);
+    // A time is only as good as the clock that wrote it.
+    if (this.hasWrongClock) return;
+    if (hasRule(restored, 'time-imprecise')) return this.count('times with a warning');
+    assert.deepEqual(restored.keys, moment.keys, 'the restore to a time gives another state, without a warning');
+    this.count('times reached');
+  }
+
+  private async saveLagging({ count }: StepOf<'save-lagging'>): Promise<void> {
+    const frozen = { keys: [...this.keys], index: await this.world.index() };
+    const findings = await this.world.saveLagging(() => this.write(count).then(() => this.catchUp()));
+    assert.notDeepEqual(findings, [], 'the snapshot of a member without a majority has no warning');
+    const isCounted = findings?.every(({ rule }) => rule !== 'snapshot-unplaced') === true;
+    if (isCounted && !isPrefix(frozen.keys, this.acknowledged?.keys ?? [])) this.acknowledged = frozen;
+  }
+
+  private async outage({ count, restartsShipper, losesAnswers }: StepOf<'outage'>): Promise<void> {
+    const { world } = this;
+    let writtenAtMs = 0;
+    const claimedMs = await world.outage(losesAnswers, async () => {
+      await this.write(count);
+      writtenAtMs = world.nowMs();
+      await world.pause();
+      if (!this.isShipping || !restartsShipper) return;
+      await world.stopShipper(true);
+      await world.startShipper(0);
+    });
+    if (!this.hasWrongClock) assert.ok(claimedMs <= writtenAtMs, 'the metrics call a backup fresh that lacks writes');
+  }
+
+  private async restoreAndContinue({ share, movesHost }: StepOf<'restore-and-continue'>): Promise<void> {
+    const range = (await readCatalog(this.world.store)).timelines[0]?.ranges[0];
+    if (range === undefined) return;
+    const until = range.to.index - Math.floor(Math.max(0, share - 0.3) * (range.to.index - range.from.index));
+    const restored = await this.world.restore({ until });
+    assert.ok(restored.keys !== null, `entry ${until} is listed, and cannot be restored`);
+    this.assertOnceHeld(restored.keys);
+    await this.world.replaceCluster('restored', movesHost && this.isShipping);
+    this.replaceKeys(restored.keys);
+    this.isEmptySuccessor = false;
+    await this.write(1);
+  }
+
+  /** Something has to show that an object existed, so a snapshot and its record are never both lost. */
+  private async lose({ share, folder }: StepOf<'lose'>): Promise<void> {
+    const { store } = this.world;
+    const stems = new Set([...this.lost.keys()].map(withoutSuffix));
+    const names: string[] = [];
+    for await (const { name } of store.list(folder)) if (!stems.has(withoutSuffix(name))) names.push(name);
+    // The record sorts before its snapshot, and is to be chosen as often.
+    const name = names[Math.max(0, Math.floor(share * names.length) - (this.written % 2))];
+    if (name === undefined) return;
+    this.lost.set(name, (await readObject(store, name, Infinity))!);
+    await store.remove([name]);
+    [this.mayLack, this.isUnchecked, this.mustNameReplacement] = [true, true, false];
+    await this.checkNewest();
+  }
+
+  /** Whatever a prune did meanwhile, the newest state has to be whole again. */
+  private async putBack(): Promise<void> {
+    for (const [name, content] of this.lost) await this.world.store.put(name, [content]);
+    this.lost.clear();
+    this.mayLack &&= this.wasDiscarded;
+    this.wasDiscarded &&= this.mayLack;
+  }
+
+  /** Prune never shrinks what the retention promises. */
+  private async prune({ keep, share, failsAt, removesUnexplained }: StepOf<'prune'>): Promise<void> {
+    const { world } = this;
+    const first = share === undefined ? this.moments.length : Math.floor(share * this.moments.length);
+    const period = this.hasWrongClock || removesUnexplained ? [] : this.moments.slice(first);
+    const newest = (await readCatalog(world.store)).backups.filter(
+      ({ defect, isUnplaced }) => defect === null && !isUnplaced,
+    );
+    const targets = [
+      ...(removesUnexplained && this.lost.size > 0 ? [] : [{}]),
+      ...world.sample(period).map(({ atMs }) => ({ beforeMs: atMs })),
+      ...world.sample(newest.slice(0, keep ?? 0)).map(({ record, timeline }) => ({ until: record.index, timeline })),
+    ];
+    const restoreAll = async () => {
+      const results: (string[] | null)[] = [];
+      for (const target of targets) results.push((await world.restore(target)).keys);
+      return results;
+    };
+    const before = await restoreAll();
+    const keepWithinMs = share === undefined ? undefined : world.nowMs() - this.moments[first]!.atMs + world.slackMs;
+    await world.prune({ keep, keepWithinMs, removesUnexplained }, failsAt);
+    this.mustNameReplacement = false;
+    this.wasDiscarded ||= removesUnexplained && this.lost.size > 0;
+    for (const [at, keys] of (await restoreAll()).entries()) {
+      if (before[at] === null) continue;
+      assert.deepEqual(keys, before[at], `prune has changed the restore of ${JSON.stringify(targets[at])}`);
+      this.count('states that prune kept');
+    }
+    if (!this.mayLack || this.wasDiscarded) return;
+    // What could not be explained has to be there still, in case that the lost objects are found.
+    const lost = new Map(this.lost);
+    await this.putBack();
+    await this.checkNewest();
+    await world.store.remove([...lost.keys()]);
+    for (const [name, content] of lost) this.lost.set(name, content);
+    this.mayLack = true;
+  }
+}

@@ -1,0 +1,57 @@
+import type { Edit } from '../../sim/bugs/planted-bug.ts';
+
+const edit = (file: string, text: string, instead: string): Edit => ({
+  file: `../workflows/repository/${file}`,
+  text,
+  instead,
+});
+
+const NO_REBUILT_RECORD = edit('history/model.ts', 'if (object === undefined || first', 'if (true || first');
+
+/** Ways in which a repository can lose data silently. The model test has to notice each of them. */
+export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
+  'the snapshot of a lagging member beats the shipped log': [
+    edit('history/placement.ts', 'if (!observed.isCurrent) return', 'if (false) return'),
+  ],
+  'a lost record hides its history': [
+    NO_REBUILT_RECORD,
+    edit('history/target.ts', 'catalog.findings.map(', '[].map('),
+    edit('history/target.ts', 'if (missing !== null &&', 'if (false &&'),
+  ],
+  'prune takes a log without a record for garbage': [
+    NO_REBUILT_RECORD,
+    edit('history/retention.ts', 'if (isBlind || (isUnexplained && !removesUnexplained)) return 0;', ''),
+    edit('history/retention.ts', 'isNewer(log.timeline, log.end.index) ? 0 : ', ''),
+  ],
+  'the shipper does not check that its snapshot still exists': [
+    edit('shipper.ts', '!(await this.isRestorable(this.history))', 'false'),
+  ],
+  'a lag that is not known looks fresh': [
+    edit('follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
+  ],
+  'the guard against an empty cluster ignores the shipped log': [
+    edit('history/placement.ts', 'isVisiblyRestored(observed) ? stored : logged', 'stored'),
+  ],
+  'a refusal ends when the empty cluster has taken enough writes': [
+    edit('history/model.ts', 'isStanding === true ? refusal : null', 'null'),
+  ],
+  'a restore does not say that the cluster was replaced': [
+    edit('history/target.ts', '} else if (earlier !== undefined) {', '} else if (false) {'),
+  ],
+  'a time inside a hole restores an earlier state': [edit('history/target.ts', 'beforeMs <= lastMs + 1', 'true')],
+  'a shipper that cannot work keeps the lease': [
+    edit('follow.ts', 'this.member.detect();', ''),
+    edit('follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
+  ],
+  'the snapshot with the latest time wins': [
+    edit(
+      'history/target.ts',
+      'return candidates.filter(({ lastIndex }) => lastIndex === last);',
+      'return candidates.toSorted((a, b) => (a.record.takenAt < b.record.takenAt ? 1 : -1)).slice(0, 1);',
+    ),
+    edit('history/target.ts', 'if (missing !== null &&', 'if (false &&'),
+  ],
+  'prune forgets the snapshot at the beginning of the period': [
+    edit('history/retention.ts', 'timeline === number && fromMs < sinceMs', 'false'),
+  ],
+};

@@ -1,0 +1,277 @@
+// The shipped code for saving, following, pruning and choosing a restore, on stand-ins for the cluster, the store and
+// the clocks. It replaces the clocks of its process, so it needs a process of its own.
+import { CorruptDataError, InspectorError, RefusedError, UnknownStoreError } from '../../../src/engine/errors.ts';
+import { finding } from '../../../src/engine/model/finding.ts';
+import { findEntriesBefore, type Mark } from '../../../src/engine/workflows/replay/times.ts';
+import { readExistingCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { UNCHANGED } from '../../../src/engine/workflows/repository/encryption.ts';
+import { readStoredSnapshot, tryBackups } from '../../../src/engine/workflows/repository/fetch.ts';
+import { Follower } from '../../../src/engine/workflows/repository/follow.ts';
+import type { Retention } from '../../../src/engine/workflows/repository/history/retention.ts';
+import { chooseRestore, type Target } from '../../../src/engine/workflows/repository/history/target.ts';
+import { prune } from '../../../src/engine/workflows/repository/prune.ts';
+import { readLog } from '../../../src/engine/workflows/repository/read-log.ts';
+import { saveToRepository } from '../../../src/engine/workflows/repository/save.ts';
+import { decodeEntries } from '../../../src/engine/workflows/repository/segment.ts';
+import { MemoryStore } from './memory-store.ts';
+import type { Outcome, Restored, World } from './world.ts';
+
+/** The ways in which products restore: with a new index or the old one, and with new ids or the old ones. */
+const STYLES = [
+  { kind: 'etcd', keepsIndex: false, keepsId: true },
+  { kind: 'etcd', keepsIndex: false, keepsId: false },
+  { kind: 'consul', keepsIndex: true, keepsId: true },
+] as const;
+const JOINED_SEGMENTS = 3;
+
+interface State {
+  index: number;
+  term: number;
+  keys: string[];
+}
+
+interface Shipper {
+  readonly follower: Follower;
+  readonly clockErrorMs: number;
+  readonly host: number;
+}
+
+export class SimulatedWorld implements World {
+  readonly store = new MemoryStore();
+  readonly slackMs = 0;
+  private readonly style: (typeof STYLES)[number];
+  private elapsedMs = 0;
+  private clockErrorMs = 0;
+  private clusters = 1;
+  private host = 1;
+  private state: State = { index: 0, term: 1, keys: [] };
+  private log: { index: number; term: number; kind: string; data: Buffer }[] = [];
+  /** The state of the member that answers while the others are gone. */
+  private survivor: State | null = null;
+  private restored: State | null = null;
+  private shippers: Shipper[] = [];
+
+  constructor(seed: number) {
+    this.style = STYLES[seed % STYLES.length]!;
+    Date.now = () => this.nowMs() + this.clockErrorMs;
+    performance.now = () => this.elapsedMs;
+    this.elect();
+  }
+
+  sample = <T>(cases: readonly T[]): readonly T[] => cases;
+  nowMs = (): number => 1_800_000_000_250 + this.elapsedMs;
+  pause = async (): Promise<void> => void (this.elapsedMs += 2000);
+  index = async (): Promise<number> => this.state.index;
+  compact = async (): Promise<void> => void (this.log = this.log.slice(-1));
+  end = async (): Promise<void> => undefined;
+
+  async write(keys: readonly string[]): Promise<void> {
+    for (const [at, key] of keys.entries()) {
+      this.append('command', key);
+      this.state.keys.push(key);
+      if (at % 8 === 7 && this.store.fault === null) await this.runShippers();
+    }
+  }
+
+  private append(kind: string, data: string): void {
+    this.elapsedMs++;
+    this.log.push({ index: ++this.state.index, term: this.state.term, kind, data: Buffer.from(data) });
+  }
+
+  private elect(): void {
+    this.state.term++;
+    this.append('noop', '');
+  }
+
+  private get source(): any {
+    const { kind, keepsId } = this.style;
+    const revision = ({ keys }: State) => (kind === 'etcd' ? keys.length + 1 : null);
+    return {
+      kind,
+      endpoints: ['m1'],
+      readAddresses: async () => ['m1:2380'],
+      ask: async (endpoint: string) => {
+        const [own, hasLeader] = [this.survivor ?? this.state, this.survivor === null];
+        const ids = { endpoint, memberId: 'm1', clusterId: keepsId ? 'c' : `c${this.clusters}`, problem: null };
+        const position = { index: own.index, term: own.term, revision: revision(own) };
+        return { ...ids, ...position, state: hasLeader ? 'serving' : 'no-leader', isLeader: hasLeader };
+      },
+      withSnapshot: (work: any) => {
+        this.elapsedMs++;
+        const own = this.survivor ?? this.state;
+        const report = { ...own, state: { revision: revision(own) }, confState: { voters: ['m1'], learners: [] } };
+        const taken = { report, origin: {}, member: 'm1', takenAtMs: Date.now(), isCurrent: this.survivor === null };
+        return work(taken, () => [Buffer.from(JSON.stringify(own))]);
+      },
+    };
+  }
+
+  private async withClock<T>(errorMs: number, work: () => Promise<T>): Promise<T> {
+    this.clockErrorMs = errorMs;
+    return work().finally(() => (this.clockErrorMs = 0));
+  }
+
+  private trySaving({ clockErrorMs = 0, overrides = [] as string[] }) {
+    const save = () => saveToRepository(this.store, this.source, { recipients: undefined, overrides });
+    return this.withClock(clockErrorMs, save).catch((error: unknown) => {
+      if (error instanceof RefusedError && error.rule === 'other-cluster') return null;
+      throw error;
+    });
+  }
+
+  async save(options: { clockErrorMs?: number; overrides?: string[] }): Promise<Outcome> {
+    return (await this.trySaving(options)) === null ? 'refused' : 'complete';
+  }
+
+  async saveLagging(whileCutOff: () => Promise<void>) {
+    const frozen = structuredClone(this.state);
+    await whileCutOff();
+    this.survivor = frozen;
+    const saved = await this.trySaving({});
+    this.survivor = null;
+    this.elect();
+    return saved?.findings ?? null;
+  }
+
+  async startShipper(clockErrorMs: number): Promise<void> {
+    const { host } = this;
+    const member: any = {
+      directory: `host${host}`,
+      product: { name: this.style.kind },
+      rules: { needsSnapshot: () => false },
+      tail: { entries: (from: number) => (host === this.host ? this.log.filter(({ index }) => index >= from) : []) },
+      check: async () => member.detect(),
+      detect: () => {
+        if (host !== this.host) throw new UnknownStoreError(`host${host} holds no Raft data`, 'Check it');
+      },
+    };
+    const options = { recipients: undefined, overrides: [], isStandby: true, joinedSegments: JOINED_SEGMENTS };
+    const follower = new Follower(this.store, member, async () => this.source, options);
+    this.shippers.push({ follower, clockErrorMs, host });
+  }
+
+  async stopShipper(isKilled: boolean): Promise<void> {
+    for (const { follower, clockErrorMs } of isKilled ? [] : this.shippers)
+      await this.withClock(clockErrorMs, () => follower.release());
+    this.shippers = [];
+  }
+
+  /** Lets each shipper run a round if one is due. Returns whether the one beside the cluster was refused. */
+  private async runShippers(afterMs = 1000): Promise<boolean> {
+    this.elapsedMs += afterMs;
+    let isRefused = false;
+    for (const shipper of this.shippers) {
+      const { follower, clockErrorMs, host } = shipper;
+      if (follower.nextRoundAt > this.elapsedMs) continue;
+      // An unchanged problem is reported only once.
+      Object.assign(follower, { reported: null });
+      await this.withClock(clockErrorMs, async () => {
+        try {
+          for await (const event of follower.step())
+            isRefused ||= host === this.host && 'message' in event && event.message.startsWith('other-cluster');
+        } catch (error) {
+          if (!(error instanceof InspectorError)) throw error;
+          // It has ended at its start, and its service starts it again.
+          isRefused ||= error instanceof RefusedError;
+          await follower.release();
+        }
+        await follower.joining;
+      });
+    }
+    return isRefused;
+  }
+
+  /** The alerts go by the shipper that claims the most. */
+  private async readClaim(): Promise<number> {
+    let latestMs = 0;
+    for (const { follower, clockErrorMs } of this.shippers) {
+      const claimedMs = await this.withClock(clockErrorMs, async () => follower.progress.completeAtMs);
+      latestMs = Math.max(latestMs, claimedMs - clockErrorMs);
+    }
+    return latestMs;
+  }
+
+  async catchUp(afterLoss: boolean): Promise<Outcome> {
+    for (let round = 0; afterLoss && round < 20; round++) await this.runShippers(15_000);
+    const sinceMs = this.nowMs();
+    for (let round = 0; round < 40; round++) {
+      if (await this.runShippers(5000)) return 'refused';
+      if ((await this.readClaim()) <= sinceMs) continue;
+      // The lease tells how far the log goes, and is renewed a little later.
+      await this.runShippers(10_500);
+      return 'complete';
+    }
+    return 'failed';
+  }
+
+  async outage(losesAnswers: boolean, during: () => Promise<void>): Promise<number> {
+    this.store.fault = losesAnswers ? 'loses-answers' : 'down';
+    await during();
+    for (let round = 0; round < 3; round++) await this.runShippers(6000);
+    // An upload whose answer was lost has arrived, and a shipper that finds it is right to count it.
+    const claim = losesAnswers ? 0 : await this.readClaim();
+    this.store.fault = null;
+    return claim;
+  }
+
+  async replaceCluster(from: 'restored' | 'nothing', movesHost: boolean): Promise<void> {
+    const { index, term, keys } = from === 'restored' ? this.restored! : { index: 0, term: 1, keys: [] };
+    this.state = { ...(this.style.keepsIndex ? { index, term } : { index: 0, term: 1 }), keys: [...keys] };
+    this.log = [];
+    // Servers that found a cluster from the same settings get the same ids.
+    if (from === 'restored') this.clusters++;
+    this.elect();
+    if (!movesHost) return;
+    this.host++;
+    await this.startShipper(0);
+  }
+
+  async prune(retention: Retention, failsAt: number): Promise<void> {
+    this.store.changesLeft = failsAt === 0 ? 0 : failsAt + 1;
+    await prune(this.store, { ...retention, act: true }).catch((error: unknown) => {
+      if (!(error instanceof InspectorError)) throw error;
+    });
+    this.store.changesLeft = Infinity;
+  }
+
+  restore(target: Target): Promise<Restored> {
+    return this.replay(target).catch((error: unknown) => {
+      if (!(error instanceof InspectorError)) throw error;
+      return { keys: null, error: error.message };
+    });
+  }
+
+  /** Stands for `planReplay` and the server, which need real files. */
+  private async replay(target: Target): Promise<Restored> {
+    const { store } = this;
+    const choice = chooseRestore(await readExistingCatalog(store), target);
+    const { backup, result, warnings } = await tryBackups(choice.backups, async ({ record }) => {
+      let text = '';
+      for await (const chunk of readStoredSnapshot(store, record, {})) text += Buffer.from(chunk).toString();
+      const state = JSON.parse(text) as State;
+      if (state.index !== record.index) throw new CorruptDataError(record.object, 0, 'ends at another entry');
+      return state;
+    });
+    const findings = [...choice.findings, ...warnings];
+    const marks: Mark[] = [{ index: result.index, atMs: backup.fromMs, isExact: true, source: 'backup' }];
+    const entries = [];
+    for await (const { segment, content } of readLog(store, backup, UNCHANGED, target)) {
+      entries.push(...decodeEntries(content));
+      marks.push({ index: segment.tip.index, atMs: segment.atMs, isExact: true, source: 'backup' });
+    }
+    let last = target.until ?? backup.shippedTo;
+    if (target.beforeMs !== undefined) {
+      const found = findEntriesBefore(marks, target.beforeMs);
+      last = found.last!;
+      if (Math.min(found.doubtfulTo, backup.shippedTo) > last) findings.push(finding('time-imprecise', 'warn', ''));
+    }
+    for (const { index, term, kind, data } of entries) {
+      if (index !== result.index + 1 || index > last) continue;
+      Object.assign(result, { index, term });
+      if (kind === 'command') result.keys.push(Buffer.from(data).toString());
+    }
+    if (result.index < last) throw new RefusedError('log-gap', `entry ${result.index + 1} is missing`, '');
+    this.restored = result;
+    return { keys: result.keys, findings };
+  }
+}
