@@ -88,6 +88,7 @@ function mocha(files, jobs = jobsFor(files)) {
       {
         // No test leaves this machine, and with it each of thousands of processes takes 60 ms longer to start.
         NODE_EXTRA_CA_CERTS: undefined,
+        AWS_EC2_METADATA_DISABLED: 'true',
         RAFT_INSPECTOR_PORT_CLAIMS: directory,
         RAFT_INSPECTOR_TEST_TOTALS: report,
         RAFT_INSPECTOR_QUICK: scope === 'quick' && given.length === 0 ? '1' : '',

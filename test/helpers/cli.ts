@@ -2,6 +2,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Finding } from '../../src/engine/model/finding.ts';
+import './without-aws.ts';
 import { isAsking, withoutNetwork } from './without-network.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 

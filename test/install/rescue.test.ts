@@ -7,6 +7,7 @@ import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../helpers/cli.
 import { unpackMember } from '../helpers/corpus.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
+import { WITHOUT_AWS } from '../helpers/without-aws.ts';
 import { isolationMissing, withoutNetwork } from '../helpers/without-network.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -28,7 +29,7 @@ describe('the executable for hosts without Node', function () {
     const executable = path.join(directory, 'bin/raft-inspector');
     const built = spawnSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', executable]);
     assert.equal(built.status, 0, built.stderr.toString());
-    rescue = ['-i', 'PATH=/nonexistent', executable];
+    rescue = ['-i', 'PATH=/nonexistent', ...Object.entries(WITHOUT_AWS).map((pair) => pair.join('=')), executable];
   });
   after(() => directory === undefined || fs.rmSync(directory, { recursive: true, force: true }));
 
