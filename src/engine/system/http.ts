@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
+import { Readable } from 'node:stream';
 import tls from 'node:tls';
 import { orElse } from './or-else.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
@@ -32,7 +33,8 @@ export interface HttpClientOptions {
 
 export interface HttpRequest {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
-  readonly body?: string | Uint8Array;
+  /** The pieces of a generator are taken as fast as the connection accepts them. */
+  readonly body?: string | Uint8Array | Generator<Uint8Array>;
   /** In addition to those of the client. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
@@ -197,7 +199,11 @@ export class HttpClient {
         });
         request.on('error', fail);
         request.once('response', resolve);
-        request.end(body);
+        if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) request.end(body);
+        else
+          Readable.from(body, { objectMode: false })
+            .on('error', (error) => request.destroy(error))
+            .pipe(request);
       } catch (cause) {
         fail(cause); // The address is invalid, or the key does not match its certificate.
       }

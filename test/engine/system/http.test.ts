@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { HttpClient, NoAnswerError } from '../../../src/engine/system/http.ts';
+import { localHttp } from '../../helpers/local-http.ts';
 
 describe('HttpClient', () => {
   let server: http.Server;
@@ -33,6 +34,19 @@ describe('HttpClient', () => {
         assert.equal(connections, expected);
       },
     );
+
+  it('sends the pieces of a generator as one body', async () => {
+    const echo = await localHttp((body) => body);
+    function* pieces(): Generator<Uint8Array> {
+      yield* [Buffer.from('one '), Buffer.from('two')];
+    }
+    try {
+      const { body } = await new HttpClient().ask(echo.url, { method: 'PUT', body: pieces(), timeoutMs: 30_000 });
+      assert.equal(body, 'one two');
+    } finally {
+      echo.close();
+    }
+  });
 
   it('knows that a request on a shared connection may have arrived', async () => {
     const [client, request] = [new HttpClient(), { timeoutMs: 30_000, isFrequent: true }];
