@@ -25,7 +25,7 @@ import {
 import { listSegments } from './segment.ts';
 
 export async function openRepository(location: string, env = process.env): Promise<ObjectStore> {
-  if (location.startsWith('s3://')) return new (await import('./s3-store.ts')).S3Store(location, env);
+  if (location.startsWith('s3://')) return new (await import('./s3/store.ts')).S3Store(location, env);
   if (location !== '' && parseHostPath(location) === null) return new DirectoryStore(location);
   throw new UsageError(
     '--repo takes a directory on this machine, or s3://bucket/prefix',

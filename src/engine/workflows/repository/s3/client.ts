@@ -1,0 +1,179 @@
+import crypto from 'node:crypto';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { AwsV4Signer } from 'aws4fetch';
+import { HttpClient, type HttpRequest, NoAnswerError } from '../../../system/http.ts';
+import type { Credentials } from './credential-format.ts';
+import type { RenewingCredentials } from './credentials.ts';
+import {
+  Failure,
+  judgeNoAnswer,
+  judgeRejection,
+  malformedFailure,
+  NETWORK_HINT,
+  silentFailure,
+  STALE_CODES,
+} from './failure.ts';
+import type { Settings } from './settings.ts';
+
+/** A page of a listing has 1,000 keys of up to 1 KiB. */
+const MAX_ANSWER_BYTES = 8 << 20;
+/** S3 may take several minutes to join the parts of an upload, and sends spaces meanwhile. */
+const MAX_ANSWER_MS = 15 * 60_000;
+const PIECE_BYTES = 64 << 10;
+
+export interface Call {
+  readonly method: NonNullable<HttpRequest['method']>;
+  /** The name without the prefix. It is absent for a call about the bucket. */
+  readonly name?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
+export interface Answer<Body> {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Body;
+}
+
+/** Signs and sends single attempts. Every method throws a `Failure`, and repeating it is left to the caller. */
+export class S3Client {
+  private readonly http: HttpClient;
+  private readonly signingKeys = new WeakMap<Credentials, Map<string, ArrayBuffer>>();
+
+  constructor(
+    readonly settings: Settings,
+    private readonly credentials: RenewingCredentials,
+  ) {
+    this.http = new HttpClient(settings.ca === null ? {} : { tls: { ca: settings.ca, certificate: null, key: null } });
+  }
+
+  /** @param root The element that a complete answer ends with. S3 can also report an error with the status 200. */
+  async ask(call: Call, root?: string): Promise<Answer<string>> {
+    const opened = await this.open(call);
+    const answer = { ...opened, body: await readText(opened.body) };
+    if (root !== undefined && answer.body.includes(`</${root}>`)) return answer;
+    const isError = /^\s*(?:<\?[^>]*>\s*)?<Error[ >]/.test(answer.body);
+    if (isError) throw judgeRejection(answer, this.settings);
+    if (root === undefined) return answer;
+    throw malformedFailure('its answer is incomplete, or not that of an S3 server');
+  }
+
+  /** Returns a successful answer, whose body the caller has to read or discard. */
+  async open(call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+    const used = await this.credentials.get();
+    try {
+      return await this.openAs(used, call);
+    } catch (error) {
+      if (!(error instanceof Failure) || !STALE_CODES.has(error.facts.code ?? '')) throw error;
+      const renewed = await this.credentials.replace(used);
+      if (renewed === null) throw error;
+      return await this.openAs(renewed, call);
+    }
+  }
+
+  private async openAs(credentials: Credentials, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+    const response = await this.send(credentials, call);
+    const { statusCode: status = 0, headers } = response;
+    const chunks = readChunks(response, this.settings.silenceMs);
+    if (status < 300) return { status, headers, body: chunks };
+    let body = await readText(chunks);
+    // Some servers quote the request in their errors.
+    for (const secret of [credentials.sessionToken, credentials.secretAccessKey])
+      if (secret) body = body.replace(/(?<=<Message>)[^<]*/, (text) => text.replaceAll(secret, '[secret]'));
+    const isEncrypted = call.headers?.['x-amz-server-side-encryption'] !== undefined;
+    throw judgeRejection({ status, headers, body, isEncrypted }, this.settings);
+  }
+
+  private async send(credentials: Credentials, call: Call): Promise<IncomingMessage> {
+    const { url, headers } = await this.sign(credentials, call);
+    const { method, body = new Uint8Array() } = call;
+    const { silenceMs } = this.settings;
+    const silence = new AbortController();
+    const startedAtMs = performance.now();
+    let timer: NodeJS.Timeout | undefined;
+    let isWaiting = true;
+    const allow = (ms: number): void => {
+      clearTimeout(timer);
+      if (isWaiting) timer = setTimeout(() => silence.abort(), ms);
+    };
+    function* pieces(): Generator<Uint8Array> {
+      for (let at = 0; at < body.length; at += PIECE_BYTES) {
+        allow(silenceMs);
+        yield body.subarray(at, at + PIECE_BYTES);
+      }
+      // The last pieces are still in buffers, which a slow link takes longer to empty.
+      allow(silenceMs + performance.now() - startedAtMs);
+    }
+    allow(silenceMs);
+    try {
+      const sent = body.length > PIECE_BYTES ? pieces() : body;
+      return await this.http.open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
+    } catch (error) {
+      throw error instanceof NoAnswerError ? judgeNoAnswer(error, this.settings) : error;
+    } finally {
+      isWaiting = false;
+      clearTimeout(timer);
+    }
+  }
+
+  private async sign(credentials: Credentials, { method, name, query = {}, headers, body }: Call) {
+    const { bucketUrl, prefix, region } = this.settings;
+    const path = name === undefined ? '' : `/${(prefix + name).split('/').map(encodeURIComponent).join('/')}`;
+    const search = Object.entries(query).map(([key, value]) => `${key}=${encodeURIComponent(value)}`);
+    const url = `${bucketUrl}${path}${search.length === 0 ? '' : `?${search.join('&')}`}`;
+    // With these, the server rejects a body that was damaged on the way. Object lock and DeleteObjects require the MD5.
+    const digests = {
+      'x-amz-content-sha256': crypto.hash('sha256', body ?? '', 'hex'),
+      ...(body && { 'content-md5': crypto.hash('md5', body, 'base64'), 'content-length': String(body.length) }),
+    };
+    const cache = this.signingKeys.get(credentials) ?? new Map<string, ArrayBuffer>();
+    this.signingKeys.set(credentials, cache);
+    const { accessKeyId, secretAccessKey, sessionToken } = credentials;
+    const signing = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }), region, cache };
+    const request = { method, url, headers: { ...headers, ...digests } };
+    const signed = await new AwsV4Signer({ ...signing, ...request, service: 's3' }).sign();
+    return { url, headers: Object.fromEntries(signed.headers) };
+  }
+}
+
+/** Ends a body that is not needed. A generator cleans up only after it has started. */
+export async function discard(body: AsyncGenerator<Buffer>): Promise<void> {
+  await body.next().catch(() => null);
+  await body.return(undefined);
+}
+
+/** Only the time spent waiting for the server counts as silence, and not the time that the reader takes. */
+async function* readChunks(response: IncomingMessage, silenceMs: number): AsyncGenerator<Buffer> {
+  let isSilent = false;
+  const watch = (): NodeJS.Timeout =>
+    setTimeout(() => {
+      isSilent = true;
+      response.destroy(new Error('silence'));
+    }, silenceMs);
+  let timer = watch();
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      clearTimeout(timer);
+      yield chunk;
+      timer = watch();
+    }
+  } catch {
+    if (isSilent) throw silentFailure('its answer stalled');
+    throw new Failure('its answer broke off', NETWORK_HINT, { isTransient: true });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function readText(chunks: AsyncIterable<Buffer>): Promise<string> {
+  const endsAtMs = performance.now() + MAX_ANSWER_MS;
+  const held: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    held.push(chunk);
+    if ((bytes += chunk.length) > MAX_ANSWER_BYTES) throw malformedFailure('its answer is too long');
+    if (performance.now() > endsAtMs) throw silentFailure('its answer does not end');
+  }
+  return Buffer.concat(held).toString('utf8');
+}

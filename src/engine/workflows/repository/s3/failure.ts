@@ -1,0 +1,133 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { NoAnswerError } from '../../../system/http.ts';
+import type { Settings } from './settings.ts';
+import { readElement } from './xml.ts';
+
+export interface FailureFacts {
+  /** Selects the error that the caller of the store gets, which is an `UnreachableError` by default. */
+  readonly kind?: 'refused' | 'usage';
+  /** Whether another attempt may succeed. */
+  readonly isTransient?: boolean;
+  /** Whether the attempt ended in a timeout. */
+  readonly isSilent?: boolean;
+  /** The status and the error code of S3's answer. */
+  readonly status?: number;
+  readonly code?: string;
+}
+
+/** One attempt has failed. `S3Store` turns the last failure of a call into an error of the tool. */
+export class Failure extends Error {
+  constructor(
+    problem: string,
+    readonly hint: string,
+    readonly facts: FailureFacts = {},
+  ) {
+    super(problem);
+  }
+}
+
+export const NETWORK_HINT = 'Check the network and any proxy on the way to the server, or raise AWS_MAX_ATTEMPTS';
+const ENDPOINT_HINT = 'Check that AWS_ENDPOINT_URL names an S3 server, and that the server is running';
+const ROOM_HINT = 'Make room, for example with snapshot prune, or raise the quota of the bucket';
+const TOKEN_HINT = 'Get a new session token, or use a profile or a role, whose credentials are renewed';
+const CLOCK_HINT = 'Set the clock of this machine, or that of the server, to the right time';
+
+/** The codes with which servers reject credentials that have expired or were replaced. */
+export const STALE_CODES: ReadonlySet<string> = new Set([
+  'ExpiredToken',
+  'TokenRefreshRequired',
+  'InvalidToken',
+  'InvalidTokenId',
+  'InvalidAccessKeyId',
+]);
+const BUSY_CODES = new Set(['SlowDown', 'Throttling', 'ThrottlingException', 'KMS.ThrottlingException']);
+const SERVER_CODES = new Set(['InternalError', 'ServiceUnavailable', 'OperationAborted', 'ConditionalRequestConflict']);
+/** The request was slow or damaged on its way to the server. */
+const TRANSIT_CODES = new Set(['RequestTimeout', 'IncompleteBody', 'BadDigest', 'XAmzContentSHA256Mismatch']);
+const FULL_CODES = new Set(['QuotaExceeded', 'XMinioStorageFull', 'XMinioAdminBucketQuotaExceeded']);
+const REGION_CODES = new Set([
+  'PermanentRedirect',
+  'AuthorizationHeaderMalformed',
+  'IllegalLocationConstraintException',
+]);
+
+export interface Rejection {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  /** The XML that describes the error. */
+  readonly body: string;
+  /** Whether the request asked for server-side encryption. */
+  readonly isEncrypted?: boolean;
+}
+
+/** Judges an error that the server reported, either by its status or inside an answer with the status 200. */
+export function judgeRejection({ status, headers, body, isEncrypted }: Rejection, settings: Settings): Failure {
+  const code = readElement(body, 'Code').slice(0, 64);
+  const said =
+    readElement(body, 'Message').slice(0, 300) || (code ? 'it reports an error' : 'it does not answer like S3');
+  const isDenied = status === 401 || status === 403 || code === 'AccessDenied';
+  const fail = (hint: string, facts: FailureFacts = {}, problem = said): Failure =>
+    new Failure(`${problem} (${code && `${code}, `}HTTP ${status})`, hint, {
+      status,
+      code,
+      ...facts,
+      ...(isDenied && { kind: 'refused', isTransient: false }),
+    });
+
+  if (code === 'RequestTimeTooSkewed') {
+    const aheadS = Math.round((Date.now() - Date.parse(headers.date ?? '')) / 1000);
+    const skew = `this machine's clock is ${Math.abs(aheadS)} s ${aheadS > 0 ? 'ahead of' : 'behind'} the server's`;
+    return fail(CLOCK_HINT, {}, Number.isNaN(aheadS) ? said : skew);
+  }
+  if (FULL_CODES.has(code) || status === 507) return fail(ROOM_HINT);
+  if (STALE_CODES.has(code) && code !== 'InvalidAccessKeyId') return fail(TOKEN_HINT);
+  if (isDenied) return fail('Check the credentials, and the policies of the bucket and of its KMS key');
+  if (BUSY_CODES.has(code) || status === 429)
+    return fail('The server limits the rate of requests. Try again later, or raise AWS_MAX_ATTEMPTS', {
+      isTransient: true,
+    });
+  if (TRANSIT_CODES.has(code) || status === 408) return fail(NETWORK_HINT, { isTransient: true });
+  const rejectsEncryption = /^kms[.:]/i.test(code) || code === 'InvalidArgument' || code === 'NotImplemented';
+  if (isEncrypted && rejectsEncryption && (status < 500 || status === 501))
+    return fail('Check that the server supports RAFT_INSPECTOR_S3_SSE, and knows RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID', {
+      kind: 'usage',
+    });
+  // An unknown error inside a 200 arose after the server had accepted the request.
+  if (SERVER_CODES.has(code) || (status >= 500 && status !== 501) || status === 200)
+    return fail('The server has a fault. Try again later, or raise AWS_MAX_ATTEMPTS', { isTransient: true });
+  if (code === 'NoSuchBucket') return fail('Check the name of the bucket, or create it');
+  const region = String(headers['x-amz-bucket-region'] ?? readElement(body, 'Region'));
+  if (/^[\w-]{1,64}$/.test(region) && region !== settings.region)
+    return fail(`Set AWS_REGION to ${region}`, {}, `the bucket is in the region ${region}, not in ${settings.region}`);
+  if (code === 'TemporaryRedirect') return fail('A new bucket can redirect for a day. Check AWS_REGION, or wait');
+  if (REGION_CODES.has(code)) return fail('Set AWS_REGION to the region of the bucket');
+  return fail(code ? 'Check the settings of the bucket, and the log of the server' : ENDPOINT_HINT);
+}
+
+/** Judges a request to which no answer began. */
+export function judgeNoAnswer(error: NoAnswerError, { isVirtualHost }: Settings): Failure {
+  const { code = '' } = (error.cause ?? {}) as NodeJS.ErrnoException;
+  const style = isVirtualHost
+    ? '. If the server lacks virtual hosts, set RAFT_INSPECTOR_S3_ADDRESSING_STYLE to path'
+    : '';
+  if (error.isTimeout) return silentFailure();
+  if (error.isMismatch && !error.wasSent)
+    return new Failure(
+      `the TLS handshake failed (${code})`,
+      `Check the scheme and the host of the endpoint, and name a private authority in AWS_CA_BUNDLE${style}`,
+    );
+  if (code === 'ECONNRESET' || code === 'EPIPE')
+    return new Failure('the connection was cut', NETWORK_HINT, { isTransient: true });
+  const hint = code === 'ENOTFOUND' ? `Check AWS_ENDPOINT_URL and AWS_REGION${style}` : ENDPOINT_HINT;
+  return new Failure(error.message, hint, { isTransient: true });
+}
+
+export function silentFailure(problem = 'no answer in time'): Failure {
+  const hint = 'Check the server and the network on the way to it, or raise RAFT_INSPECTOR_S3_TIMEOUT';
+  return new Failure(problem, hint, { isTransient: true, isSilent: true });
+}
+
+/** An answer that is incomplete, or not what S3 would send. */
+export function malformedFailure(problem: string): Failure {
+  return new Failure(problem, `${ENDPOINT_HINT}. A proxy may also have changed the answer`, { isTransient: true });
+}

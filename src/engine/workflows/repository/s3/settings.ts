@@ -1,0 +1,136 @@
+import { isIP } from 'node:net';
+import { UsageError } from '../../../errors.ts';
+import { parseDuration } from '../../../model/measure-words.ts';
+import { orElse } from '../../../system/or-else.ts';
+import { readPem } from '../../../system/pem-file.ts';
+import { type Profile, readProfile } from './profiles.ts';
+
+const ATTEMPTS = 5;
+const SILENT_ATTEMPTS = 3;
+const SILENCE_MS = 15_000;
+const MAX_SILENCE_MS = 3_600_000;
+
+export interface Settings {
+  /** The address of the bucket, without a slash at its end. */
+  readonly bucketUrl: string;
+  readonly isVirtualHost: boolean;
+  /** Empty, or with a slash at its end. */
+  readonly prefix: string;
+  readonly region: string;
+  /** Absent for AWS's own. */
+  readonly stsEndpoint: string | undefined;
+  /** The trusted authorities as PEM text, or null for those of Node. */
+  readonly ca: string | null;
+  /** The headers that ask for server-side encryption. */
+  readonly encryption: Readonly<Record<string, string>>;
+  readonly maxAttempts: number;
+  /** How many of the attempts may end in a timeout. */
+  readonly maxSilentAttempts: number;
+  /** A request is given up when no byte has moved for this long. */
+  readonly silenceMs: number;
+}
+
+/** A setting, with the name under which the operator gave it. */
+interface Given {
+  readonly name: string;
+  readonly value: string;
+}
+
+/** Returns the first of these settings that is set. Variables are in upper case, and the keys of a profile are not. */
+type Find = (...names: string[]) => Given | undefined;
+
+export function hasKeysInEnvironment(env: NodeJS.ProcessEnv): boolean {
+  return Boolean(env['AWS_ACCESS_KEY_ID'] && env['AWS_SECRET_ACCESS_KEY']);
+}
+
+/** @throws {UsageError} If the location or a setting is malformed. */
+export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings {
+  const [, bucket, path = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})(\/.*)?$/.exec(location) ?? [];
+  const parts = path.split('/').filter((part) => part !== '');
+  if (bucket === undefined || parts.some((part) => /^\.\.?$/.test(part)))
+    throw new UsageError('--repo does not name a bucket and a prefix', 'Write s3://bucket/prefix');
+  // Keys in the environment are enough, even if the files belong to another user.
+  const profile: Profile = (hasKeysInEnvironment(env) ? orElse(() => readProfile(env), null) : readProfile(env)) ?? {};
+  const find: Find = (...names) =>
+    names
+      .map((name) =>
+        /^[A-Z]/.test(name)
+          ? { name, value: env[name] ?? '' }
+          : { name: `${name} in the AWS profile`, value: profile[name] ?? '' },
+      )
+      .find(({ value }) => value !== '');
+
+  const endpoint = readEndpoint(find, 's3');
+  const named = find('AWS_REGION', 'AWS_DEFAULT_REGION', 'region');
+  // Other servers choose the names of their regions freely.
+  const region =
+    check(named, endpoint ? /^[ -~]+$/ : /^[a-zA-Z0-9-]+$/, 'Write a region such as eu-west-1') ?? 'us-east-1';
+  const attempts = check(find('AWS_MAX_ATTEMPTS', 'max_attempts'), /^[1-9]\d*$/, 'Write a whole number, at least 1');
+  const authority = find('AWS_CA_BUNDLE', 'ca_bundle');
+  return {
+    ...addressBucket(find, bucket, region, endpoint),
+    prefix: parts.map((part) => `${part}/`).join(''),
+    region,
+    stsEndpoint: readEndpoint(find, 'sts'),
+    ca: authority ? readPem(authority.value) : null,
+    encryption: readEncryption(find),
+    maxAttempts: Number(attempts ?? ATTEMPTS),
+    maxSilentAttempts: Number(attempts ?? SILENT_ATTEMPTS),
+    silenceMs: readSilenceMs(find),
+  };
+}
+
+/** The message leaves out the value, because a secret may have been put into the wrong variable. */
+function check(given: Given | undefined, pattern: RegExp, hint: string): string | undefined {
+  if (given === undefined || pattern.test(given.value)) return given?.value;
+  throw new UsageError(`${given.name} does not have a valid value`, hint);
+}
+
+function readEndpoint(find: Find, service: 's3' | 'sts'): string | undefined {
+  const own = `AWS_ENDPOINT_URL_${service.toUpperCase()}`;
+  const given = find(own, 'AWS_ENDPOINT_URL', `${service}.endpoint_url`, 'endpoint_url');
+  if (given === undefined || (/^https?:\/\/[^@?#]+$/.test(given.value) && URL.canParse(given.value)))
+    return given?.value;
+  throw new UsageError(`${given.name} is not the URL of a server`, 'Write https://host:port');
+}
+
+function addressBucket(find: Find, bucket: string, region: string, endpoint: string | undefined) {
+  const given = find('RAFT_INSPECTOR_S3_ADDRESSING_STYLE', 's3.addressing_style', 'addressing_style');
+  const style = check(given, /^(?:auto|path|virtual)$/, 'Write auto, path or virtual') ?? 'auto';
+  const url = new URL(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`);
+  // The wildcard in AWS's certificate does not cover a name with dots.
+  const fitsAws = endpoint === undefined && /^[a-z0-9][a-z0-9-]+[a-z0-9]$/.test(bucket);
+  const isVirtualHost = style === 'auto' ? fitsAws : style === 'virtual';
+  const base = url.pathname.replace(/\/+$/, '');
+  if (!isVirtualHost) return { isVirtualHost, bucketUrl: `${url.origin}${base}/${bucket}` };
+  const bucketUrl = `${url.protocol}//${bucket}.${url.host}${base}`;
+  if (isIP(url.hostname) === 0 && URL.canParse(bucketUrl)) return { isVirtualHost, bucketUrl };
+  throw new UsageError(
+    `${given?.name} asks for virtual-host addresses, but ${bucket}.${url.hostname} is not a host name`,
+    'Choose the style path, or give the endpoint by its name',
+  );
+}
+
+function readEncryption(find: Find): Record<string, string> {
+  const keyId = check(find('RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID'), /^[!-~]+$/, 'Write the id, alias or ARN of a KMS key');
+  const kind =
+    check(find('RAFT_INSPECTOR_S3_SSE'), /^(?:AES256|aws:kms)$/, 'Write AES256 for SSE-S3, or aws:kms for SSE-KMS') ??
+    (keyId && 'aws:kms');
+  if (keyId && kind !== 'aws:kms')
+    throw new UsageError(
+      'RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID names a key, but AES256 does not use one',
+      'Set RAFT_INSPECTOR_S3_SSE to aws:kms, or remove the key',
+    );
+  return {
+    ...(kind && { 'x-amz-server-side-encryption': kind }),
+    ...(keyId && { 'x-amz-server-side-encryption-aws-kms-key-id': keyId }),
+  };
+}
+
+function readSilenceMs(find: Find): number {
+  const given = find('RAFT_INSPECTOR_S3_TIMEOUT');
+  if (given === undefined) return SILENCE_MS;
+  const ms = orElse(() => parseDuration(given.value), 0);
+  if (ms > 0 && ms <= MAX_SILENCE_MS) return ms;
+  throw new UsageError(`${given.name} does not have a valid value`, 'Write a duration such as 30s, up to 1h');
+}
