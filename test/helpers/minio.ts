@@ -7,6 +7,7 @@ import { AwsClient } from 'aws4fetch';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
+import { WITHOUT_AWS } from './without-aws.ts';
 
 const CACHE = process.env['RAFT_INSPECTOR_MINIO_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-minio');
 const BINARY = path.join(CACHE, 'bin/minio');
@@ -21,20 +22,32 @@ export class Minio {
   private readonly keys = { accessKeyId: 'tester', secretAccessKey: crypto.randomUUID() };
   private server: ChildServer | undefined;
 
-  private constructor(private readonly address: string) {}
+  private constructor(
+    readonly address: string,
+    private readonly settings: Record<string, string>,
+  ) {}
 
-  static async start(): Promise<Minio> {
-    const minio = new Minio(`127.0.0.1:${(await freePorts(1))[0]}`);
+  /** @param settings More variables for the server, such as `MINIO_DOMAIN`. */
+  static async start(settings: Record<string, string> = {}): Promise<Minio> {
+    const minio = new Minio(`127.0.0.1:${(await freePorts(1))[0]}`, settings);
     await minio.run();
-    const client = new AwsClient({ ...minio.keys, service: 's3', region: 'us-east-1' });
-    const reply = await client.fetch(`http://${minio.address}/backups`, { method: 'PUT' });
-    assert.ok(reply.ok, await reply.text());
+    await minio.ask('PUT', '/backups');
     return minio;
+  }
+
+  /** Sends a request as the administrator, without the tool's client. It has to succeed. */
+  async ask(method: string, target: string, body?: string): Promise<Response> {
+    const client = new AwsClient({ ...this.keys, service: 's3', region: 'us-east-1' });
+    const headers = body === undefined ? {} : { 'content-md5': crypto.hash('md5', body, 'base64') };
+    const reply = await client.fetch(`http://${this.address}${target}`, { method, headers, body: body ?? null });
+    if (!reply.ok) assert.fail(`${method} ${target}: ${reply.status} ${await reply.text()}`);
+    return reply;
   }
 
   /** The variables that lead the tool to this server. */
   get env(): Record<string, string> {
     return {
+      ...WITHOUT_AWS,
       AWS_ENDPOINT_URL_S3: `http://${this.address}`,
       AWS_ACCESS_KEY_ID: this.keys.accessKeyId,
       AWS_SECRET_ACCESS_KEY: this.keys.secretAccessKey,
@@ -48,6 +61,7 @@ export class Minio {
       MINIO_ROOT_PASSWORD: this.keys.secretAccessKey,
       MINIO_UPDATE: 'off',
       MINIO_BROWSER: 'off',
+      ...this.settings,
     };
     const words = ['server', '--quiet', '--address', this.address, path.join(this.root, 'data')];
     this.server = ChildServer.start('minio', BINARY, words, { env });
