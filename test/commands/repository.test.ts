@@ -23,28 +23,35 @@ describe('a backup repository', () => {
     );
   });
 
-  it('raises an alert when all its shippers are behind or gone, and not for a standby', function () {
-    skipWithout(this, programMissing('promtool', '--version'));
-    const series = {
-      'raft_backup_lag_seconds{repository="well",instance="active"}': '1x10',
-      'raft_backup_lag_seconds{repository="well",instance="standby"}': '0+60x10',
-      'raft_backup_lag_seconds{repository="behind"}': '0+60x10',
-      'raft_backup_active{repository="well"}': '1x10',
-      'raft_backup_active{repository="gone"}': '1 1 stale',
-    };
-    const firing = [
-      '{alertname="RaftBackupBehind",repository="behind"}',
-      '{alertname="RaftBackupShipperMissing",repository="gone"}',
-    ];
-    const expr = 'count by (alertname, repository) (ALERTS{alertstate="firing"})';
+  function assertFiring(series: Record<string, string>, firing: string[]): void {
+    const expr = 'count by (alertname, repository) (max_over_time(ALERTS{alertstate="firing"}[5m]))';
     const test = {
       interval: '1m',
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-      promql_expr_test: [{ expr, eval_time: '8m', exp_samples: firing.map((labels) => ({ labels, value: 1 })) }],
+      promql_expr_test: [{ expr, eval_time: '5m', exp_samples: firing.map((labels) => ({ labels, value: 1 })) }],
     };
     const rules = path.join(ROOT, 'deploy/prometheus/backup-alerts.yml');
     fs.writeFileSync(path.join(cwd, 'test.yml'), JSON.stringify({ rule_files: [rules], tests: [test] }));
     const ran = spawnSync('promtool', ['test', 'rules', 'test.yml'], { cwd, encoding: 'utf8' });
     assert.equal(ran.status, 0, ran.stdout + ran.stderr);
+  }
+
+  it('raises an alert when all its shippers are behind, restarting or gone, and not for a standby', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const series = {
+      'raft_backup_lag_seconds{repository="well",instance="active"}': '1x10',
+      'raft_backup_lag_seconds{repository="well",instance="standby"}': '1.8e9x10',
+      'raft_backup_lag_seconds{repository="behind"}': '0+60x10',
+      'raft_backup_lag_seconds{repository="restarting"}': '1 stale 1.8e9 stale 1.8e9 stale',
+      'raft_backup_lag_seconds{repository="restarted once"}': '1 1.8e9 1 1 1 1',
+      'raft_backup_active{repository="well"}': '1x10',
+      'raft_backup_active{repository="gone"}': '1 1 stale',
+    };
+    assertFiring(series, [
+      '{alertname="RaftBackupBehind",repository="behind"}',
+      '{alertname="RaftBackupBehind",repository="restarting"}',
+      '{alertname="RaftBackupShipperMissing",repository="gone"}',
+    ]);
+    assertFiring({ up: '0x10' }, ['{alertname="RaftBackupNeverSeen"}']);
   });
 });

@@ -12,13 +12,17 @@ interface Series {
   readonly value: [number, string];
 }
 
-/** A real Prometheus with the shipped rules, in which a minute lasts two seconds. Thresholds stay as they are. */
-export async function startPrometheus(directory: string, targets: readonly string[]) {
+/**
+ * A real Prometheus with the shipped rules, in which a minute lasts two seconds. Thresholds stay as they are.
+ * @param unchanged Another file of rules, which runs in real time and with a usual interval.
+ */
+export async function startPrometheus(directory: string, targets: readonly string[], unchanged?: string) {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const rules = fs.readFileSync(ALERTS, 'utf8').replace(/\b(\d+)m\b/g, (_, minutes) => `${2 * Number(minutes)}s`);
+  const interval = unchanged === undefined ? '1s' : '30s';
   const config = {
-    global: { scrape_interval: '1s', evaluation_interval: '1s' },
-    rule_files: ['alerts.yml'],
+    global: { scrape_interval: interval, evaluation_interval: interval },
+    rule_files: [unchanged ?? 'alerts.yml'],
     scrape_configs: [{ job_name: 'raft', static_configs: [{ targets }] }],
   };
   fs.writeFileSync(path.join(directory, 'alerts.yml'), rules);

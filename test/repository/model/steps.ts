@@ -63,5 +63,9 @@ export function drawSteps(seed: number): Step[] {
     return (weighted.find(([weight]) => (left -= weight) < 0) ?? weighted[0]!)[1]();
   };
   const first: Step = often(0.7) ? { kind: 'follow', clockErrorMs: 0 } : { kind: 'save', clockErrorMs: 0 };
-  return [{ kind: 'write', count: often(0.3) ? 0 : 1 + below(30) }, first, ...Array.from({ length: 8 + below(17) }, draw)];
+  return [
+    { kind: 'write', count: often(0.3) ? 0 : 1 + below(30) },
+    first,
+    ...Array.from({ length: 8 + below(17) }, draw),
+  ];
 }
