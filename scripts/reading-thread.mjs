@@ -1,5 +1,6 @@
 // The thread of the commands that only read (src/thread) as one script, and V8's code cache for it. Under another
-// version of Node the cache does not fit, and the script is compiled as it runs.
+// build of Node the cache is not used, and the script is compiled as it runs. V8's own check does not suffice: it takes
+// the cache of another build with the same V8, and can then crash.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -10,18 +11,23 @@ import { build } from 'esbuild';
 const LOADER = `const fs = require('node:fs');
 const { Script } = require('node:vm');
 const filename = __dirname + '/reading.js';
-const cache = __dirname + '/reading.cache';
+const build = [process.version, process.platform, process.arch, fs.statSync(process.execPath).size].join('-');
+const cache = (exports.cache = __dirname + '/reading-' + build + '.cache');
 const cachedData = fs.existsSync(cache) ? fs.readFileSync(cache) : undefined;
 exports.script = new Script(fs.readFileSync(filename, 'latin1'), { filename, cachedData });
 exports.script.runInThisContext()(require, __filename, __dirname);
 `;
 
 /** Runs a command, so that the cache holds what a run compiles too. */
-const WARM_UP = `const [, loader, cache, root, member] = process.argv;
+const WARM_UP = `const [, loader, root, member] = process.argv;
 const threads = require('node:worker_threads');
 threads.workerData = { words: ['inspect', 'member', member], root, stage: new Int32Array(1) };
-const { script } = require(loader);
-process.on('exit', () => require('node:fs').writeFileSync(cache, script.createCachedData()));
+const { script, cache } = require(loader);
+process.on('exit', () => {
+  const fs = require('node:fs');
+  fs.writeFileSync(cache + '.new', script.createCachedData());
+  fs.renameSync(cache + '.new', cache);
+});
 `;
 
 export async function bundleThread(root, directory, define) {
@@ -50,10 +56,10 @@ export async function bundleThread(root, directory, define) {
 }
 
 export function cacheThread(root) {
-  const [loader, cache] = ['thread.cjs', 'reading.cache'].map((name) => path.join(root, 'dist/cli', name));
+  const directory = path.join(root, 'dist/cli');
   const member = path.join(root, 'fixtures/native/v1-healthy/n1');
-  const words = ['-e', WARM_UP, loader, `${cache}.new`, pathToFileURL(`${root}/`).href, member];
+  const words = ['-e', WARM_UP, path.join(directory, 'thread.cjs'), pathToFileURL(`${root}/`).href, member];
   const { stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
-  if (!fs.existsSync(`${cache}.new`)) throw new Error(`the reading thread does not run: ${stderr}`);
-  fs.renameSync(`${cache}.new`, cache);
+  if (!fs.readdirSync(directory).some((name) => name.endsWith('.cache')))
+    throw new Error(`the reading thread does not run: ${stderr}`);
 }
