@@ -116,7 +116,7 @@ export async function saveToRepository(
       ...place,
     };
     await writeJson(store, recordName(record), record);
-    if (catalog.refusal !== null && relation === 'replaces') await unlessFailed(store.remove([REFUSAL.name]));
+    if (catalog.refusal !== null && relation !== 'unplaced') await unlessFailed(store.remove([REFUSAL.name]));
     return {
       record,
       taken,

@@ -53,7 +53,7 @@ export function buildCatalog(contents: Contents, nowMs: number): Catalog {
 
   const [{ refusal }, [newest]] = [contents, timelines];
   // Whatever is stored after a refusal has either lifted it, or comes from the old cluster, which is back.
-  const isStanding = refusal && newest && newest.number <= refusal.timeline && newest.end.index <= refusal.index;
+  const isStanding = refusal && (newest?.number ?? 0) <= refusal.timeline && (newest?.end.index ?? 0) <= refusal.index;
   const catalog = {
     contents,
     timelines,

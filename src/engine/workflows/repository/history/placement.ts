@@ -31,9 +31,10 @@ export interface Placement extends Pick<SnapshotRecord, 'adopts' | 'unplacedAt'>
 
 export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
   const [newest] = catalog.timelines;
-  if (newest === undefined) return { relation: 'first', timeline: 1 };
+  const timeline = Math.max(newest?.number ?? 0, catalog.refusal?.timeline ?? 0) + 1;
+  if (newest === undefined) return { relation: 'first', timeline };
   const relation = relate(catalog, newest, observed);
-  if (relation === 'replaces') return { relation, timeline: newest.number + 1 };
+  if (relation === 'replaces') return { relation, timeline };
   const adopts = listUnnumbered(newest);
   return {
     relation,
