@@ -59,11 +59,8 @@ describe('live: the registry beside a real Consul', () => {
       { Check: { TTL, Notes: 'é"😀'.repeat(200), Status: 'warning', Timeout: '1s' } },
       { Check: { TTL: 3.6e12, Status: '' }, Checks: [{ TTL, Name: 'second' }] },
       { ID: null, Port: null, Kind: '', Check: {}, Checks: null, Connect: { Native: false } },
-      { Weights: { Passing: 0 } },
-      { Weights: { Passing: 70_000 } },
       { Address: '0.0.0.0' },
-      { Prot: 80 },
-      { Check: { TTL, Nots: 'n' } },
+      { Token: 'anything', Check: { TTL, OutputMaxSize: 4096 } },
       { Check: { TTL: '1h0m0s', DeregisterCriticalServiceAfter: '1m5s' }, Checks: null },
       {
         Check: {
@@ -76,7 +73,6 @@ describe('live: the registry beside a real Consul', () => {
           GRPCUseTLS: true,
         },
       },
-      { Check: { TTL, Interval: '1s' } },
     ];
     for (const [at, more] of cases.entries()) {
       await compare(REGISTER, { Name: `s${at}`, ...more });

@@ -193,8 +193,9 @@ function parseQuery(
   { queryHeaders }: HttpOptions,
 ): Record<string, unknown> {
   const query: Record<string, unknown> = Object.fromEntries(searchParams);
+  // A parameter with different values becomes a list, which a route refuses only if it reads that parameter.
   for (const [name, value] of searchParams)
-    if (name !== 'tag' && query[name] !== value) throw new HttpError(400, `query: ${name}: has two different values`);
+    if (typeof query[name] === 'string' && query[name] !== value) query[name] = searchParams.getAll(name);
   for (const [name, header] of Object.entries(queryHeaders)) query[name] ||= headers[header];
   if (searchParams.has('tag')) query['tag'] = searchParams.getAll('tag');
   return query;

@@ -28,24 +28,34 @@ export type Details = z.output<typeof stored>;
 
 type Meta = Instance['meta'];
 
-/** @throws {HttpError} When `meta` uses a reserved name, or leaves no room. */
+/**
+ * Adds the details for which `meta` leaves room, in the order of their fields.
+ * @throws {HttpError} When `meta` uses a reserved name.
+ */
 export function withDetails(meta: Meta, details: Details): Meta {
   const items = Object.entries(meta);
   if (items.some(([name]) => name.startsWith(PREFIX)))
     throw new HttpError(400, `body: Meta: names that begin with ${PREFIX} are reserved`);
-  let rest = JSON.stringify(details);
-  if (rest === '{}') return meta;
-  for (let part = 0; rest !== ''; part++) {
+  let kept: Details = {};
+  let pieces: string[] = [];
+  for (const [name, value] of Object.entries(details)) {
+    if (value === undefined) continue;
+    const more = { ...kept, [name]: value };
+    const split = splitText(JSON.stringify(more), MAX_ITEMS - items.length);
+    if (split !== null) [kept, pieces] = [more, split];
+  }
+  return Object.fromEntries([...items, ...pieces.map((piece, part) => [`${PREFIX}${part}`, piece] as const)]);
+}
+
+/** Cuts a text into values for `meta`. Returns null if that takes more than `maxPieces`. */
+function splitText(text: string, maxPieces: number): string[] | null {
+  const pieces: string[] = [];
+  for (let rest = text; rest !== '';) {
     const piece = firstBytes(rest, MAX_TEXT_BYTES);
-    if (items.push([`${PREFIX}${part}`, piece]) > MAX_ITEMS)
-      throw new HttpError(
-        400,
-        `body: Meta has at most ${MAX_ITEMS} items, less one for every ${MAX_TEXT_BYTES} bytes of Weights, ` +
-          'EnableTagOverride, TaggedAddresses, SocketPath, Locality, Notes and DeregisterCriticalServiceAfter',
-      );
+    if (pieces.push(piece) > maxPieces) return null;
     rest = rest.slice(piece.length);
   }
-  return Object.fromEntries(items);
+  return pieces;
 }
 
 export function splitDetails(meta: Meta): { readonly meta: Meta; readonly details: Details } {

@@ -20,57 +20,63 @@ function atMost<Schema extends z.ZodType>(limit: number, schema: Schema) {
 
 /**
  * An object as Consul reads it: names match in any case and with underscores, and null or empty text is the same as no
- * field. Any other field is refused, unless it has the empty value that clients send for what they do not use.
+ * field. Any other field is ignored.
  */
-function fields<Shape extends z.ZodRawShape>(shape: Shape, advice = '') {
-  const names = new Map(Object.keys(shape).map((name) => [name.toLowerCase(), name]));
-  const named = z.preprocess((given, context) => {
+function fields<Shape extends z.ZodRawShape>(shape: Shape) {
+  const names = new Map(Object.keys(shape).map((name) => [foldName(name), name]));
+  return z.preprocess((given) => {
     if (!isObject(given) || Array.isArray(given)) return given;
     const known: Record<string, unknown> = {};
     for (const [written, value] of Object.entries(given) as [string, unknown][]) {
-      const name = names.get(written.toLowerCase().replaceAll('_', ''));
+      const name = names.get(foldName(written));
       if (name !== undefined && value !== null && value !== '') known[name] = value;
-      else if (!isEmpty(value))
-        context.addIssue({ code: 'custom', path: [written], message: `is not supported by this registry${advice}` });
     }
     return known;
   }, z.object(shape));
-  return atMost(MAX_ITEMS, named);
+}
+
+function foldName(name: string): string {
+  return name.toLowerCase().replaceAll('_', '');
+}
+
+/** A field that an instance can do without. A value that cannot be used is ignored, so that the instance is found. */
+function detail<Schema extends z.ZodType>(schema: Schema) {
+  return schema.optional().catch(undefined);
 }
 
 const status = z.enum(['passing', 'warning', 'critical']);
 const uint16 = z.number().int().min(0).max(65_535);
 /** Go writes a duration as a number of nanoseconds. */
-const time = z.union([duration, z.number().transform((ns) => Math.round(ns / 1e6))], 'is a duration such as 15s');
+const nanoseconds = z
+  .number()
+  .positive()
+  .transform((ns) => Math.round(ns / 1e6));
+const time = z.union([duration, nanoseconds], 'is a duration such as 15s');
 
-const check = fields(
-  {
+/** Whether a check asks for something, and has no TTL. To drop it would show an instance as passing for ever. */
+function needsAgent(given: unknown): boolean {
+  if (!isObject(given) || Object.values(given).every(isEmpty)) return false;
+  return !Object.entries(given).some(([name, value]) => foldName(name) === 'ttl' && value !== null && value !== '');
+}
+
+const check = z.preprocess(
+  (given, context) => {
+    if (needsAgent(given))
+      context.addIssue({
+        code: 'custom',
+        message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
+      });
+    return given;
+  },
+  fields({
     CheckID: z.string().optional(),
     Name: z.string().optional(),
     Status: status.optional(),
-    Notes: z.string().optional(),
-    TTL: time.refine((ms) => ms > 0, 'must be above 0').optional(),
-    DeregisterCriticalServiceAfter: time.optional(),
-    // In Consul too, these have no effect on a check with a TTL.
-    Timeout: time.optional(),
-    SuccessBeforePassing: z.number().optional(),
-    FailuresBeforeWarning: z.number().optional(),
-    FailuresBeforeCritical: z.number().optional(),
-    Method: z.string().optional(),
-    Header: z.unknown().optional(),
-    Body: z.string().optional(),
-    Shell: z.string().optional(),
-    TLSServerName: z.string().optional(),
-    TLSSkipVerify: z.boolean().optional(),
-    GRPCUseTLS: z.boolean().optional(),
-    TCPUseTLS: z.boolean().optional(),
-    H2PingUseTLS: z.boolean().optional(),
-    DisableRedirects: z.boolean().optional(),
-  },
-  ', which runs no checks: give a TTL, and report from the service or its agent',
-).refine((given) => given.TTL !== undefined || Object.values(given).every(isEmpty), {
-  message: 'this registry runs no checks: give a TTL, and report from the service or its agent',
-});
+    TTL: time.optional(),
+    Notes: detail(z.string()),
+    DeregisterCriticalServiceAfter: detail(time),
+  }),
+);
 
 const taggedAddress = fields({ Address: z.string().default(''), Port: uint16.default(0) });
 
@@ -82,15 +88,14 @@ export const registration = fields({
     .refine((address) => !['0.0.0.0', '::', '[::]'].includes(address), 'must be an address that others can reach')
     .default(''),
   Port: uint16.default(0),
-  SocketPath: z.string().optional(),
-  Locality: fields({ Region: z.string().default(''), Zone: z.string().default('') }).optional(),
+  SocketPath: detail(z.string()),
+  Locality: detail(fields({ Region: z.string().default(''), Zone: z.string().default('') })),
   Tags: atMost(MAX_ITEMS, z.array(z.string())).optional(),
   Meta: atMost(MAX_ITEMS, z.record(z.string(), z.string())).optional(),
-  TaggedAddresses: atMost(MAX_ITEMS, z.record(z.string(), taggedAddress)).optional(),
-  Weights: fields({ Passing: uint16.min(1), Warning: uint16.default(0) }).optional(),
-  EnableTagOverride: z.boolean().optional(),
+  TaggedAddresses: detail(atMost(MAX_ITEMS, z.record(z.string(), taggedAddress))),
+  Weights: detail(fields({ Passing: uint16.min(1), Warning: uint16.default(0) })),
+  EnableTagOverride: detail(z.boolean()),
   Namespace: z.string().optional(),
-  Partition: z.literal('default').optional(),
   Check: check.optional(),
   Checks: atMost(MAX_CHECKS, z.array(check)).optional(),
 });
@@ -134,16 +139,14 @@ export function toRegisterCommand(
   const checks = [...named, ...kept];
   const notes = checks.flatMap(({ check, note }): [string, string][] => (note === undefined ? [] : [[check.id, note]]));
   const waits = checks.flatMap(({ check, waitMs = 0 }): [string, number][] => (waitMs > 0 ? [[check.id, waitMs]] : []));
-  const given = body.Meta ?? {};
-  const meta = withDetails(given, {
-    // The caller did not ask for this default, so a lack of room for it is no reason to refuse.
-    nodeAddress: address === '' && Object.keys(given).length < MAX_ITEMS ? from : undefined,
-    socketPath: body.SocketPath,
-    locality: body.Locality,
-    weights: body.Weights,
-    enableTagOverride: body.EnableTagOverride || undefined,
-    taggedAddresses: body.TaggedAddresses,
+  const meta = withDetails(body.Meta ?? {}, {
     deregisterAfterMs: waits.length > 0 ? waits : undefined,
+    socketPath: body.SocketPath,
+    weights: body.Weights,
+    locality: body.Locality,
+    enableTagOverride: body.EnableTagOverride || undefined,
+    nodeAddress: address === '' ? from : undefined,
+    taggedAddresses: body.TaggedAddresses,
     notes: notes.length > 0 ? notes : undefined,
   });
   return { op: 'register', ns, service, id, address, port, tags, meta, checks: checks.map(({ check }) => check) };

@@ -16,29 +16,28 @@ const OUTPUT_BYTES = 1000;
 export const inDatacenter = z.object({
   dc: z.literal(['', DATACENTER], `must be ${DATACENTER}, the only datacenter`).optional(),
 });
-const inSpace = inDatacenter.extend({
+// A write ignores `dc` and `partition`. A read refuses others, because its answer would pass for theirs.
+const inSpace = z.object({
   ns: z
     .string()
     .default('')
     .transform((ns) => ns || 'default'),
-  partition: z.literal(['', 'default'], 'must be default, the only partition').optional(),
 });
 const withNote = inSpace.extend({ note: z.string().default('') });
-const registering = inSpace.extend({ 'replace-existing-checks': queryFlag.default(false) });
+const registering = inSpace.extend({ 'replace-existing-checks': queryFlag.default(false).catch(false) });
 const read = inSpace
   .extend({
+    ...inDatacenter.shape,
+    partition: z.literal(['', 'default'], 'must be default, the only partition').optional(),
     ...reading.shape,
-    consistent: queryFlag.default(false),
-    max_stale: duration.optional(),
+    consistent: queryFlag.default(false).catch(false),
+    max_stale: duration.optional().catch(undefined),
     passing: queryFlag.default(false),
     tag: z.array(z.string()).default([]),
     filter: unsupported,
     'node-meta': unsupported,
-    // It only sorts, and Consul too leaves the order alone for a node without network coordinates.
-    near: z.string().optional(),
     peer: unsupported,
     'sameness-group': unsupported,
-    hash: unsupported,
   })
   .refine(({ ns }) => ns !== '*', 'ns: must name one namespace')
   .refine(({ stale, consistent }) => !(stale && consistent), 'stale and consistent exclude each other')

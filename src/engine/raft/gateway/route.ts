@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import type { Caller, CallMethod } from '../ports/caller.ts';
 
-/** `?passing` and `?passing=1` are true, `?passing=false` is not. */
+/** `?passing` and `?passing=1` are true, `?passing=false` is not. `no` would count as true, and is refused. */
 export const queryFlag = z
   .string()
   .toLowerCase()
-  .regex(/^(|1|t|true|0|f|false)$/, 'is true or false')
+  .refine((text) => !['n', 'no', 'off'].includes(text), 'is true or false')
   .transform((text) => !['0', 'f', 'false'].includes(text));
 
 /** A parameter that would change the answer, and so must not be ignored. */

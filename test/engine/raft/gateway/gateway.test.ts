@@ -133,24 +133,62 @@ describe('gateway', () => {
     }
   });
 
-  it('refuses by name what it would otherwise ignore', async () => {
+  it('registers an instance whatever else its registration holds', async () => {
     const { ask } = await startPlainGateway(members, { machine: 'registry' });
-    const full = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`k${at}`, '']));
+    const many = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, 'v']));
+    const Check = { TTL: '1h', Status: 'passing' };
+    const bodies = [
+      { Token: 'secret', Kind: 'typical', Owner: { team: 'shop' }, Partition: 'other' },
+      { Kind: 'connect-proxy', Proxy: { DestinationServiceName: 'web' }, Connect: { SidecarService: { Port: 1 } } },
+      { Check: { ...Check, ID: 'own', ServiceID: 'web-1', OutputMaxSize: 4096, Timeout: 'soon' } },
+      { Checks: [{ ...Check, HTTP: 'http://127.0.0.1:1/', Interval: '10s' }] },
+      { Check: { ...Check, Notes: 7, DeregisterCriticalServiceAfter: 'never' } },
+      { Check: { ...Check, Notes: 'n'.repeat(40_000) } },
+      { Weights: {} },
+      { Weights: { Passing: 70_000 }, Locality: 'north', TaggedAddresses: { lan: '127.0.0.1' }, SocketPath: 1 },
+      { Meta: many(64), Weights: { Passing: 2 } },
+      many(100),
+    ];
+    for (const [at, more] of bodies.entries()) {
+      const { status, text } = await ask(REGISTER, { Name: `s${at}`, Port: 80, ...more });
+      assert.equal(status, 200, `${at}: ${text}`);
+      const { body, text: shown } = await ask(`GET health/service/s${at}?passing`);
+      assert.deepEqual([body[0].Service.Port, body[0].Service.Weights], [80, { Passing: 1, Warning: 1 }]);
+      assert.doesNotMatch(shown, /secret/);
+    }
+    assert.equal((await ask(REGISTER, { Name: 'brief', Check: { TTL: '0s' } })).status, 200);
+  });
+
+  it('ignores the parameters and the fields of a report that it does not know', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    const others = '?dc=dc2&partition=a&own=1&own=2';
+    const status = async () => (await ask('GET health/checks/web')).body[0]?.Status;
+    await ask(REGISTER + others, { Name: 'web', Check: { TTL: '1h' } });
+    assert.equal(await status(), 'critical');
+    await ask(`PUT agent/check/update/service:web${others}`, { Status: 'warning', Note: 'slow' });
+    assert.equal(await status(), 'warning');
+    await ask(`PUT agent/check/pass/service:web${others}`);
+    for (const query of ['passing=yes', 'hash=a', 'own=1&own=2', 'max_stale=long', 'near=_agent'])
+      assert.equal((await ask(`GET health/service/web?${query}`)).body[0].Checks[0].Status, 'passing', query);
+    await ask(`PUT agent/service/deregister/web${others}`);
+    assert.equal(await status(), undefined);
+  });
+
+  it('refuses what would mislead a reader', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
     for (const [more, says] of [
-      [{ Kind: 'mesh-gateway' }, /Kind/],
-      [{ Connect: { SidecarService: {} } }, /Connect/],
-      [{ Check: { TTL: '0s' } }, /TTL: must be above/],
+      [{ Address: '0.0.0.0' }, /others can reach/],
+      [{ Check: { HTTP: 'http://127.0.0.1:1/', Interval: '10s' } }, /runs no checks/],
+      [{ Checks: [{ Args: ['true'], TTL: '' }] }, /runs no checks/],
       [{ Meta: { 'consul-gateway-0': '{}' } }, /reserved/],
-      [{ Meta: full, Weights: { Passing: 2 } }, /at most 64/],
       [{ Checks: Array.from({ length: 400_000 }, () => 1) }, /at most 32/],
     ] as const) {
       const { status, text } = await ask(REGISTER, { Name: 'web', ...more });
       assert.equal(status, 400, text);
       assert.match(text, says);
     }
-    for (const query of ['peer=a', 'partition=a', 'hash=a', 'ns=*', 'passing=1&passing=0'])
+    for (const query of ['dc=dc2', 'peer=a', 'partition=a', 'ns=*', 'passing=1&passing=0', 'stale&consistent'])
       assert.equal((await ask(`GET health/service/web?${query}`)).status, 400, query);
-    assert.equal((await ask(`${REGISTER}?dc=other`, { Name: 'web' })).status, 400);
     assert.equal((await ask('GET kv/a')).status, 501);
     await ask(REGISTER, { Name: 'web' }, { 'x-consul-namespace': 'team' });
     assert.deepEqual((await ask('GET catalog/services')).body, {});
