@@ -52,7 +52,7 @@ describe('every command ends', () => {
       run('member', 'list', ...at('etcd')),
       run('doctor', ...at('native')),
       run('snapshot', 'save', '-o', 'saved.snap', ...at('vault')),
-      run('member', 'list', '--watch', ...at('etcd')),
+      run('member', 'list', '--watch', '--time-limit', '1s', ...at('etcd')),
       run('kv', 'put', 'key', '-', ...at('etcd')),
       run('runbook', 'run', 'runbook.yaml', '--execute', '--timeout', '1s'),
     ]);
@@ -65,6 +65,17 @@ describe('every command ends', () => {
     assert.match(etcd.text, /accepts connections but does not answer in time .* recover pick/);
     assert.match(stdin.text, /not done within 1(?:\.0)? s \(--timeout\)/);
     assert.match(runbook.text, /Next: raft-inspector runbook run runbook.yaml --execute/);
+  });
+
+  it('at --time-limit, whereas --timeout limits each look of a watch', async () => {
+    const list = ['member', 'list', '--cluster-kind', 'etcd', '--endpoint', address, ...tls];
+    const [watch, once] = await Promise.all([
+      run(...list, '--watch=200ms', '--timeout', '300ms', '--time-limit', '8s'),
+      run(...list, '--timeout', '10m', '--time-limit', '1s'),
+    ]);
+    assert.deepEqual([watch.code, once.code], [0, 6]);
+    const looks = [...watch.text.matchAll(/"at":"([^"]+)","error"/g)].map(([, at = '']) => Date.parse(at));
+    assert.ok(looks.length > 3 && Math.max(...looks) - Math.min(...looks) > 5500, watch.text);
   });
 
   it('when a device is named as a certificate', () => {

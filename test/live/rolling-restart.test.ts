@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { BIN, BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
@@ -76,6 +77,30 @@ describe('live: a rolling restart', function () {
       isPausedOnly = false;
       assertRestarted(await run<UpgradeReport>(['upgrade', 'run', 'up.yaml', '--execute']));
       assert.equal(agent.restarts.length, 4);
+    } finally {
+      agent.end();
+      await trio.end();
+    }
+  });
+
+  it('of etcd: --time-limit ends the whole run, and --timeout does not', async function () {
+    skipWithout(this, etcdBinariesMissing());
+    const trio = await EtcdTrio.start('3.5');
+    const agent = await RestartAgent.start(async (name) => {
+      await trio.server(name)?.stop();
+      await sleep(6000); // a slow restart, so that two of them outlast --timeout
+      await trio.run(name, '3.5', { awaitLeader: false });
+    });
+    try {
+      const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
+      await run(['upgrade', 'plan', '--to', to, ...trio.words, '--hook-restart', agent.hook(), '-o', 'up.yaml']);
+      const upgrade = ['upgrade', 'run', 'up.yaml', '--execute'];
+      const cut = await run([...upgrade, '--time-limit', '8s']);
+      assert.equal(cut.exit.code, 8, JSON.stringify(cut));
+      assert.ok(agent.restarts.length < 3);
+      const rest = await run<UpgradeReport>([...upgrade, '--timeout', '15s']);
+      assertRestarted(rest);
+      assert.ok(rest.durationMs > 15_000);
     } finally {
       agent.end();
       await trio.end();

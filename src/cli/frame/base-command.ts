@@ -108,6 +108,12 @@ export interface Globals {
   redact: Redaction;
 }
 
+/** How long a whole command may take, and the flag that says so. */
+interface TimeLimit {
+  readonly ms: number;
+  readonly flag: '--timeout' | '--time-limit';
+}
+
 /** Why a run was ended before it had an answer. */
 export type EarlyEnd = 'interrupt' | 'timeout';
 
@@ -137,6 +143,11 @@ export abstract class BaseCommand<T> extends OclifCommand {
   /** False for a command that must not be ended from outside, and so handles `--timeout` itself. */
   protected readonly isEndedByTimeout: boolean = true;
 
+  /** The boolean flag with which `--timeout` limits each step of this command, and no longer the whole of it. */
+  protected readonly stepwiseFlag: string | null = null;
+  /** Set by `parse`. */
+  protected timeLimit: TimeLimit | undefined;
+
   protected abstract execute(): Promise<Answer<T>>;
 
   override async run(): Promise<void> {
@@ -157,12 +168,13 @@ export abstract class BaseCommand<T> extends OclifCommand {
     return { command: (this.id ?? '').replaceAll(':', ' '), version: this.config.version, startedAt: this.startedAt };
   }
 
-  /** Reports the progress of a slow read, and throws when `--timeout` has passed. */
+  /** Reports the progress of a slow read, and throws when the time limit has passed. */
   protected get progress(): ProgressDisplay['report'] {
-    const { quiet, timeout } = this.globals;
+    const { quiet } = this.globals;
+    const limit = this.timeLimit;
     // The supervisor of a thread reports the timeout, and it must be reported only once.
     this.display ??= createProgressDisplay(
-      timeout === undefined || !isMainThread ? { quiet } : { quiet, timeoutMs: timeout },
+      limit === undefined || !isMainThread ? { quiet } : { quiet, timeoutMs: limit.ms, timeoutFlag: limit.flag },
     );
     return this.display.report;
   }
@@ -195,8 +207,10 @@ export abstract class BaseCommand<T> extends OclifCommand {
     A extends Interfaces.OutputArgs<any>,
   >(options?: Interfaces.Input<F, B, A>, argv?: string[]): Promise<Interfaces.ParserOutput<F, B, A>> {
     const parsed = await super.parse<F, B, A>(options, argv ?? this.argv);
-    const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string };
+    const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string; 'time-limit'?: number };
     this.globals = { ...this.globals, ...flags };
+    const isStepwise = this.stepwiseFlag !== null && parsed.flags[this.stepwiseFlag] === true;
+    this.timeLimit = chooseTimeLimit(isStepwise ? undefined : flags.timeout, flags['time-limit']);
     if (flags.json && flags.format !== undefined && flags.format !== 'json') {
       throw new UsageError(`--json and --format ${flags.format} contradict each other`, 'Use one of them');
     }
@@ -211,9 +225,9 @@ export abstract class BaseCommand<T> extends OclifCommand {
       this.runLog('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
     }
     // The thread of a command that only reads is timed by its supervisor.
-    if (flags.timeout !== undefined && this.isEndedByTimeout && isMainThread) {
-      const { enforceTimeout } = await import('./time-limit.ts');
-      this.liftTimeout ??= enforceTimeout(flags.timeout, () => this.answerTimeout());
+    if ((flags.timeout ?? this.timeLimit) !== undefined && this.isEndedByTimeout && isMainThread) {
+      const { enforceLimits } = await import('./time-limit.ts');
+      this.liftTimeout ??= enforceLimits(this.timeLimit?.ms, flags.timeout, () => this.answerTimeout());
     }
     return parsed;
   }
@@ -244,24 +258,27 @@ export abstract class BaseCommand<T> extends OclifCommand {
     return () => process.off('SIGINT', onInterrupt);
   }
 
-  /** Called when the command is still running shortly after `--timeout`. */
+  /** Called when the command is still running shortly after its time limit. */
   protected answerTimeout(): void {
     this.endEarly('timeout');
   }
 
   /** The error for a run that is ended from outside. Commands that change something report their progress. */
   protected earlyError(reason: EarlyEnd): InspectorError {
+    const { ms = 0, flag = '--timeout' } = this.timeLimit ?? {};
     return reason === 'interrupt'
       ? new DeclinedError('interrupted; nothing was changed', '')
-      : new UnreachableError(
-          `not done within ${showDuration(this.globals.timeout ?? 0)} (--timeout)`,
-          'Run it again with a longer --timeout',
-        );
+      : new UnreachableError(`not done within ${showDuration(ms)} (${flag})`, `Run it again with a longer ${flag}`);
   }
 
   private endEarly(reason: EarlyEnd): void {
     void this.fail(this.earlyError(reason)).finally(() => process.exit());
   }
+}
+
+function chooseTimeLimit(timeoutMs: number | undefined, limitMs: number | undefined): TimeLimit | undefined {
+  if (limitMs !== undefined && limitMs <= (timeoutMs ?? Infinity)) return { ms: limitMs, flag: '--time-limit' };
+  return timeoutMs === undefined ? undefined : { ms: timeoutMs, flag: '--timeout' };
 }
 
 /** A command that streams output until it is stopped. Ctrl-C is its normal end. */
@@ -277,10 +294,9 @@ export abstract class StreamCommand<T> extends BaseCommand<T> {
     this.stopping.abort();
   }
 
-  /** Lets the stream run until `--timeout`, if that was given. */
+  /** Lets the stream run until the time limit, if there is one. */
   protected stopAtTimeout(): void {
-    const { timeout } = this.globals;
-    if (timeout !== undefined) setTimeout(() => this.stop(), timeout).unref();
+    if (this.timeLimit !== undefined) setTimeout(() => this.stop(), this.timeLimit.ms).unref();
   }
 
   /** A stream that was told to stop may still wait for a call that hangs. */

@@ -123,7 +123,7 @@ export class PartlyDoneError extends InspectorError {
 }
 
 /**
- * A command that changes a cluster. After its first change, Ctrl-C and `--timeout` end it with exit 8 and a command.
+ * A command that changes a cluster. After its first change, Ctrl-C and the time limit end it with exit 8 and a command.
  */
 export abstract class ChangeCommand<T> extends BaseCommand<T> {
   private underWay: Command | null = null;

@@ -61,6 +61,8 @@ export interface ProgressOptions {
   /** Shows nothing, still watches the deadline. */
   quiet?: boolean;
   timeoutMs?: number;
+  /** The flag that gave `timeoutMs`. The default is `--timeout`. */
+  timeoutFlag?: string;
   terminal?: boolean;
   /** The width of the terminal. Rows are cut to it, because a wrapped row cannot be repainted. */
   columns?: number;
@@ -127,7 +129,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
     if (options.timeoutMs !== undefined && at - startedAt > options.timeoutMs) {
       throw new UnreachableError(
         `not done within ${showDuration(options.timeoutMs)}: ${escapeControl(what)}`,
-        'Allow more time: --timeout 10m',
+        `Allow more time: ${options.timeoutFlag ?? '--timeout'} 10m`,
       );
     }
     if (options.quiet || at - paintedAt < (terminal ? REPAINT_MS : LINE_EVERY_MS)) return;

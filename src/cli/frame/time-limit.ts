@@ -1,5 +1,5 @@
 import dns from 'node:dns';
-import { setTimeLimit } from '../../engine/system/time-limit.ts';
+import { setTimeLimit, setWaitLimit } from '../../engine/system/time-limit.ts';
 import { stoppableLookup } from '../../engine/live/lookup.ts';
 
 /** Commands apply `--timeout` to their own calls, and can then say what was slow. They get this long to do so. */
@@ -7,16 +7,24 @@ const GRACE_MS = 5000;
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * Enforces `--timeout` for a whole command: calls `onOverdue` if it is still running shortly after that time.
- * @returns The function that lifts the limit again.
+ * Enforces the operator's limits: calls `onOverdue` if the command is still running shortly after `wholeMs`.
+ * @param waitMs The value of `--timeout`, which no single wait may exceed.
+ * @returns The function that lifts the limits again.
  */
-export function enforceTimeout(timeoutMs: number, onOverdue: () => void): () => void {
-  setTimeLimit(timeoutMs);
-  const timer = setTimeout(onOverdue, Math.min(timeoutMs + GRACE_MS, LONGEST_TIMER_MS));
+export function enforceLimits(
+  wholeMs: number | undefined,
+  waitMs: number | undefined,
+  onOverdue: () => void,
+): () => void {
+  setTimeLimit(wholeMs);
+  setWaitLimit(waitMs);
+  const timer =
+    wholeMs === undefined ? undefined : setTimeout(onOverdue, Math.min(wholeMs + GRACE_MS, LONGEST_TIMER_MS));
   const restoreLookups = makeLookupsStoppable();
   return () => {
     clearTimeout(timer);
     setTimeLimit(undefined);
+    setWaitLimit(undefined);
     restoreLookups();
   };
 }

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/base-command.ts';
-import { FORMATS } from '../../cli/flags/common.ts';
+import { durationFlag, FORMATS } from '../../cli/flags/common.ts';
 import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
@@ -40,8 +40,9 @@ export default class MemberList extends StreamCommand<ListData | null> {
 leader, a member counts as down when it does not answer. You get a warning if the cluster cannot lose another member.
 If there is no leader or the endpoints disagree, a second table shows what each server says about itself.
 
---watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. End it with q, Ctrl-C or --timeout.
-When the output is a pipe, each refresh prints one line of JSON.
+--watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. --timeout then limits each
+refresh, and the watch runs until q, Ctrl-C or --time-limit. When the output is a pipe, each refresh prints one line of
+JSON.
 
 Exits 3 if a member is down, 6 if there is no leader, and 11 if all members are up but one of the given endpoints could
 not be read.`;
@@ -57,8 +58,10 @@ not be read.`;
       helpValue: [...FORMATS, 'prom'].join('|'),
       summary: 'Output format (default table); prom is the Prometheus text format',
     }),
+    'time-limit': durationFlag({ summary: 'End the command after this long; a watch then exits 0' }),
     ...liveFlags,
   };
+  protected override readonly stepwiseFlag = 'watch';
 
   protected async execute(): Promise<Answer<ListData | null>> {
     const everyMs = this.takeInterval();

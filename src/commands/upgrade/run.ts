@@ -50,6 +50,9 @@ version on the hosts first. Refusals (exit 4), before any member is stopped: no-
 Otherwise, when the version stays the same, a restart is detected from the member's uptime or from a refused connection.
 If neither can be observed from this host, the run continues and ends as UNVERIFIED (exit 11).
 
+--timeout is how long to wait, at each member, for the cluster to become healthy (default 3m). --time-limit limits the
+whole command.
+
 After an interruption or an error (exit 8), run the same command again. It finds out from the cluster where to continue
 and repeats only a restart that failed. With fewer than three voters, every restart is an outage, so you must confirm
 with the cluster id.`;
@@ -65,10 +68,12 @@ with the cluster id.`;
     'restart-timeout': durationFlag({
       summary: 'How long to wait for a member to come back (default 10m, or 4h if you restart it by hand)',
     }),
+    'time-limit': durationFlag({ summary: 'Stop after this long, even in the middle of the upgrade (exit 8)' }),
     ...unsealFlags,
     ...changeFlags,
     ...liveFlags,
   };
+  protected override readonly stepwiseFlag = 'execute';
 
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeRun);

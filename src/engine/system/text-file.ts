@@ -126,7 +126,7 @@ function readSome(fd: number, chunk: Buffer, shown: string): number {
       if (code === 'EOF') return 0;
       if (code !== 'EAGAIN') throw new UnreadableError(shown, openProblem(cause), undefined, { cause });
       if (!isTimeUp()) return null;
-      throw new UnreachableError(`${shown} is a pipe that did not end within --timeout`, 'Name a file', { cause });
+      throw new UnreachableError(`${shown} is a pipe that did not end within the time limit`, 'Name a file', { cause });
     }
   };
   const bytes = waitUntilSync(tryRead, { timeoutMs: SILENCE_MS, intervalMs: 5 });
