@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError } from '../../engine/errors.ts';
+import type { Finding } from '../../engine/model/finding.ts';
+import { ageFindings, requireRecordedAge, withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { type Sameness, type SnapshotOrigin } from '../../engine/disk/snapshots/origin.ts';
 import type { LiveCluster } from '../../engine/live/cluster.ts';
@@ -22,12 +24,13 @@ interface Upgraded {
 
 /**
  * Reads the snapshot that should bring the old version back if nothing else does, to the last byte.
- * @throws {RefusedError} `snapshot-unfit` when it is not whole, or of another cluster.
+ * @throws {RefusedError} `snapshot-unfit` when it is not whole, or of another cluster; `snapshot-age-unknown`.
  */
 export async function snapshotOfPlan(
   file: string,
   upgraded: Upgraded,
-): Promise<{ snapshot: UpgradePlan['snapshot']; check: CheckLine }> {
+  requiresRecordedAge = false,
+): Promise<{ snapshot: UpgradePlan['snapshot']; check: CheckLine; findings: Finding[] }> {
   const { kind } = upgraded.cluster;
   const { reports, findings, origins } = await verifySnapshotPath(file, { readsOrigin: true });
   const [report] = reports;
@@ -39,6 +42,7 @@ export async function snapshotOfPlan(
         ? `${file} is not a snapshot that ${kind} takes`
         : null;
   if (report === undefined || problem !== null) throw unfit(problem ?? `${file} cannot be used`);
+  if (requiresRecordedAge) requireRecordedAge(report, Date.now());
   const check = { name: 'snapshot', ...(await checkOrigin(report, origins?.get(report.path) ?? {}, upgraded)) };
   if (check.ok === false) throw unfit(`${file} is not a snapshot of this cluster: ${check.detail}`);
   const hash = createHash('sha256');
@@ -47,7 +51,13 @@ export async function snapshotOfPlan(
     hash.update(piece as Buffer);
     bytes += (piece as Buffer).length;
   }
-  return { snapshot: { file: path.resolve(file), bytes, sha256: hash.digest('hex'), takenAt: report.takenAt }, check };
+  const { takenAt, fileTime } = withShownTime(report);
+  const times = { takenAt, ...(fileTime === takenAt && { fileTime }) };
+  return {
+    snapshot: { file: path.resolve(file), bytes, sha256: hash.digest('hex'), ...times },
+    check,
+    findings: ageFindings([report], Date.now()),
+  };
 }
 
 function unfit(problem: string): RefusedError {

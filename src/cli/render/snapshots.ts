@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { snapshotAge, minimumAge } from '../../engine/workflows/snapshot/age.ts';
+import { recordedAge, snapshotAge } from '../../engine/workflows/snapshot/age.ts';
 import type { SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
@@ -64,16 +64,17 @@ function* judgedLines<Row extends Judged>(
 }
 
 function showAge(snapshot: Pick<Judged, 'takenAt' | 'fileTime'>): string | null {
-  const ageMs = snapshotAge(snapshot, Date.now());
-  if (ageMs !== null) return showDuration(ageMs);
-  if (snapshot.takenAt !== null) return 'in the future';
-  return snapshot.fileTime === undefined ? null : `at least ${showDuration(minimumAge(snapshot, Date.now()))}`;
+  const nowMs = Date.now();
+  const [ageMs, isRecorded] = [snapshotAge(snapshot, nowMs), recordedAge(snapshot, nowMs) !== null];
+  if (ageMs === null) return null;
+  if (isRecorded) return showDuration(ageMs);
+  return snapshot.takenAt === null ? `at least ${showDuration(ageMs)}` : 'in the future';
 }
 
 function showTaken(report: SnapshotFileReport): string {
   const { takenAt, fileTime } = report;
   if (takenAt === null) return `not known${fileTime === undefined ? '' : `; the file was written at ${fileTime}`}`;
-  return `${takenAt}, ${showAge(report) ?? ''}${snapshotAge(report, Date.now()) === null ? '' : ' ago'}`;
+  return `${takenAt}, ${showAge(report) ?? ''}${recordedAge(report, Date.now()) === null ? '' : ' ago'}`;
 }
 
 /** Goes before a screen of snapshots, whose verdict covers only those that were read. */

@@ -90,7 +90,8 @@ export function* upgradeReportLines(
 
 function describeSnapshot({ snapshot }: UpgradePlan): string {
   if (snapshot === null) return 'none recorded: take one before you begin, and plan with --snapshot <file>';
-  const taken = snapshot.takenAt === null ? ', age not known' : `, taken ${snapshot.takenAt}`;
+  const verb = snapshot.fileTime === undefined ? 'taken' : 'age not recorded, file written';
+  const taken = snapshot.takenAt === null ? ', age not known' : `, ${verb} ${snapshot.takenAt}`;
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 

@@ -4,6 +4,7 @@ import { diffScreen } from '../../cli/render/snapshots.ts';
 import { withLocalCopies } from '../../engine/places/ssh.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { diffSnapshots, type SnapshotDiff } from '../../engine/workflows/snapshot/diff.ts';
+import { ageFindings, withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 
 export type SnapshotDiffData = Omit<SnapshotDiff, 'findings'>;
@@ -40,6 +41,10 @@ Vault re-encrypts a value on every write, so for Vault "changed" only means that
     const { findings, ...data } = await withLocalCopies([args.older, args.newer], ([older, newer]) =>
       diffSnapshots(older, newer, options),
     );
-    return { data, findings: [...findings], screen: (style) => diffScreen(data, style) };
+    return {
+      data: { ...data, older: withShownTime(data.older), newer: withShownTime(data.newer) },
+      findings: [...findings, ...ageFindings([data.older, data.newer], Date.now())],
+      screen: (style) => diffScreen(data, style),
+    };
   }
 }

@@ -4,6 +4,7 @@ import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotsData } from './verify.ts';
+import { withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { givenFlags, snapshotArg } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
@@ -28,7 +29,7 @@ the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if i
       ...keysFrom(flags),
     });
     return {
-      data: { snapshots: reports },
+      data: { snapshots: reports.map(withShownTime) },
       findings,
       exits: [
         ...(reports.some((report) => report.verdict === 'unverifiable') ? [EXIT.unverifiable] : []),

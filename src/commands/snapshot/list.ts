@@ -16,6 +16,8 @@ import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import { isBackupFile, judgeRows, listBackups } from '../../engine/workflows/snapshot/backups.ts';
 import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/workflows/snapshot/cadence.ts';
 import { UNREACHED } from '../../engine/workflows/snapshot/verify-all.ts';
+import { ageFindings, withShownTime } from '../../engine/workflows/snapshot/age.ts';
+import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
@@ -41,7 +43,7 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
   ];
   static override strict = false;
   static override args = { place: placeArg() };
-  static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...encryptionFlags };
+  static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...recordedAgeFlags, ...encryptionFlags };
   private keys: Pick<VerifyOptions, 'keys'> = {};
 
   protected async execute(): Promise<Answer<SnapshotListData | RepositoryData>> {
@@ -59,6 +61,7 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
           fix: error.hint,
         }),
       );
+    findings.push(...ageFindings(rows, nowMs, flags['require-recorded-age']));
     const warnings = findings
       .filter((finding) => finding.severity !== 'info' && finding.rule !== UNREACHED)
       .map((finding) =>
@@ -66,7 +69,7 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
       );
     const suspect = rows.find((row) => row.verdict !== 'verified') ?? rows[0];
     return {
-      data: { snapshots: rows },
+      data: { snapshots: rows.map(withShownTime) },
       findings,
       exits: isUnreached || errors.some((error) => error instanceof HostError) ? [EXIT.unreachable] : [],
       next:

@@ -15,6 +15,8 @@ import {
   restoreSnapshot,
   UNVERIFIED,
 } from '../../engine/workflows/recover/restore/restore.ts';
+import { withShownTime } from '../../engine/workflows/snapshot/age.ts';
+import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
@@ -69,6 +71,7 @@ hosts.`;
     id: textFlag('<id>', 'Id of the restored member: a UUID for Consul and Nomad, the node_id for Vault'),
     address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd; may be repeated'),
     'bump-revision': countFlag(0, BUMP_SUMMARY),
+    ...recordedAgeFlags,
     replay: replayFlag,
     ...targetFlags,
     ...serverFlags,
@@ -99,6 +102,7 @@ hosts.`;
       addresses,
       bumpRevision: flags['bump-revision'] ?? null,
       overrides: [...overrides],
+      requiresRecordedAge: flags['require-recorded-age'],
       now: new Date(),
       act: flags.execute === true,
       progress: this.progress,
@@ -116,7 +120,11 @@ hosts.`;
       throw error;
     });
     return {
-      data: { ...report, ...(report.replay && { replay: { ...report.replay, edge } }) },
+      data: {
+        ...report,
+        snapshot: withShownTime(report.snapshot),
+        ...(report.replay && { replay: { ...report.replay, edge } }),
+      },
       findings: [...restoreFindings(report), ...(replay?.findings ?? [])],
       next:
         report.state === 'preview'

@@ -9,6 +9,8 @@ import { SNAPSHOT_FORMATS } from '../../engine/products/index.ts';
 import { scratchRoom } from '../../engine/places/unpack-room.ts';
 import type { ComparedMember } from '../../engine/workflows/snapshot/against.ts';
 import { MEMBER_NOT_WHOLE, UNREACHED, verifyAll } from '../../engine/workflows/snapshot/verify-all.ts';
+import { AGE_UNKNOWN, TOO_OLD, withShownTime } from '../../engine/workflows/snapshot/age.ts';
+import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command, type Command } from '../../engine/model/command.ts';
 import { repoReadFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
@@ -19,22 +21,23 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, 'snapshot-too-old'];
+const NOTES = [MEMBER_NOT_WHOLE, TOO_OLD, AGE_UNKNOWN];
 /** The findings whose remedy the screen shows. */
-const SHOWN_FIXES = ['snapshot-age-unknown', 'snapshot-unverifiable'];
+const SHOWN_FIXES = [AGE_UNKNOWN, 'snapshot-unverifiable'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData | RepositoryData> {
   static override summary = 'Check that a snapshot is intact';
   static override description = `Reads the whole snapshot and checks its checksums, structure and content. It writes
 nothing and starts no server. To prove that a server can run on it, use snapshot rehearse.
 
-The age is taken from the snapshot itself, because the file time of a copy is too recent. An etcd snapshot has a time
-only if snapshot save took it, or if its name contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>.
+The age is taken from the snapshot itself. An etcd snapshot has a time only if snapshot save took it, or if its name
+contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. Otherwise the time of the file is used, with a warning,
+because it is too recent for a copy. --require-recorded-age makes that an error (exit 3).
 
 With --repo, it reads every snapshot and the whole log of a backup repository.
 
-Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, if its
-encryption key is missing, or if you gave --max-age and its age is not known.`;
+Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, or if its
+encryption key is missing.`;
   static override examples = [
     '<%= config.bin %> <%= command.id %> backup.snap.db --max-age 24h',
     '<%= config.bin %> <%= command.id %> /var/lib/consul --trial-restore',
@@ -44,6 +47,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
   static override args = { snapshot: { ...snapshotArg, required: false } };
   static override flags = {
     'max-age': durationFlag({ summary: 'Exit 10 when the newest good snapshot is older than this' }),
+    ...recordedAgeFlags,
     against: textFlag(
       '<place>',
       'Also check that this member has the same history, and that its log reaches back to the snapshot',
@@ -77,7 +81,8 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
       nowMs,
       ...keysFrom(flags),
       ...(against === null ? {} : { against }),
-      ...(flags['max-age'] === undefined ? {} : { maxAgeMs: flags['max-age'] }),
+      maxAgeMs: flags['max-age'],
+      requiresRecordedAge: flags['require-recorded-age'],
     });
     const exits: ExitCode[] = [];
     if (reports.some((report) => report.verdict === 'unverifiable')) exits.push(EXIT.unverifiable);
@@ -98,7 +103,7 @@ encryption key is missing, or if you gave --max-age and its age is not known.`;
         next.push(command('snapshot rehearse', [good.path], given));
     }
     return {
-      data: { snapshots: reports },
+      data: { snapshots: reports.map(withShownTime) },
       findings,
       exits,
       next,

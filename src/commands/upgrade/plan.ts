@@ -5,6 +5,7 @@ import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../../cli/cluster/lasting-connection.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
 import { writeUpgradePlan } from '../../cli/cluster/upgrade-file.ts';
+import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
@@ -60,6 +61,7 @@ read, the plan is written without it and the command exits 11.`;
     to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version to upgrade to' }),
     'hook-restart': textFlag('<command>', 'Command that upgrades and restarts one member'),
     snapshot: textFlag('<file>', 'Snapshot from before the upgrade, to record in the plan'),
+    ...recordedAgeFlags,
     output: outputFlag(
       '<file>',
       'File to create: YAML, or JSON if the name ends in .json (default: upgrade-<version>.yaml)',
@@ -90,7 +92,9 @@ read, the plan is written without it and the command exits 11.`;
         throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
       }
       const saved =
-        flags.snapshot === undefined ? null : await snapshotOfPlan(flags.snapshot, { cluster, list, timeoutMs });
+        flags.snapshot === undefined
+          ? null
+          : await snapshotOfPlan(flags.snapshot, { cluster, list, timeoutMs }, flags['require-recorded-age']);
       const snapshot = saved?.snapshot ?? null;
       if (saved !== null) looked.checks.push(saved.check);
       const lasting = flags.lab === undefined ? lastingFlags(flags, cluster.kind) : flags;
@@ -115,7 +119,7 @@ read, the plan is written without it and the command exits 11.`;
       await writeUpgradePlan(file, plan);
       return {
         data: { ...plan, file, checks: looked.checks },
-        findings: unreadFindings(list),
+        findings: [...unreadFindings(list), ...(saved?.findings ?? [])],
         exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
         next: [
           ...(snapshot === null && plan.from !== plan.to

@@ -96,6 +96,10 @@ export const RESTORING = {
       cause: 'The file is damaged, or does not record its last entry.',
       remedy: 'Run `snapshot verify`, and use another snapshot.',
     },
+    'snapshot-age-unknown': {
+      cause: 'You gave `--require-recorded-age`, and the snapshot does not say when it was taken.',
+      remedy: 'Use a snapshot that `snapshot save` took, or leave the flag out.',
+    },
     'unverified-snapshot': {
       cause: 'The file cannot be verified, for example because it has no checksum or its key is missing.',
       remedy: 'Use a snapshot that can be verified, if you have one.',

@@ -1,71 +1,103 @@
+import { RefusedError } from '../../errors.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { withCheck } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
 
 /** How far the clock of a server may be ahead of the local one. */
 const CLOCKS_APART_MS = 60_000;
-const TOO_OLD = 'snapshot-too-old';
+export const TOO_OLD = 'snapshot-too-old';
+export const AGE_UNKNOWN = 'snapshot-age-unknown';
 
-export interface JudgedAge {
-  readonly reports: SnapshotFileReport[];
-  readonly findings: Finding[];
-  readonly isTooOld: boolean;
+type Times = Pick<SnapshotFileReport, 'takenAt' | 'fileTime'>;
+type Dated = Times & Pick<SnapshotFileReport, 'path' | 'verdict'>;
+
+export interface AgeLimits {
+  /** The maximum age of the newest usable snapshot. */
+  readonly maxAgeMs?: number | undefined;
+  /** Makes it an error if an age rests on the time of a file. */
+  readonly requiresRecordedAge?: boolean | undefined;
 }
 
-/** The age of a snapshot. Null if it does not record its time, or if that time is in the future. */
-export function snapshotAge({ takenAt }: Pick<SnapshotFileReport, 'takenAt'>, nowMs: number): number | null {
+/** The age that a snapshot records. Null if it does not record its time, or if that time is in the future. */
+export function recordedAge({ takenAt }: Pick<Times, 'takenAt'>, nowMs: number): number | null {
   const ageMs = nowMs - Date.parse(takenAt ?? '');
   return ageMs >= -CLOCKS_APART_MS ? Math.max(0, ageMs) : null;
 }
 
-/** A snapshot is at least as old as its file. */
-export function minimumAge({ fileTime }: Pick<SnapshotFileReport, 'fileTime'>, nowMs: number): number {
-  return fileTime === undefined ? 0 : Math.max(0, nowMs - Date.parse(fileTime));
+/** The recorded age, or else that of the file, which is too low for a copy. Null if there is no time at all. */
+export function snapshotAge(times: Times, nowMs: number): number | null {
+  const at = times.fileTime ?? times.takenAt;
+  return recordedAge(times, nowMs) ?? (at === null ? null : Math.max(0, nowMs - Date.parse(at)));
 }
 
 /**
- * Checks whether one of the usable snapshots at a path is recent enough. The time of a file can prove that a snapshot
- * is too old, but never that it is recent, so a snapshot without its own time becomes unverifiable.
+ * A snapshot as the JSON of a command shows it, where the time of the file stands in for a missing `takenAt`. Never
+ * pass the result to a workflow, because workflows take `takenAt` to be exact.
  */
-export function judgeAge(reports: SnapshotFileReport[], target: string, maxAgeMs: number, nowMs: number): JudgedAge {
-  const usable = reports.filter(({ verdict }) => verdict !== 'bad');
-  if (usable.some((report) => (snapshotAge(report, nowMs) ?? Infinity) <= maxAgeMs))
-    return { reports, findings: [], isTooOld: false };
-  const doubtful = usable.filter(
-    (report) => snapshotAge(report, nowMs) === null && minimumAge(report, nowMs) <= maxAgeMs,
+export function withShownTime<Snapshot extends Times>(snapshot: Snapshot): Snapshot {
+  return { ...snapshot, takenAt: snapshot.takenAt ?? snapshot.fileTime ?? null };
+}
+
+/** Reports the usable snapshots whose age is that of their file, in one finding for each cause. */
+export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequired = false): Finding[] {
+  const guessed = snapshots.filter(
+    (each) => each.verdict !== 'bad' && recordedAge(each, nowMs) === null && snapshotAge(each, nowMs) !== null,
   );
-  if (doubtful.length > 0)
-    return {
-      reports: reports.map((report) =>
-        doubtful.includes(report) ? withCheck(report, { name: 'age', ok: null, detail: whyUnknown(report) }) : report,
-      ),
-      findings: doubtful.map((report) =>
-        finding('snapshot-age-unknown', 'warn', `${report.path}: the age is ${whyUnknown(report)}`, {
-          file: report.path,
-          namesPlace: true,
-          fix:
-            report.takenAt === null
-              ? `Take snapshots with ${commandText('snapshot save')}, or name each with its time in UTC, as in 2026-12-26T055125Z.snap`
-              : 'Check the clocks of this host and of the one that took the snapshot',
-        }),
-      ),
-      isTooOld: false,
-    };
-  const ages = usable.map((report) => snapshotAge(report, nowMs) ?? minimumAge(report, nowMs));
-  const newest = usable[ages.indexOf(Math.min(...ages))];
+  const report = (group: readonly Dated[], cause: string, fix: string): Finding[] => {
+    const [first] = group;
+    if (first === undefined) return [];
+    const names = group.length === 1 ? first.path : `${first.path} and ${group.length - 1} more`;
+    const message = `${names}: ${cause}, so its age is taken from the time of the file, which may be a later copy`;
+    return [finding(AGE_UNKNOWN, isRequired ? 'error' : 'warn', message, { file: first.path, namesPlace: true, fix })];
+  };
+  return [
+    ...report(
+      guessed.filter(({ takenAt }) => takenAt === null),
+      'the snapshot does not say when it was taken',
+      `Take snapshots with ${commandText('snapshot save')}, or name each with its time in UTC, as in 2026-12-26T055125Z.snap`,
+    ),
+    ...report(
+      guessed.filter(({ takenAt }) => takenAt !== null),
+      'the snapshot says that it was taken in the future',
+      'Check the clocks of this host and of the one that took the snapshot',
+    ),
+  ];
+}
+
+/** Judges the ages of the snapshots at one path. With `maxAgeMs`, one of the usable ones has to be recent enough. */
+export function judgeAge(
+  reports: readonly Dated[],
+  target: string,
+  { maxAgeMs, requiresRecordedAge = false }: AgeLimits,
+  nowMs: number,
+): { findings: Finding[]; isTooOld: boolean } {
+  if (maxAgeMs === undefined) return { findings: ageFindings(reports, nowMs, requiresRecordedAge), isTooOld: false };
+  const usable = reports.filter(({ verdict }) => verdict !== 'bad');
+  const ages = usable.map((report) => snapshotAge(report, nowMs) ?? Infinity);
+  const leastMs = Math.min(...ages);
+  if (leastMs <= maxAgeMs) {
+    const isProven = usable.some((report) => (recordedAge(report, nowMs) ?? Infinity) <= maxAgeMs);
+    return { findings: ageFindings(reports, nowMs, requiresRecordedAge && !isProven), isTooOld: false };
+  }
+  // A snapshot is at least as old as its file, so the time of a file does prove that it is too old.
+  const newest = Number.isFinite(leastMs) ? usable[ages.indexOf(leastMs)] : undefined;
   const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
   const message =
     newest === undefined
       ? `${target}: no usable snapshot to measure`
-      : `${target}: the newest usable snapshot is ${snapshotAge(newest, nowMs) === null ? 'at least ' : ''}` +
-        `${seconds(Math.min(...ages))} old, limit ${seconds(maxAgeMs)}`;
+      : `${target}: the newest usable snapshot is ${recordedAge(newest, nowMs) === null ? 'at least ' : ''}` +
+        `${seconds(leastMs)} old, limit ${seconds(maxAgeMs)}`;
   const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
-  return { reports, findings: [finding(TOO_OLD, 'warn', message, { fix })], isTooOld: true };
+  return { findings: [finding(TOO_OLD, 'warn', message, { fix }), ...ageFindings(reports, nowMs)], isTooOld: true };
 }
 
-function whyUnknown({ takenAt }: SnapshotFileReport): string {
-  return takenAt === null
-    ? 'not known, because the snapshot does not say when it was taken and the file may be a copy'
-    : `not known, because the snapshot says that it was taken at ${takenAt}, which is in the future`;
+/** For the commands that act on one snapshot. @throws {RefusedError} `snapshot-age-unknown`. */
+export function requireRecordedAge(snapshot: Dated, nowMs: number): void {
+  const [unknown] = ageFindings([snapshot], nowMs);
+  if (unknown !== undefined)
+    throw new RefusedError(
+      AGE_UNKNOWN,
+      unknown.message,
+      'To use this snapshot anyway, leave out --require-recorded-age',
+    );
 }

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotReport, MemberReport } from '../../model/member-report.ts';
 import { entriesPast } from './against.ts';
-import { snapshotAge } from './age.ts';
+import { recordedAge, snapshotAge } from './age.ts';
 import { storeNamed } from '../../products/index.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
@@ -17,8 +17,9 @@ export interface SnapshotRow {
   index: number | null;
   bytes: number;
   takenAt: string | null;
-  /** When the file was written. Set only if `takenAt` is null. */
+  /** When the file was written. Set if `takenAt` is null or in the future. */
   fileTime?: string;
+  /** This and `intervalMs` use `fileTime` where they have to. */
   ageMs: number | null;
   /** Entries of the member's log that it does not cover. */
   entriesPast: number | null;
@@ -34,7 +35,7 @@ const LATE_FACTOR = 3;
 export function snapshotRows(member: MemberReport, root: string | null, nowMs: number): SnapshotRow[] {
   const facts = member.snapshots.map((snapshot) => ({
     ...snapshot,
-    ...snapshotTimes(member, snapshot, root),
+    ...snapshotTimes(member, snapshot, root, nowMs),
     path: root === null ? member.path : path.join(root, snapshot.file),
     verdict: snapshot.status,
     entriesPast: entriesPast(snapshot.index, member),
@@ -48,6 +49,8 @@ type RowFacts = Omit<SnapshotRow, 'member' | 'ageMs' | 'intervalEntries' | 'inte
 export function toRows(member: string | null, snapshots: readonly RowFacts[], nowMs: number): SnapshotRow[] {
   return snapshots.map(({ path, file, verdict, term, index, bytes, takenAt, fileTime, entriesPast }, at) => {
     const before = snapshots[at + 1];
+    const [time, timeBefore] = [takenAt ?? fileTime, before?.takenAt ?? before?.fileTime];
+    const times = { takenAt, ...(fileTime === undefined ? {} : { fileTime }) };
     return {
       member,
       path,
@@ -56,27 +59,27 @@ export function toRows(member: string | null, snapshots: readonly RowFacts[], no
       term,
       index,
       bytes,
-      takenAt,
-      ...(fileTime === undefined ? {} : { fileTime }),
-      ageMs: snapshotAge({ takenAt }, nowMs),
+      ...times,
+      ageMs: snapshotAge(times, nowMs),
       entriesPast,
       intervalEntries: index === null || before?.index == null ? null : index - before.index,
-      intervalMs: takenAt === null || !before?.takenAt ? null : Date.parse(takenAt) - Date.parse(before.takenAt),
+      intervalMs: time === undefined || timeBefore === undefined ? null : Date.parse(time) - Date.parse(timeBefore),
     };
   });
 }
 
-/** The time of a file is trusted only while the server that wrote it is running there. Otherwise it may be a copy. */
+/** The time of a file is exact only while the server that wrote it is running there. Otherwise it may be a copy. */
 function snapshotTimes(
   { store, running }: MemberReport,
   snapshot: SnapshotReport,
   root: string | null,
+  nowMs: number,
 ): Pick<SnapshotRow, 'takenAt' | 'fileTime'> {
   const takenAt = snapshot.takenAt ?? storeNamed(store).snapshots?.timeInName(path.basename(snapshot.file)) ?? null;
-  if (takenAt !== null || root === null) return { takenAt };
+  if (recordedAge({ takenAt }, nowMs) !== null || root === null) return { takenAt };
   try {
     const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
-    return running !== null ? { takenAt: fileTime } : { takenAt, fileTime };
+    return running !== null && takenAt === null ? { takenAt: fileTime } : { takenAt, fileTime };
   } catch {
     return { takenAt }; // the log names a snapshot whose file is missing
   }

@@ -10,6 +10,7 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../places/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
 import { permissionError, readPermitted } from '../../system/permission.ts';
+import { recordedAge } from './age.ts';
 import { skippedFiles, SnapshotFinder } from './find.ts';
 import { describeUnrecognised } from './stranger.ts';
 
@@ -84,7 +85,7 @@ function withPaths(verification: Verification, copy: string, given: string): Ver
 }
 
 function withFileTime(report: SnapshotFileReport, file: string): SnapshotFileReport {
-  if (report.takenAt !== null || report.verdict === 'bad') return report;
+  if (recordedAge(report, Date.now()) !== null || report.format === 'unknown') return report;
   const fileTime = fs.statSync(file, { throwIfNoEntry: false })?.mtime.toISOString();
   return fileTime === undefined ? report : { ...report, fileTime };
 }

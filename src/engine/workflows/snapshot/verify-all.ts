@@ -7,7 +7,7 @@ import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
-import { judgeAge } from './age.ts';
+import { type AgeLimits, judgeAge } from './age.ts';
 import { withCheck } from '../../disk/snapshots/check-list.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
@@ -18,11 +18,9 @@ import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 export const UNREACHED = 'place-unreachable';
 export const MEMBER_NOT_WHOLE = 'snapshot-member-not-whole';
 
-export interface VerifyAllOptions extends VerifyOptions {
+export interface VerifyAllOptions extends VerifyOptions, AgeLimits {
   /** A member whose log the snapshots are compared with. */
   against?: ComparedMember;
-  /** The maximum age of the newest usable snapshot at each path. */
-  maxAgeMs?: number;
   nowMs?: number;
 }
 
@@ -35,7 +33,6 @@ export interface VerificationOfAll extends Verification {
 export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
   const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
   for (const target of paths) {
-    const { maxAgeMs, nowMs = Date.now() } = options;
     const { reports: placed, findings } = await withLocalCopies([target], ([local]) => verifyOne(local, options)).catch(
       (error: unknown): Verification => {
         // With several paths, an unreadable one becomes a finding, so that it does not hide the others.
@@ -46,10 +43,10 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
         return { reports: [], findings: [finding(rule, 'error', error.message, where)] };
       },
     );
-    const aged = maxAgeMs === undefined ? null : judgeAge(placed, target, maxAgeMs, nowMs);
-    all.reports.push(...(aged?.reports ?? placed));
-    all.findings.push(...findings, ...(aged?.findings ?? []));
-    all.tooOld ||= aged?.isTooOld === true;
+    const aged = judgeAge(placed, target, options, options.nowMs ?? Date.now());
+    all.reports.push(...placed);
+    all.findings.push(...findings, ...aged.findings);
+    all.tooOld ||= aged.isTooOld;
   }
   return all;
 }

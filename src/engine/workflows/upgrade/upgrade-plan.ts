@@ -41,7 +41,14 @@ export const UPGRADE_PLAN = z.object({
   wayBack: z.string(),
   /** A snapshot from before the upgrade, as the last resort for going back. */
   snapshot: z
-    .object({ file: z.string(), bytes: z.number(), sha256: z.string(), takenAt: z.string().nullable() })
+    .object({
+      file: z.string(),
+      bytes: z.number(),
+      sha256: z.string(),
+      takenAt: z.string().nullable(),
+      /** Set, and equal to `takenAt`, if the snapshot does not say when it was taken. */
+      fileTime: z.string().exactOptional(),
+    })
     .nullable()
     .default(null),
   /** Rules that the operator overrode. */

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { withStamp } from '../../../../src/engine/products/etcd/snapshot/stamp.ts';
+import { verifyOne } from '../../../../src/engine/workflows/snapshot/one-snapshot.ts';
 import { verifyAll } from '../../../../src/engine/workflows/snapshot/verify-all.ts';
 import { unpackCase } from '../../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -31,8 +32,10 @@ describe('the age of an etcd snapshot', () => {
     const file = path.join(root, name);
     fs.writeFileSync(file, bytes);
     fs.utimesSync(file, new Date(), new Date(Date.now() - fileAgoMs));
-    const { reports, tooOld } = await verifyAll([file], { maxAgeMs: HOUR_MS });
-    return tooOld && reports[0]?.verdict !== 'bad' ? 'too old' : reports[0]?.verdict;
+    const { reports, findings, tooOld } = await verifyAll([file], { maxAgeMs: HOUR_MS });
+    const verdict = reports[0]?.verdict;
+    if (tooOld && verdict !== 'bad') return 'too old';
+    return verdict === 'verified' && findings.some(({ rule }) => rule === 'snapshot-age-unknown') ? 'warned' : verdict;
   }
 
   it('is the time that was recorded in it, however new the file is', async () => {
@@ -41,10 +44,17 @@ describe('the age of an etcd snapshot', () => {
     assert.equal(await judge(await stamped(plain, 2 * HOUR_MS)), 'too old');
   });
 
-  it('is not known from a new file or from a time in the future', async () => {
-    assert.equal(await judge(plain), 'unverifiable');
-    assert.equal(await judge(await stamped(plain, -HOUR_MS)), 'unverifiable');
-    assert.equal(await judge(plain, '2099-01-01T000000Z.snap'), 'unverifiable');
+  it('is that of the file, with a warning, if it records no time or one in the future', async () => {
+    assert.equal(await judge(plain), 'warned');
+    assert.equal(await judge(await stamped(plain, -HOUR_MS)), 'warned');
+    assert.equal(await judge(await stamped(plain, -HOUR_MS), 'old.snap', 2 * HOUR_MS), 'too old');
+    assert.equal(await judge(plain, '2099-01-01T000000Z.snap'), 'warned');
+  });
+
+  it('stays unknown to workflows, which take takenAt to be exact', async () => {
+    await judge(plain);
+    const { report } = await verifyOne(path.join(root, 'copy.snap'), {});
+    assert.deepEqual([report.takenAt, typeof report.fileTime], [null, 'string']);
   });
 
   it('is at least that of its file', async () => {

@@ -26,6 +26,7 @@ import { type StateAsOf, stateOfSnapshot } from '../../../model/state-as-of.ts';
 import { listTree } from '../../../system/tree.ts';
 import { followLink } from '../apply/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../../replay/plan.ts';
+import { ageFindings, requireRecordedAge } from '../../snapshot/age.ts';
 import { openSnapshot, verifyOne } from '../../snapshot/one-snapshot.ts';
 
 /** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
@@ -179,13 +180,15 @@ export interface RestoreReport extends RestoreFacts {
 export interface RestoreOrder extends RestoreRequest {
   /** Set if the caller has verified the file already. */
   readonly verified?: SnapshotFileReport;
+  /** Refuses a snapshot that does not say when it was taken. */
+  readonly requiresRecordedAge?: boolean | undefined;
   /** Takes the place of `file`. */
   readonly replay?: Replay | undefined;
 }
 
 /** What the operator must not miss about a restore. */
-export function restoreFindings({ kubernetes, alarms }: RestoreReport): Finding[] {
-  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms)];
+export function restoreFindings({ kubernetes, alarms, snapshot }: RestoreReport): Finding[] {
+  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms), ...ageFindings([snapshot], Date.now())];
 }
 
 /** A file without a checksum is restored only when the operator overrides this rule. */
@@ -195,7 +198,7 @@ export const UNVERIFIED = 'unverified-snapshot';
  * Restores a snapshot as the data directory of a cluster of one, completely or not at all. Later writes are lost,
  * unless they are replayed.
  * @param target Where to build it, if it is moved to `request.into` afterwards.
- * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `no-restore`, `not-empty`.
+ * @throws {RefusedError} `bad-snapshot`, `unverified-snapshot`, `snapshot-age-unknown`, `no-restore`, `not-empty`.
  * @throws {UsageError} If a required id or address is missing.
  */
 export async function restoreSnapshot(
@@ -208,10 +211,12 @@ export async function restoreSnapshot(
   const { replay } = request;
   if (replay === undefined) {
     const snapshot = request.verified ?? (await verifyForRestore(request));
+    if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
     using plain = await openSnapshot(request.file, snapshot);
     return await restoreFrom({ file: plain.path, snapshot }, request, ops, target);
   }
   const snapshot = requireChecksum(replay.base.snapshot, request.overrides);
+  if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
   // A wrong id or address is found before the log is applied.
   const preview = await restoreFrom(replay.base, { ...request, act: false }, ops, target);
   const report = request.act ? await replay.withResult((result) => restoreFrom(result, request, ops, target)) : preview;
