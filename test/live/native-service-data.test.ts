@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { initMember } from '../../src/engine/library/index.ts';
+import { MACHINE_NAMES } from '../../src/engine/raft/native/machine-names.ts';
 import { loadMachine } from '../../src/engine/raft/node/own-machine.ts';
+import { add, Tally } from '../engine/library/tallies.ts';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { CALL, EmbeddedMembers, type MemberConfig } from '../helpers/embedded-members.ts';
 import { cli } from '../helpers/lab.ts';
@@ -63,7 +66,7 @@ describe("live: the data of a service's own machine", function () {
     const [config, machine] = [await members.config('n2', { join: true }), await loadMachine(EXAMPLE)];
     fs.writeFileSync(members.path('n2.json'), JSON.stringify(config));
     const init = ['node', 'init', '--config', members.path('n2.json'), '--service-machine'];
-    for (const name of ['jobs', 'x'.repeat(70_000), '--jsno', ' ', 'a\nb']) await expectExit(2, ...init, name);
+    for (const name of ['x'.repeat(70_000), '--jsno', ' ', 'a\nb']) await expectExit(2, ...init, name);
     assert.equal(JSON.parse(await expectExit(0, ...init, machine.name)).data.machine, machine.name);
     await assert.rejects(members.start(config), { hint: /from the service/ });
     assert.equal((await members.start(config, { machine })).status().memberId, 'n2');
@@ -86,17 +89,54 @@ describe("live: the data of a service's own machine", function () {
     assert.equal((await members.start({ ...config, machine: 'jobs' })).status().machine, 'jobs');
   });
 
-  for (const name of ['jobs', 'kv'])
-    it(`is backed up and rehearsed if it already has the name ${name}`, async () => {
+  it('is created by node init under the name of a built-in machine, with a warning', async () => {
+    fs.writeFileSync(members.path('n2.json'), JSON.stringify(await members.config('n2', { join: true })));
+    const said = await expectExit(0, 'node', 'init', '--config', members.path('n2.json'), '--service-machine', 'jobs');
+    const { data, findings } = JSON.parse(said);
+    assert.deepEqual([data.machine, findings[0].rule, findings[0].severity], ['jobs', 'built-in-name', 'warn']);
+  });
+
+  for (const name of MACHINE_NAMES)
+    it(`is created, checked, restored and recovered under the built-in name ${name}`, async () => {
       const config = await members.founder();
-      // This is the directory that earlier versions made for such a machine.
-      await initMember({ config: { ...config, machine: name } });
+      const machine = () => Object.assign(new Tally(), { name });
+      const warned = once(process, 'warning');
+      let member = await members.start(config, { machine: machine() });
+      assert.equal((await warned)[0].code, 'RAFT_INSPECTOR_BUILT_IN_NAME');
+      const client = await members.client('operator', [config]);
+      for (const command of [add('a', 2), Buffer.from('not JSON')]) await client.propose(command, CALL);
+      await members.stop(member);
+      const fsck = (directory: string) => expectExit(0, 'inspect', 'fsck', directory, '--fail-on', 'warn');
+      await fsck(config.dataDir);
+
+      member = await members.start(config, { machine: machine() });
+      const [snapshot, restored, plan] = [members.path('night.snap'), members.path('restored'), members.path('plan')];
+      await client.propose(add('a', 3), CALL);
+      await expectExit(0, 'snapshot', 'save', '-o', snapshot, '--timeout', '60s', ...(await members.words([config])));
+      await members.stop(member);
+      await fsck(config.dataDir);
+      const restore = await expectExit(0, 'snapshot', 'restore', snapshot, '--into', restored, '--execute');
+      assert.match(JSON.parse(restore).data.start, /^startMember/);
+      await fsck(restored);
+      assert.match(await expectExit(0, 'recover', 'plan', config.dataDir, '-o', plan), /part of your service/);
+      await expectExit(0, 'recover', 'apply', plan, '--execute');
+
+      for (const dataDir of [restored, config.dataDir]) {
+        const recovered = await members.config('n1-g2', { dataDir, generation: 2, listen: config.listen });
+        member = await members.start(recovered, { machine: machine() });
+        const { result } = await (await members.client('operator', [recovered])).propose(add('a'), CALL);
+        assert.equal(Buffer.from(result).toString(), '6');
+        await members.stop(member);
+      }
+    });
+
+  for (const name of ['jobs', 'kv'])
+    it(`is rehearsed only with its module under the built-in name ${name}`, async () => {
       const module = writeModule('named.mjs', `name: '${name}'`);
-      const machine = await loadMachine(module);
-      await assert.rejects(initMember({ config, machine }), { rule: 'not-empty' });
-      await initMember({ config: await members.config('n2', { join: true }), machine });
-      const { backup, recovery } = await prepare(config, module);
-      await expectExit(11, ...backup);
-      for (const words of [backup, recovery]) await expectExit(0, ...words, '--machine-module', module);
+      const { backup, recovery } = await prepare(await members.founder(), module);
+      for (const words of [backup, recovery]) {
+        await expectExit(11, ...words);
+        await expectExit(0, ...words, '--machine-module', module);
+      }
     });
 });

@@ -5,7 +5,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { command } from '../../engine/model/command.ts';
 import { countFlag } from '../../cli/flags/common.ts';
-import { checkServiceMachine } from '../../engine/raft/node/own-machine.ts';
+import { checkServiceMachine, describeNameClash } from '../../engine/raft/node/own-machine.ts';
 
 export interface NodeInitReport {
   clusterId: string;
@@ -98,6 +98,7 @@ generation in its configuration or with --generation.`;
     const { identity, members, ballast } = await initMember(config);
     const { clusterId, generation, memberId, name, machine } = identity;
     const noRoom = `no room beside ${config.dataDir} to reserve ${config.ballastBytes} bytes for emergencies`;
+    const clash = own === undefined ? null : describeNameClash(own);
     const fix = 'Free some disk space before you start the member';
     return {
       data: {
@@ -110,11 +111,15 @@ generation in its configuration or with --generation.`;
         members: members?.map((member) => ({ ...member })) ?? null,
         ballastBytes: ballast === 'kept' ? config.ballastBytes : 0,
       },
-      findings: ballast === 'no-room' ? [finding('no-ballast', 'warn', noRoom, { fix })] : [],
+      findings: [
+        ...(ballast === 'no-room' ? [finding('no-ballast', 'warn', noRoom, { fix })] : []),
+        ...(clash === null ? [] : [finding('built-in-name', 'warn', clash)]),
+      ],
       next: own === undefined ? [command('node start', [], { config: flags.config })] : [],
       *screen(style) {
         yield `${style.strong('CREATED')}  member ${memberId} of cluster ${clusterId}  ${config.dataDir}`;
         if (own !== undefined) yield `  Its state machine is ${JSON.stringify(own)}, so start it from your service.`;
+        if (clash !== null) yield `  ${style.state('WARNING')}  ${clash}`;
         if (members === null)
           yield `  To join, start it and then run this against the cluster: member add ${memberId} ${config.advertise}`;
         else

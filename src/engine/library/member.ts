@@ -1,17 +1,13 @@
-import fs from 'node:fs';
 import path from 'node:path';
-import { UsageError } from '../errors.ts';
 import type { AnyMachine } from '../raft/machines/memory/machine.ts';
 import { MemoryMachine } from '../raft/machines/memory/memory-machine.ts';
-import { RAFT_DIRECTORY } from '../raft/native/layout.ts';
-import { isBuiltIn } from '../raft/native/machine-names.ts';
 import { type NodeConfig, parseNodeConfig, readNodeConfig } from '../raft/node/config.ts';
 import { UNDECORATED } from '../raft/node/decorators.ts';
 import { fenceForGood } from '../raft/node/environment.ts';
 import { initMember as initialise } from '../raft/node/init.ts';
 import type { Log } from '../raft/node/line-log.ts';
 import { Member } from '../raft/node/member.ts';
-import { configureMachine } from '../raft/node/own-machine.ts';
+import { configureMachine, describeNameClash } from '../raft/node/own-machine.ts';
 import type { MayCall } from '../raft/ports/caller.ts';
 import type { NodeStatus } from '../raft/ports/node-api.ts';
 
@@ -46,19 +42,14 @@ export interface RunningMember {
 }
 
 /**
- * Creates the data directory of a new member.
+ * Creates the data directory of a new member. A machine with the name of a built-in one causes a process warning.
  * @throws {RefusedError} `not-empty` when the directory already has data.
- * @throws {UsageError} When the machine is incomplete, or would start a new cluster under the name of a built-in one.
+ * @throws {UsageError} When the machine is incomplete.
  */
 export async function initMember({ config, machine }: Pick<MemberOptions, 'config' | 'machine'>): Promise<void> {
   const loaded = loadConfig(config, machine);
-  // A cluster that already runs under such a name must still be able to replace its members.
-  const isNewCluster = loaded.initialMembers.length > 0 && !fs.existsSync(path.join(loaded.dataDir, RAFT_DIRECTORY));
-  if (machine !== undefined && isBuiltIn(machine.name) && isNewCluster)
-    throw new UsageError(
-      `the name ${machine.name} is reserved for a built-in state machine`,
-      `Give your state machine another name, such as my-${machine.name}`,
-    );
+  const clash = machine === undefined ? null : describeNameClash(machine.name);
+  if (clash !== null) process.emitWarning(clash, { code: 'RAFT_INSPECTOR_BUILT_IN_NAME' });
   await initialise(loaded);
 }
 
@@ -69,10 +60,8 @@ export async function initMember({ config, machine }: Pick<MemberOptions, 'confi
 export async function startMember(options: MemberOptions): Promise<RunningMember> {
   const { machine, log, onFailure = throwUncaught } = options;
   const config = loadConfig(options.config, machine);
-  if (machine !== undefined && isBuiltIn(machine.name))
-    log?.('warn', 'the state machine has the name of a built-in one: start its members only through this service', {
-      machine: machine.name,
-    });
+  const clash = machine === undefined ? null : describeNameClash(machine.name);
+  if (clash !== null) log?.('warn', clash, { machine: config.machine });
   const member = await Member.start(config, {
     version: typeof __RAFT_INSPECTOR_VERSION__ === 'string' ? __RAFT_INSPECTOR_VERSION__ : 'unknown',
     log: { write: log ?? (() => undefined) },

@@ -68,6 +68,8 @@ const reportSchema = z.strictObject({
     .exactOptional(),
   /** Embedded engine: the name of the state machine. */
   machine: maybeText.exactOptional(),
+  /** Embedded engine: set if `machine` is the name of a built-in machine, but the data is that of a service's own. */
+  isServiceMachine: z.literal(true).exactOptional(),
   hardState: z.strictObject({
     currentTerm: counter,
     /** hashicorp/raft: the address as stored, and only while `LastVoteTerm` equals `CurrentTerm`. */

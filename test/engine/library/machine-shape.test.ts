@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { initMember } from '../../../src/engine/library/index.ts';
-import { MACHINE_NAMES } from '../../../src/engine/raft/native/machine-names.ts';
 import { EmbeddedMembers } from '../../helpers/embedded-members.ts';
 import { StreamTally, Tally } from './tallies.ts';
 
@@ -12,7 +11,6 @@ describe('library: initMember', () => {
       const config = await members.founder();
       const refuses = (machine: unknown, message: RegExp) =>
         assert.rejects(initMember({ config, machine: machine as Tally }), { code: 'USAGE', message });
-      for (const name of MACHINE_NAMES) await refuses(Object.assign(new Tally(), { name }), /reserved/);
       for (const name of [undefined, '', 7, 'x'.repeat(5000)])
         await refuses(Object.assign(new Tally(), { name }), /needs a name/);
       for (const machine of [Tally, null]) await refuses(machine, /not an object/);

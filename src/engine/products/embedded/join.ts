@@ -7,7 +7,6 @@ import type { NewMember } from '../../live/membership-rules.ts';
 import { reissueMember } from '../../raft/adapters/certificates.ts';
 import { formatIdentityUri } from '../../raft/adapters/grpc/credentials.ts';
 import type { MemberId } from '../../raft/core/types.ts';
-import { isBuiltIn } from '../../raft/native/machine-names.ts';
 import { type NodeConfig, parseNodeConfig } from '../../raft/node/config.ts';
 import { recoveredId } from '../../raft/storage/bootstrap.ts';
 import { joinChanges } from './membership.ts';
@@ -41,10 +40,10 @@ export const joinRules: JoinRules = {
     const member = { ...memberFor(config, id), ...wanted };
     return { member, changes: await settingsFor(server, config, list, member, issuing) };
   },
-  initialise(server, { list: { machine = 'kv' } }) {
+  async initialise(server, { list: { machine = 'kv' } }) {
     const init = ['node', 'init', '--config', configFile(server)];
-    if (isBuiltIn(machine)) return server.runProgram(init);
-    // A service's configuration does not name its machine.
+    // A service's configuration does not name its machine, even if that has the name of a built-in one.
+    if ((await readConfig(server)).machine === machine) return server.runProgram(init);
     return server.runProgram([...init, `--service-machine=${machine}`]);
   },
   introduce: null,

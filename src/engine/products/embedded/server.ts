@@ -15,11 +15,10 @@ import type { CheckLine } from '../../model/check-line.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { freePorts } from '../../raft/adapters/free-ports.ts';
 import { LOCK_FILE } from '../../raft/native/layout.ts';
-import { isBuiltIn } from '../../raft/native/machine-names.ts';
+import { runsBuiltIn } from '../../raft/native/machine-names.ts';
 import { type KeySource, readKeyring } from '../../raft/node/key-source.ts';
 import { nativeReader } from './disk/reader.ts';
 import { openNativeCluster } from './live/native-cluster.ts';
-import { hasServiceSnapshot } from './snapshot.ts';
 
 const READY_MS = 30_000;
 
@@ -53,7 +52,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   if (missingKey !== undefined)
     return { why: `the data is encrypted with key ${missingKey}: give it with --encryption-key-file` };
   const machine = report.machine ?? 'kv';
-  if (machineModule === undefined && (!isBuiltIn(machine) || (await hasServiceSnapshot(dataDir, keys?.keys))))
+  if (machineModule === undefined && !runsBuiltIn(report))
     return { why: `the data belongs to the service ${machine}: give its state machine with --machine-module` };
   return {
     software: 'embedded engine',

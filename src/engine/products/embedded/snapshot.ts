@@ -54,14 +54,6 @@ function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
     .sort((a, b) => index(b) - index(a));
 }
 
-/** Whether a service's own machine wrote the newest snapshot of a data directory, whatever its name. */
-export async function hasServiceSnapshot(dataDir: string, keys: VerifyOptions['keys']): Promise<boolean> {
-  const [newest] = listSnapshots(dataDir, 'snapshots');
-  if (newest === undefined) return false;
-  using source = FileSource.open(newest.path, newest.name);
-  return await hasServiceContent(source, keys);
-}
-
 /**
  * Verifies a snapshot file of the embedded engine: the trailer, the manifest, each chunk's checksum and the SHA-256.
  * The kv content is counted, and a trial restore also recomputes its digest.
@@ -106,7 +98,7 @@ export async function verifyNativeSnapshot(
     checkName(list, path.basename(file), manifest);
   }
   const isReadable = problems.length === 0 && lockedBy === null;
-  const isOfService = !isBuiltIn(manifest.machine) || (isReadable && (await hasServiceContent(source, options.keys)));
+  const isOfService = !isBuiltIn(manifest.machine) || (isReadable && hasServiceContent(source, options.keys));
   const keys = isReadable && !isOfService ? await countKeys(source, manifest, list, options) : null;
   if (options.depth === 'restore' && problems.length === 0 && isOfService)
     list.unknown(

@@ -30,6 +30,13 @@ export function configureMachine(config: NodeConfig, machine: AnyMachine): NodeC
   return { ...config, machine: machine.name, snapshot: { ...config.snapshot, increments: 0 } };
 }
 
+/** The warning for a service's machine that has the name of a built-in one, or null for any other name. */
+export function describeNameClash(name: string): string | null {
+  return isBuiltIn(name)
+    ? `the state machine ${name} has the name of a built-in one: start its members only through its service`
+    : null;
+}
+
 /** Runs a module whose default export creates a machine. @throws {UsageError} */
 export async function loadMachine(file: string): Promise<AnyMachine> {
   try {
@@ -50,7 +57,6 @@ export async function loadMachine(file: string): Promise<AnyMachine> {
 /** Checks a name from the command line. It cannot be changed later, so a mistyped flag in its place is rejected too. */
 export function checkServiceMachine(name: string, { file, http }: NodeConfig): void {
   const hint = 'Give the name property of your state machine';
-  if (isBuiltIn(name)) throw new UsageError(`--service-machine ${name}: this is a built-in state machine`, hint);
   if (/^\s*$|^-|\p{Control}/u.test(name) || Buffer.byteLength(name) > MAX_ID_BYTES)
     throw new UsageError(
       `--service-machine needs a name of 1 to ${MAX_ID_BYTES} bytes, without control characters or a leading hyphen`,

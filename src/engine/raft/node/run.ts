@@ -11,7 +11,7 @@ import { UNDECORATED, type Decorators } from './decorators.ts';
 import { fenceForGood } from './environment.ts';
 import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
-import { configureMachine, loadMachine } from './own-machine.ts';
+import { configureMachine, describeNameClash, loadMachine } from './own-machine.ts';
 
 /** The hooks through which a practice cluster controls a member's process. A real member has none. */
 export interface LabHooks {
@@ -69,6 +69,8 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
     });
     if (config.isLab) lab = await options.attachLab?.(() => endOrphan(log));
     const own = options.machineModule === undefined ? null : await loadMachine(options.machineModule);
+    const clash = own && describeNameClash(own.name);
+    if (clash !== null) log.write('warn', clash);
     const member = await Member.start(own === null ? config : configureMachine(config, own), {
       ...(own !== null && { machine: () => new MemoryMachine(own) }),
       version: options.version,

@@ -19,8 +19,8 @@ export const keyRules: KeyRules = {
   isRevisionIndex: true,
   skipsEqualWrites: false,
   openSnapshot,
-  openMember(place, { machine, encryption, appliedIndex, snapshots, running }, options) {
-    requirePlainKeys(place, machine ?? 'kv', encryption?.missing[0] ?? null);
+  openMember(place, { machine, isServiceMachine, encryption, appliedIndex, snapshots, running }, options) {
+    requirePlainKeys(place, isServiceMachine ? 'of a service' : (machine ?? 'kv'), encryption?.missing[0] ?? null);
     const directory = findNativeDir(place);
     if (directory === null) return [];
     const usable = snapshots.filter(({ status }) => status !== 'bad');
@@ -66,7 +66,7 @@ function openSnapshot(file: string, index: number, { keys }: ReadOptions): Store
       const { manifest, lockedBy, problems } = checkSnapshotFile(source, keys);
       if (problems[0] !== undefined) throw new CorruptDataError(file, problems[0].byteOffset, problems[0].problem);
       requirePlainKeys(file, manifest?.machine ?? 'kv', lockedBy);
-      if (await hasServiceContent(source, keys)) requirePlainKeys(file, 'of a service', null);
+      if (hasServiceContent(source, keys)) requirePlainKeys(file, 'of a service', null);
       for await (const { of, record } of readKvStream(readSnapshotContent(source, keys)))
         if (of === 'pairs') visitPair(decodeRecord(file, new Uint8Array(), record), prefix, visit);
     },

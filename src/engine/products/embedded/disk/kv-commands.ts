@@ -1,5 +1,5 @@
 import type { EntryDecoders } from '../../../disk/store.ts';
-import { isBuiltIn } from '../../../raft/native/machine-names.ts';
+import { runsBuiltIn } from '../../../raft/native/machine-names.ts';
 import { decodeConfiguration, learnersOf, votersOf } from '../../../raft/core/configuration.ts';
 import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
 import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-messages.ts';
@@ -91,10 +91,11 @@ function expectation(expected: Extract<KvCommand, { op: 'cas' }>['expected']): s
   return expected.kind === 'revision' ? `at revision ${expected.revision}` : `equal to ${expected.value.length} bytes`;
 }
 
+export function builtInDecoder(machine: string): EntryDecoder {
+  return machine === 'kv' ? decodeNativeEntry : decodeJsonEntry;
+}
+
 export const nativeDecoders: EntryDecoders = {
   byName: { kv: decodeNativeEntry },
-  forMember({ machine }) {
-    if (machine == null || machine === 'kv') return decodeNativeEntry;
-    return isBuiltIn(machine) ? decodeJsonEntry : decodeOtherEntry;
-  },
+  forMember: (report) => (runsBuiltIn(report) ? builtInDecoder(report.machine ?? 'kv') : decodeOtherEntry),
 };

@@ -16,6 +16,7 @@ import { damageReport, latestPosition, memberReport, startableFindings } from '.
 import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
 import { salvagesOf, toSalvageReport } from './salvage.ts';
+import { isServiceUnderBuiltInName } from './service-machine.ts';
 import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
 import { type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
 import type { MemberState } from './state.ts';
@@ -88,6 +89,7 @@ function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'
     generation: identity?.generation ?? null,
     ...(lineage && { lineage }),
     machine: identity?.machine ?? null,
+    ...(isServiceUnderBuiltInName(parts) && { isServiceMachine: true }),
     ...(encryption && { encryption }),
     hardState,
     log: run.entries > 0 ? run : emptyLog(lastEntry.index + 1, lastEntry.term),

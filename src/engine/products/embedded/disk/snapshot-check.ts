@@ -111,14 +111,12 @@ export async function* readSnapshotContent(source: FileSource, keys = NO_KEYS): 
   }
 }
 
-/** Earlier versions let a service give its machine the name of a built-in one, so only the content tells them apart. */
-export async function hasServiceContent(source: FileSource, keys = NO_KEYS): Promise<boolean> {
-  try {
-    for await (const chunk of readSnapshotContent(source, keys)) return chunk[0] === SERVICE_STREAM_VERSION;
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-  }
-  return false;
+/** A service's machine may have the name of a built-in one, so only the content tells them apart. */
+export function hasServiceContent(source: FileSource, keys = NO_KEYS): boolean {
+  using chain = new OpenChain(source, keys);
+  if (chain.content === null || chain.content.manifest.chunks === 0) return false;
+  const chunk = readChunk(chain.content, 0);
+  return chunk.ok && chunk.value[0] === SERVICE_STREAM_VERSION;
 }
 
 function readManifest(source: FileSource, problems: SnapshotProblem[]): SnapshotManifest | null {

@@ -10,7 +10,7 @@ import { yamlText } from '../../../model/yaml-text.ts';
 import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { FENCE_FILE, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
-import { isBuiltIn } from '../../../raft/native/machine-names.ts';
+import { runsBuiltIn } from '../../../raft/native/machine-names.ts';
 import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { LOG_STORE_FILE, stateSnapshotFile, WRITE_AHEAD_FILE } from './build.ts';
@@ -85,6 +85,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     address,
     keys: report.encryption?.keys ?? [],
     machine: report.machine ?? 'kv',
+    isBuiltIn: runsBuiltIn(report),
   };
   const beside = salvageChanges({ dataDir, reading }, decision.keepTo);
   return {
@@ -227,12 +228,13 @@ interface Recovered {
   /** Ids of the keys that its data is encrypted with. */
   readonly keys: readonly string[];
   readonly machine: string;
+  readonly isBuiltIn: boolean;
 }
 
 /** The hosts of the old members join as new members, until the cluster has the requested size. */
 function planJoins(
   { members, targetMembers }: Decision,
-  { clusterId, generation, keys, machine }: Recovered,
+  { clusterId, generation, keys, machine, isBuiltIn }: Recovered,
   source: MemberId,
   used: ReadonlySet<MemberId>,
 ): Join[] {
@@ -249,8 +251,8 @@ function planJoins(
         `clusterId: ${yamlText(clusterId)}`,
         `generation: ${generation}`,
         `member: {id: ${yamlText(id)}}`,
-        ...(machine !== 'kv' && isBuiltIn(machine) ? [`machine: ${machine}`] : []),
-        ...(isBuiltIn(machine) ? [] : [`# ${byService(machine, 'initMember and startMember')}`]),
+        ...(machine !== 'kv' && isBuiltIn ? [`machine: ${machine}`] : []),
+        ...(isBuiltIn ? [] : [`# ${byService(machine, 'initMember and startMember')}`]),
         'dataDir: <an empty directory>',
         ...(address === undefined ? [] : [`listen: ${yamlText(address)}`]),
         `tls: a certificate for member ${id} of cluster ${clusterId}`,
@@ -264,12 +266,12 @@ function byService(machine: string, calls: string): string {
   return `its state machine ${JSON.stringify(machine)} is part of your service: start it there, with ${calls}`;
 }
 
-function planStartHints({ clusterId, generation, memberId, address, keys, machine }: Recovered): string[] {
+function planStartHints({ clusterId, generation, memberId, address, keys, machine, isBuiltIn }: Recovered): string[] {
   return [
     `start it with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
       `clusterId: ${yamlText(clusterId)}, advertise: ${yamlText(address)}, and no initialMembers, join or lineageId; ` +
       `with TLS it needs a new certificate for member ${memberId} of cluster ${clusterId}`,
-    ...(isBuiltIn(machine) ? [] : [byService(machine, 'startMember')]),
+    ...(isBuiltIn ? [] : [byService(machine, 'startMember')]),
     ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
   ];
 }

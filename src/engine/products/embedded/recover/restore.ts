@@ -21,7 +21,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { syncDirectory } from '../../../system/new-file.ts';
 import { nativeReader } from '../disk/reader.ts';
-import { baseFilesOf, checkSnapshotFile } from '../disk/snapshot-check.ts';
+import { baseFilesOf, checkSnapshotFile, hasServiceContent } from '../disk/snapshot-check.ts';
 import { TERM_STEP } from './draft.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { writeReplayedLog } from '../data/replay.ts';
@@ -48,7 +48,8 @@ export function nativeRecipe({ file, id, addresses, now, log, keys }: RestoreReq
         clusterId: made.identity.clusterId,
         generation: made.identity.generation,
       };
-      recipe.start = nativeStart(made.identity);
+      using source = FileSource.open(from);
+      recipe.start = nativeStart(made.identity, hasServiceContent(source, keys));
     },
     check(directory) {
       const { report } = nativeReader.read(directory, { depth: 'full' });
@@ -60,8 +61,8 @@ export function nativeRecipe({ file, id, addresses, now, log, keys }: RestoreReq
   return recipe;
 }
 
-function nativeStart({ memberId, generation, machine }: Identity): string {
-  const starter = isBuiltIn(machine) ? commandText('node start') : 'startMember in your service';
+function nativeStart({ memberId, generation, machine }: Identity, isOfService: boolean): string {
+  const starter = isBuiltIn(machine) && !isOfService ? commandText('node start') : 'startMember in your service';
   return (
     `${starter}, with a configuration that says member: {id: ${yamlText(memberId)}}, generation: ${generation}, ` +
     'and no initialMembers, join or lineageId'
