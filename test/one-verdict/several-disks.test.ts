@@ -38,7 +38,23 @@ describe('one verdict on several disks', () => {
   });
 
   it('other content at the same index and term', () => {
-    assertNoComfort(disks({}, { cluster: 'b' }), [...JUDGES, 'inspect timeline']);
+    assertNoComfort(disks({}, { rotateAt: 33 }), [...JUDGES, 'inspect timeline']);
+  });
+
+  it('other content in logs that do not reach back to where the cluster began', () => {
+    assertNoComfort(disks({ first: 40 }, { first: 40, cluster: 'b' }), [...JUDGES, 'inspect timeline']);
+  });
+
+  it('a different state within one of two clusters', () => {
+    const edit: MadeVault['edit'] = (pairs) => pairs.set('logical/key-11', sealedValue('other', 200));
+    const { exit, findings } = runJson([
+      'inspect',
+      'member',
+      ...disks({}, { first: 40, edit }, { cluster: 'b' }),
+    ]).envelope;
+    const errors = findings.filter(({ severity, member }) => severity === 'error' && member === null);
+    assert.deepEqual([exit.code, errors.map(({ rule }) => rule)], [3, ['states-differ']]);
+    assert.match(errors[0]?.message ?? '', /^v1 and v2 /);
   });
 
   it('other terms at an index that both know committed', () => {

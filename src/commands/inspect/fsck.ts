@@ -48,8 +48,8 @@ warning when you use --fail-on warn.`;
     const readings = opened.flatMap((member) => (member.kind === 'reading' ? [member.reading] : []));
     const decoders = new Map<MemberReading, EntryDecoder>();
     for (const reading of readings) decoders.set(reading, await decoderFor(reading.report, flags.decode));
-    const { report, findings } = fsck(readings, { decoderOf: (reading) => decoders.get(reading) ?? null });
-    const { strangers, conflicts, notChecked } = await compareOpened(opened, this.config.version);
+    const { groups, strangers, conflicts, notChecked } = await compareOpened(opened, this.config.version);
+    const { report, findings } = fsck(readings, { groups, decoderOf: (reading) => decoders.get(reading) ?? null });
     const told = new Set(findings.map(({ rule }) => SAME_FINDING[rule] ?? rule));
     const all = [
       ...findings,

@@ -47,7 +47,7 @@ one is violated.`;
     const evidences = disks.map((disk) => disk.evidence);
     const pairs = compareDisks(disks);
     const agreement = checkAgreement(evidences, pairs);
-    const data = withAgreement(compareMembers(evidences, pairs), agreement, pairs);
+    const data = withAgreement(compareMembers(evidences, pairs, agreement.groups), agreement, pairs);
     const own = evidences.flatMap((evidence) => evidence.findings);
     const incomplete = evidences
       .filter((evidence) => ['damaged', 'unreadable'].includes(evidence.report.health) || isStateDamaged(evidence))

@@ -78,7 +78,7 @@ Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse t
     // No flag can choose between these groups, so the operator has to name the data directories of one.
     const sides = [
       ...outcome.histories.map(({ members }) => members),
-      ...outcome.clusters.flatMap(({ lineage, labels }) => (lineage === undefined ? [] : [labels])),
+      ...outcome.clusters.flatMap(({ sharesIds, labels }) => (sharesIds ? [labels] : [])),
     ];
     const exits: ExitCode[] = [];
     if (report.source === null) exits.push(EXIT['no-candidate']);

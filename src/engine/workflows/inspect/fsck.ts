@@ -3,7 +3,8 @@ import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
 import { type Check, summariseChecks, fitFindings, LogChecker } from './fsck-member.ts';
 import { findFault } from './verdict.ts';
-import { lineageKey, voteFindings } from './votes.ts';
+import { areInOneGroup, type MemberGroups } from './groups.ts';
+import { voteFindings } from './votes.ts';
 import { firstComparedIndex } from './coverage.ts';
 import { membersKey } from './membership.ts';
 
@@ -26,6 +27,8 @@ export interface FsckReport {
 }
 
 export interface FsckOptions {
+  /** Members of different groups are not compared. By default all are. */
+  groups?: MemberGroups;
   decoderOf(reading: MemberReading): EntryDecoder | null;
 }
 
@@ -58,8 +61,10 @@ export function fsck(
       return;
     }
   };
-  const across = new LogComparer();
-  const start = firstComparedIndex(...readings.map((reading) => reading.report));
+  const reports = readings.map(({ report }) => report);
+  const { groups = [reports.map(({ label }) => label)] } = options;
+  const across = new LogComparer(groups);
+  const start = firstComparedIndex(...reports);
   for (const lane of lanes) advance(lane);
   for (;;) {
     const lowest = Math.min(...lanes.map((lane) => lane.current?.index ?? Number.POSITIVE_INFINITY));
@@ -70,7 +75,8 @@ export function fsck(
     for (const lane of here) advance(lane);
   }
   const own = lanes.flatMap((lane) => [...lane.reading.findings, ...lane.watch.findings, ...fitFindings(lane.reading)]);
-  const findings = [...own, ...across.findings, ...voteFindings(readings.map(({ report }) => report))];
+  const votes = groups.flatMap((group) => voteFindings(reports.filter(({ label }) => group.includes(label))));
+  const findings = [...own, ...across.findings, ...votes];
   const members = lanes.map(({ reading, watch, decode }) => {
     const { report } = reading;
     const mine = findings.filter((finding) => finding.member === report.label);
@@ -100,11 +106,17 @@ class LogComparer {
   compared = 0;
   private readonly withEqualChains = new Set<string>();
 
+  constructor(private readonly groups: MemberGroups) {}
+
   compare(here: readonly MemberEntry[]): void {
     this.compared += 1;
     here.forEach((a, at) => {
       for (const b of here.slice(at + 1)) {
-        if (a.entry.term !== b.entry.term || isForeign(a.reading, b.reading)) continue;
+        if (
+          a.entry.term !== b.entry.term ||
+          !areInOneGroup(this.groups, a.reading.report.label, b.reading.report.label)
+        )
+          continue;
         if (this.differ(a, b)) this.conflict(a, b);
       }
     });
@@ -140,10 +152,6 @@ class LogComparer {
     const fix = 'Their histories differ, or one was edited: do not recover until you know why';
     this.findings.push(finding('content-differs', 'error', message, { fix }));
   }
-}
-
-function isForeign(a: MemberReading, b: MemberReading): boolean {
-  return a.report.clusterId !== null && b.report.clusterId !== null && lineageKey(a.report) !== lineageKey(b.report);
 }
 
 function sameServers(a: MemberReading, b: MemberReading, index: LogIndex): boolean {

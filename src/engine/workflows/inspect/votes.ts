@@ -3,7 +3,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 
 /** Terms are comparable only within one generation, because a forced recovery starts counting again. */
-export function lineageKey({ clusterId, generation }: MemberReport): string {
+function lineageKey({ clusterId, generation }: MemberReport): string {
   return `${clusterId}/${generation ?? ''}`;
 }
 

@@ -1,8 +1,9 @@
 import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
+import { areInOneGroup } from '../../inspect/groups.ts';
 import type { PairComparison } from './divergence.ts';
 import { compareMembers, type CompareReport, type Invariant } from './invariants.ts';
-import { groupByLineage, isInOneCluster } from './lineage.ts';
+import { groupByLineage, groupComparable } from './lineage.ts';
 import { examine } from './pick.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { isStateComparable, stateDifference } from './states.ts';
@@ -12,6 +13,8 @@ import { storeNamed } from '../../../products/index.ts';
  * Whether the data of several members is consistent. Every command that reads more than one member uses this result.
  */
 export interface Agreement {
+  /** The labels of the members that may be compared with each other, for each cluster. */
+  groups: string[][];
   /** Errors about members of another cluster, or of an older generation of this one. */
   strangers: Finding[];
   /** Differences that are impossible between the members of one cluster. */
@@ -31,16 +34,25 @@ const CONFLICT_RULES = new Set([
 ]);
 const LOG_INVARIANTS = new Set(['log-matching', 'committed-entries-agree', 'leader-completeness']);
 
-export function checkAgreement(all: readonly Evidence[], allPairs: readonly PairComparison[]): Agreement {
+export function checkAgreement(all: readonly Evidence[], pairs: readonly PairComparison[]): Agreement {
   const evidences = all.filter(({ report }) => report.health !== 'unreadable');
-  if (evidences.length < 2) return { strangers: [], conflicts: [], notChecked: [] };
-  const lineage = groupByLineage(evidences, {});
-  const inCluster = evidences.filter(({ report }) => !lineage.foreign.has(report.label));
+  const groups = groupComparable(evidences, pairs);
+  const checked = groups.filter((group) => group.length > 1).map((group) => checkCluster(group, pairs));
+  return {
+    groups: groups.map((group) => group.map(({ report }) => report.label)),
+    strangers: evidences.length < 2 ? [] : groupByLineage(evidences, {}, pairs).findings,
+    conflicts: checked.flatMap(({ conflicts }) => conflicts),
+    notChecked: checked.flatMap(({ notChecked }) => notChecked),
+  };
+}
+
+function checkCluster(
+  inCluster: readonly Evidence[],
+  allPairs: readonly PairComparison[],
+): Pick<Agreement, 'conflicts' | 'notChecked'> {
   const labels = new Set(inCluster.map(({ report }) => report.label));
-  const pairs = allPairs.filter(
-    (pair) => labels.has(pair.a) && labels.has(pair.b) && isInOneCluster(pair, lineage.clusters),
-  );
-  const { findings, ranking } = examine(evidences, {}, { pairs });
+  const pairs = allPairs.filter(({ a, b }) => labels.has(a) && labels.has(b));
+  const { findings, ranking } = examine(inCluster, {}, { pairs });
   const conflicts = findings.filter(({ rule }) => CONFLICT_RULES.has(rule));
   if (conflicts.every(({ severity }) => severity !== 'error')) {
     const broken = compareMembers(inCluster, pairs).invariants.filter(
@@ -51,23 +63,26 @@ export function checkAgreement(all: readonly Evidence[], allPairs: readonly Pair
     const fix = 'Do not start these members together. recover pick says which one to trust';
     conflicts.push(...messages.slice(0, 1).map((message) => finding('logs-conflict', 'error', message, { fix })));
   }
-  const notChecked = lineage.conflict === null ? [...logsNotCompared(pairs), ...statesNotCompared(inCluster)] : [];
-  return { strangers: lineage.findings, conflicts, notChecked };
+  return { conflicts, notChecked: [...logsNotCompared(pairs), ...statesNotCompared(inCluster)] };
 }
 
 /** Adds to the report of `recover compare` the conflicts that none of its own invariants shows. */
 export function withAgreement(
   report: CompareReport,
-  { strangers, conflicts }: Agreement,
+  { groups, strangers, conflicts }: Agreement,
   pairs: readonly PairComparison[],
 ): CompareReport {
-  const isCompared = pairs.some(({ common }) => common > 0);
+  const related = pairs.filter(({ a, b }) => areInOneGroup(groups, a, b));
+  const isCompared = related.some(({ common }) => common > 0);
+  const whyNot =
+    related.length === 0 && strangers.length > 0
+      ? 'no two members belong to one cluster'
+      : 'the logs have no entry in common';
   const invariants = report.invariants.map((invariant): Invariant => {
     const { name, holds } = invariant;
     if (name === 'one-cluster' && holds !== false && strangers.length > 0)
       return { name, holds: false, where: strangers.map(({ message }) => message).join('; ') };
-    if (LOG_INVARIANTS.has(name) && holds === true && !isCompared)
-      return { name, holds: null, where: 'the logs have no entry in common' };
+    if (LOG_INVARIANTS.has(name) && holds === true && !isCompared) return { name, holds: null, where: whyNot };
     return invariant;
   });
   const errors = conflicts.filter(({ severity }) => severity === 'error');

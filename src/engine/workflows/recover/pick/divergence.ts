@@ -4,6 +4,7 @@ import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, LogRecord, MemberReading } from '../../../model/reading.ts';
 import { storeNamed } from '../../../products/index.ts';
 import { entryDigest } from './collect.ts';
+import { judgeKinship, type Kinship, type PairReadings, type Stretch, tailDigest } from './kinship.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 /** Two entries with the same index and term but different content. This means corruption or two different clusters. */
@@ -20,6 +21,7 @@ export interface ContentConflict {
 export interface PairComparison {
   a: string;
   b: string;
+  kinship: Kinship;
   /** The number of indexes that both logs hold. */
   common: number;
   /** The last index that both hold before they diverge; null if they share none. */
@@ -41,21 +43,12 @@ export interface PairComparison {
 
 type Difference = Omit<ContentConflict, 'goesOn'>;
 
-interface Stretch extends IndexRange {
-  aTerm: Term;
-  bTerm: Term;
-}
-
 /**
  * Compares two logs. It first compares the terms, because the same index and term imply identical logs up to that entry
  * (Raft §5.3). It then compares digests to find violations of that property. With both readings it finds the exact
  * entry, whereas evidence alone is only as precise as its digests.
  */
-export function comparePair(
-  a: Evidence,
-  b: Evidence,
-  readings: { a?: MemberReading | undefined; b?: MemberReading | undefined } = {},
-): PairComparison {
+export function comparePair(a: Evidence, b: Evidence, readings: PairReadings = {}): PairComparison {
   const stretches = commonStretches(a, b);
   const diverged = stretches.filter((stretch) => stretch.aTerm !== stretch.bTerm);
   const equal = stretches.filter((stretch) => stretch.aTerm === stretch.bTerm);
@@ -82,6 +75,7 @@ export function comparePair(
   return {
     a: a.report.label,
     b: b.report.label,
+    kinship: judgeKinship(a, b, stretches, readings),
     common: stretches.reduce((sum, stretch) => sum + stretch.to - stretch.from + 1, 0),
     commonPrefixEnd,
     divergesAt,
@@ -178,13 +172,6 @@ function findStretch(stretches: readonly Stretch[], from: LogIndex, to: LogIndex
 function blockRange(block: LogBlock): { first: LogIndex; last: LogIndex; entries: number } {
   const first = block.first ?? block.block * BLOCK_ENTRIES;
   return { first, last: block.last ?? first + BLOCK_ENTRIES - 1, entries: block.entries ?? BLOCK_ENTRIES };
-}
-
-/** Returns the digest of one entry, or null if it is not in the tail of the fingerprint. */
-function tailDigest(evidence: Evidence, index: LogIndex): string | null {
-  const tail = evidence.log.tail;
-  if (!tail || index < tail.first) return null;
-  return tail.digests.slice((index - tail.first) * tail.width, (index - tail.first + 1) * tail.width) || null;
 }
 
 /** Whether most shared entries after `index` differ, among those that have their own digest. */

@@ -1,6 +1,7 @@
 import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
 import type { Evidence } from '../../../model/evidence.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
+import { areInOneGroup, type MemberGroups } from '../../inspect/groups.ts';
 import type { PairComparison } from './divergence.ts';
 import { describeRivals, rivalLineages } from './lineage.ts';
 import { isStateComparable, stateDifference } from './states.ts';
@@ -23,8 +24,16 @@ export interface CompareReport {
   invariants: Invariant[];
 }
 
-/** Checks the properties that must hold between the members of one cluster (Raft, Figure 3). */
-export function compareMembers(evidences: readonly Evidence[], pairs: readonly PairComparison[]): CompareReport {
+/**
+ * Checks the properties that must hold between the members of one cluster (Raft, Figure 3).
+ * @param groups Members of different groups are not compared. By default all are.
+ */
+export function compareMembers(
+  evidences: readonly Evidence[],
+  pairs: readonly PairComparison[],
+  groups: MemberGroups = [],
+): CompareReport {
+  const related = pairs.filter(({ a, b }) => areInOneGroup(groups, a, b));
   return {
     pairs: pairs.map(({ a, b, commonPrefixEnd, divergesAt, aTerm, bTerm, onlyInA, onlyInB }) => ({
       a,
@@ -38,14 +47,14 @@ export function compareMembers(evidences: readonly Evidence[], pairs: readonly P
     })),
     invariants: [
       oneCluster(evidences),
-      logMatching(pairs),
-      committedAgree(evidences, pairs),
+      logMatching(related),
+      committedAgree(evidences, related),
       contiguous(evidences),
       termsNeverFall(evidences),
       commitInLog(evidences),
-      oneVotePerTerm(evidences),
-      statesEqual(evidences),
-      leaderCompleteness(evidences, pairs),
+      oneVotePerTerm(evidences, groups),
+      statesEqual(evidences, groups),
+      leaderCompleteness(evidences, related),
     ],
   };
 }
@@ -190,26 +199,32 @@ function commitInLog(evidences: readonly Evidence[]): Invariant {
 }
 
 /** Different members may vote differently in one term, but two copies of the same member must show the same vote. */
-function oneVotePerTerm(evidences: readonly Evidence[]): Invariant {
+function oneVotePerTerm(evidences: readonly Evidence[], groups: MemberGroups): Invariant {
   const broken: string[] = [];
   const known = new Map<string, { label: string; votedFor: string }>();
   for (const { report } of evidences) {
     const { votedFor, currentTerm } = report.hardState;
     if (votedFor === null || report.memberId === null) continue;
-    const before = known.get(`${report.memberId} ${currentTerm}`);
+    const key = `${groups.findIndex((group) => group.includes(report.label))} ${report.memberId} ${currentTerm}`;
+    const before = known.get(key);
     if (before && before.votedFor !== votedFor)
       broken.push(`${before.label} and ${report.label} are one member, with two votes in term ${currentTerm}`);
-    known.set(`${report.memberId} ${currentTerm}`, { label: report.label, votedFor });
+    known.set(key, { label: report.label, votedFor });
   }
   return verdict('one-vote-per-term', broken, 'each member voted once in its current term');
 }
 
 /** State machines that applied the same entries are equal (Raft §5.4.3). `recover pick` uses the same rule. */
-function statesEqual(evidences: readonly Evidence[]): Invariant {
+function statesEqual(evidences: readonly Evidence[], groups: MemberGroups): Invariant {
   const reports = evidences
     .map((evidence) => evidence.report)
     .filter((report) => report.state !== null && report.appliedIndex !== null);
-  const pairs = reports.flatMap((a, at) => reports.slice(at + 1).map((b) => ({ a, b, how: stateDifference(a, b) })));
+  const pairs = reports.flatMap((a, at) =>
+    reports
+      .slice(at + 1)
+      .filter((b) => areInOneGroup(groups, a.label, b.label))
+      .map((b) => ({ a, b, how: stateDifference(a, b) })),
+  );
   const broken = pairs.flatMap(({ a, b, how }) => (how === null ? [] : [`${a.label} and ${b.label} ${how}`]));
   const compared = pairs.filter(({ a, b }) => isStateComparable(a, b));
   if (broken.length > 0 || compared.length > 0)
@@ -219,7 +234,7 @@ function statesEqual(evidences: readonly Evidence[]): Invariant {
       `at ${[...new Set(compared.map(({ a }) => a.state?.revision ?? a.appliedIndex))].join(', ')}`,
     );
   const where = reports.some((report) => report.state?.hash != null)
-    ? 'no two state machines are at the same revision'
+    ? `no two state machines ${groups.length > 1 ? 'of one cluster ' : ''}are at the same revision`
     : 'no state was read';
   return { name: 'states-equal', holds: null, where };
 }

@@ -1,8 +1,10 @@
 import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
+import { areInOneGroup } from '../../inspect/groups.ts';
 import type { OperatorFacts } from './facts.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PairComparison } from './divergence.ts';
+import { splitUnrelated } from './kinship.ts';
 import { type Ranking, rankMembers, type SeenPosition } from './rank.ts';
 import type { SurveyedMember } from './survey.ts';
 
@@ -13,6 +15,8 @@ export interface ClusterGroup {
   labels: string[];
   /** The recovery or restore that these members descend from; set if several groups have this cluster id. */
   lineage?: string;
+  /** Set if another group has the same ids, so that only the names of its members can select it. */
+  sharesIds?: true;
 }
 
 export interface Lineage {
@@ -22,15 +26,22 @@ export interface Lineage {
   foreign: Map<string, string>;
   /** Set when it is unknown which cluster is meant. */
   conflict: string | null;
+  /** Set if the clusters have the same ids, and only their logs show that they are unrelated. */
+  isSplitByLogs?: true;
   clusterId: string | null;
   findings: Finding[];
 }
 
 /**
  * Groups the members by cluster id or, if the store has none, by configurations that share a server. A group is
- * selected only if it is larger than all the others together. Otherwise the operator has to name the cluster.
+ * selected only if it is larger than all the others together. Otherwise the operator has to name the cluster, as
+ * also if the logs show that members with the same ids are unrelated.
  */
-export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFacts): Lineage {
+export function groupByLineage(
+  evidences: readonly Evidence[],
+  facts: OperatorFacts,
+  pairs: readonly PairComparison[],
+): Lineage {
   const groups = groupMembers(evidences);
   const groupId = (group: readonly Evidence[]): string | null =>
     group.find((evidence) => evidence.report.clusterId !== null)?.report.clusterId ?? null;
@@ -67,7 +78,12 @@ export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFa
   }
   const rivals = rivalLineages(wanted.map(({ report }) => report));
   if (rivals.length > 0) {
-    const sides = rivals.map(({ labels, name }): ClusterGroup => ({ clusterId, labels, lineage: name }));
+    const sides = rivals.map(({ labels, name }): ClusterGroup => ({
+      clusterId,
+      labels,
+      lineage: name,
+      sharesIds: true,
+    }));
     const conflict = describeRivals(rivals);
     findings.push(finding('lineage-conflict', 'error', conflict, { fix: whichCluster(sides) }));
     return { clusters: sides, foreign, conflict, clusterId: null, findings };
@@ -81,7 +97,34 @@ export function groupByLineage(evidences: readonly Evidence[], facts: OperatorFa
       `belongs to generation ${report.generation} of its cluster, which a recovery replaced by generation ${newest}`,
       'Leave this disk out; to use its member again, set its data aside and let it join the recovered cluster under a new id',
     );
+  const current = wanted.map(({ report }) => report.label).filter((label) => !foreign.has(label));
+  const unrelated = splitUnrelated(current, pairs);
+  if (unrelated.length > 1) {
+    const sides = unrelated.map((labels): ClusterGroup => ({ clusterId, labels, sharesIds: true }));
+    const conflict =
+      `the disks belong to different clusters that have the same ${clusterId === null ? 'server ids' : `id, ${clusterId}`}: ` +
+      `they share no history (${unrelated.map((labels) => labels.join(', ')).join('; ')})`;
+    findings.push(finding('cluster-conflict', 'error', conflict, { fix: whichCluster(sides) }));
+    return { clusters: sides, foreign, conflict, isSplitByLogs: true, clusterId: null, findings };
+  }
   return { clusters, foreign, conflict: null, clusterId, findings };
+}
+
+/**
+ * Returns the sets of members whose data may be compared, which are those of one cluster, lineage and generation. Unlike
+ * `groupByLineage`, it selects none of them.
+ */
+export function groupComparable(evidences: readonly Evidence[], pairs: readonly PairComparison[]): Evidence[][] {
+  const split = (group: readonly Evidence[]): Evidence[][] => {
+    const { clusters, foreign } = groupByLineage(group, {}, pairs);
+    const named = clusters.map(({ labels }) =>
+      group.filter(({ report }) => labels.includes(report.label) && !foreign.has(report.label)),
+    );
+    const rest = group.filter((evidence) => !named.some((each) => each.includes(evidence)));
+    const parts = [...named, rest].filter((part) => part.length > 0);
+    return parts.length > 1 ? parts.flatMap(split) : parts;
+  };
+  return split(evidences);
 }
 
 /** Asks the operator to choose a cluster, and lists the ids to choose from. */
@@ -91,6 +134,8 @@ export function whichCluster(clusters: readonly ClusterGroup[]): string {
       `Name only the data directories of the lineage that was last in service: ` +
       `${clusters.map(({ labels }) => labels.join(' ')).join('; or ')}. Keep the others, which may hold other writes`
     );
+  if (clusters.some(({ sharesIds }) => sharesIds))
+    return `Name the data directories of one cluster only: ${clusters.map(({ labels }) => labels.join(' ')).join('; or ')}`;
   const named = clusters.flatMap(({ clusterId, labels }) =>
     clusterId === null ? [] : [`--cluster-id ${clusterId} (${labels.join(', ')})`],
   );
@@ -215,14 +260,17 @@ export function rankEachCluster(
 
 /** Whether two members may be compared, which they may unless they are known to belong to different clusters. */
 export function isInOneCluster({ a, b }: Pick<PairComparison, 'a' | 'b'>, clusters: readonly ClusterGroup[]): boolean {
-  const of = (label: string): ClusterGroup | undefined => clusters.find((cluster) => cluster.labels.includes(label));
-  const [first, second] = [of(a), of(b)];
-  return first === undefined || second === undefined || first === second;
+  return areInOneGroup(
+    clusters.map(({ labels }) => labels),
+    a,
+    b,
+  );
 }
 
 /** Completes the phrase "a candidate, …". Returns null if the member's cluster has no id. */
 export function candidateCondition(label: string, clusters: readonly ClusterGroup[]): string | null {
-  const { clusterId = null, lineage } = clusters.find((cluster) => cluster.labels.includes(label)) ?? {};
+  const { clusterId = null, lineage, sharesIds } = clusters.find((cluster) => cluster.labels.includes(label)) ?? {};
   if (lineage !== undefined) return `if its lineage is meant (${lineage})`;
+  if (sharesIds) return 'if its cluster is meant';
   return clusterId === null ? null : `if cluster ${clusterId} is meant`;
 }

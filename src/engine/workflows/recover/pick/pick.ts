@@ -51,14 +51,15 @@ export function examine(
   options: PickOptions = {},
 ): PickOutcome {
   const facts = normalizeFacts(given, evidences);
-  const lineage = groupByLineage(evidences, facts);
+  const allPairs = options.pairs ?? comparePairs(evidences);
+  const lineage = groupByLineage(evidences, facts, allPairs);
   const findings: Finding[] = [...evidences.flatMap((evidence) => evidence.findings), ...lineage.findings];
   const surveyed = evidences.map((evidence) => surveyMember(evidence, facts, lineage.foreign));
   findings.push(...surveyed.flatMap((disk) => disk.findings));
   const surveys = surveyed.map((disk) => disk.survey);
   findings.push(...countCopiesOnce(surveys, facts));
-  // The logs of different clusters are unrelated, so it does not matter where they diverge.
-  const pairs = (options.pairs ?? comparePairs(evidences)).filter((pair) => isInOneCluster(pair, lineage.clusters));
+  // Where the logs of different clusters diverge matters only if nothing else tells the clusters apart.
+  const pairs = allPairs.filter((pair) => lineage.isSplitByLogs || isInOneCluster(pair, lineage.clusters));
 
   const inCluster = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
   const seen = seenBy(facts);
