@@ -1,6 +1,6 @@
 // Whether two members come from one cluster. Equal ids do not show that: an operator chooses the cluster id of the
 // embedded engine and the node ids of Vault, and etcd derives its ids from the configuration.
-import type { Evidence } from '../../../model/evidence.ts';
+import { BLOCK_ENTRIES, type Evidence } from '../../../model/evidence.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, MemberReading } from '../../../model/reading.ts';
@@ -9,6 +9,9 @@ import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 /** `shown`: the logs share entries that no other cluster writes. `refuted`: the members never had one history. */
 export type Kinship = 'shown' | 'refuted' | 'open';
+
+/** Later entries of two clusters can be equal by chance, such as two that delete the same key. */
+const EQUAL_BY_CHANCE = 8;
 
 /** Indexes that two logs both hold, with one term in each. */
 export interface Stretch extends IndexRange {
@@ -31,29 +34,31 @@ export function judgeKinship(a: Evidence, b: Evidence, stretches: readonly Stret
   const sameTerm = stretches.filter(({ aTerm, bTerm }) => aTerm === bTerm);
   const matches =
     readings.a && readings.b ? matchEntries(readings.a, readings.b, sameTerm) : matchDigests(a, b, sameTerm);
+  const start = firstComparedIndex(a.report, b.report);
+  const isFromStart = stretches[0]?.from === start;
+  // A store with generations begins a new one at a forced recovery, so one generation has only one history.
+  const hasGenerations = a.report.generation != null;
   let [equals, differences] = [0, 0];
   for (const isEqual of matches) {
-    if (isEqual && differences === 0) return 'shown';
     if (isEqual) equals += 1;
     else differences += 1;
+    if (differences === 0 && (isFromStart || hasGenerations)) return 'shown';
+    if (equals - differences > EQUAL_BY_CHANCE) return 'shown';
   }
-  // After a different beginning, a few entries can be equal by chance, such as two that delete the same key.
   if (equals > 0 && equals >= differences) return 'shown';
   // Entries of different terms are normal as long as one of them may be uncommitted.
   for (const { from, to, aTerm, bTerm } of stretches)
     if (aTerm !== bTerm) differences += Math.max(0, Math.min(to, committed) - from + 1);
 
-  // A store with generations begins a new one at a forced recovery, so one generation has only one history.
-  if (a.report.generation != null) {
+  if (hasGenerations) {
     const isApart = differences > 0 || haveOtherMembers(a.report, b.report, committed);
     return isApart && a.report.generation === b.report.generation ? 'refuted' : 'open';
   }
-  const start = firstComparedIndex(a.report, b.report);
   const isStartCompared =
     (readings.a !== undefined && readings.b !== undefined) ||
     [a, b].every(({ log }) => log.firstCommand !== undefined || (log.tail?.first ?? Infinity) <= start);
   // A single entry that differs may be corrupt.
-  return stretches[0]?.from === start && isStartCompared && differences > 1 ? 'refuted' : 'open';
+  return isFromStart && isStartCompared && differences > 1 ? 'refuted' : 'open';
 }
 
 /** Yields whether the logs are equal, for each entry that would differ between two clusters. */
@@ -88,7 +93,7 @@ function matchEntry(a: LogEntry, b: LogEntry): boolean | null {
 /** Like `matchEntries`, with the digests that evidence has of single entries and of whole blocks. */
 function* matchDigests(a: Evidence, b: Evidence, ranges: readonly IndexRange[]): Generator<boolean> {
   const wholeBlocks = new Set(b.log.blocks.flatMap(({ digest, entries }) => (entries === undefined ? [digest] : [])));
-  if (a.log.blocks.some(({ digest }) => wholeBlocks.has(digest))) yield true;
+  for (const { digest } of a.log.blocks) if (wholeBlocks.has(digest)) yield* Array<boolean>(BLOCK_ENTRIES).fill(true);
   const [first, other] = [a.log.firstCommand, b.log.firstCommand];
   if (first !== undefined && first.index === other?.index) yield first.digest === other.digest;
   // A leader begins its term with a no-op.
