@@ -1,3 +1,4 @@
+import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -46,7 +47,7 @@ export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequir
   const report = (group: readonly Dated[], cause: string, fix: string): Finding[] => {
     const [first] = group;
     if (first === undefined) return [];
-    const names = group.length === 1 ? first.path : `${first.path} and ${group.length - 1} more`;
+    const names = path.basename(first.path) + (group.length === 1 ? '' : ` and ${group.length - 1} more`);
     const message = `${names}: ${cause}, so its age is taken from the time of the file, which may be a later copy`;
     return [finding(AGE_UNKNOWN, isRequired ? 'error' : 'warn', message, { file: first.path, namesPlace: true, fix })];
   };
