@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import type { Envelope } from '../helpers/cli.ts';
 import { useBed } from './bed/bed.ts';
 import {
   actions,
@@ -65,6 +66,21 @@ describe('recover run on three hosts with etcd', function () {
     await assertFullStrength(bed, result, keys);
     assert.match(fs.readFileSync(bed.laptopPath(`${result.data.caseDir}/report.html`), 'utf8'), /etcd-3/);
     await assertSurvivesRestart(bed, keys);
+
+    const ask = async (verb: string) => {
+      const { code, stdout } = await bed.cli(['recover', verb, '--json']);
+      assert.equal(code, 0, stdout);
+      return JSON.parse(stdout) as Envelope<{ state?: string }>;
+    };
+    assert.deepEqual((await ask('show')).next, ['raft-inspector recover status', 'raft-inspector recover report']);
+    await bed.powerOff(3);
+    const { data, findings, next } = await ask('status');
+    assert.deepEqual(
+      [data.state, findings.map(({ rule }) => rule), next],
+      ['applied', ['host-not-asked'], ['raft-inspector recover report']],
+    );
+    await bed.powerOn(3);
+    await bed.waitHealthy();
 
     const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
     assert.equal(refused.code, 7, refused.stdout);

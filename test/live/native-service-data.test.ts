@@ -115,14 +115,27 @@ describe("live: the data of a service's own machine", function () {
       await expectExit(0, 'snapshot', 'save', '-o', snapshot, '--timeout', '60s', ...(await members.words([config])));
       await members.stop(member);
       await fsck(config.dataDir);
-      const restore = await expectExit(0, 'snapshot', 'restore', snapshot, '--into', restored, '--execute');
+      await expectExit(0, 'snapshot', 'verify', snapshot);
+      // The tool cannot decode the content of any service's snapshot.
+      const anyway = ['--override', 'unverified-snapshot', '--execute'];
+      const restore = await expectExit(0, 'snapshot', 'restore', snapshot, '--into', restored, ...anyway);
       assert.match(JSON.parse(restore).data.start, /^startMember/);
       await fsck(restored);
-      assert.match(await expectExit(0, 'recover', 'plan', config.dataDir, '-o', plan), /part of your service/);
-      await expectExit(0, 'recover', 'apply', plan, '--execute');
+      const address = await members.address();
+      const moved = ['--self-address', address];
+      assert.match(
+        await expectExit(0, 'recover', 'plan', config.dataDir, '-o', plan, ...moved),
+        /part of your service/,
+      );
+      const applied = await cli('recover', 'apply', plan, '--execute', '--confirm', 'shop');
+      assert.match(applied.stdout, /If the member uses TLS, give recover verify --cacert/, applied.stderr);
 
       for (const dataDir of [restored, config.dataDir]) {
-        const recovered = await members.config('n1-g2', { dataDir, generation: 2, listen: config.listen });
+        const recovered = await members.config('n1-g2', {
+          dataDir,
+          generation: 2,
+          listen: dataDir === restored ? config.listen : address,
+        });
         member = await members.start(recovered, { machine: machine() });
         const { result } = await (await members.client('operator', [recovered])).propose(add('a'), CALL);
         assert.equal(Buffer.from(result).toString(), '6');

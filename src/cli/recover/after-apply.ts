@@ -10,7 +10,7 @@ import { keepsVoters } from '../../engine/workflows/recover/targets.ts';
 import { type RecoveryPlan, startHints } from '../../engine/model/plan.ts';
 import { isArchive } from '../../engine/workflows/recover/apply/work-area.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
-import { isNamedIn } from '../cluster/client-environment.ts';
+import { clientEnvironment, isNamedIn } from '../cluster/client-environment.ts';
 import { manualLines, warningLines, paragraphs } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
 import { listOf } from '../render/words.ts';
@@ -40,7 +40,15 @@ export async function verifyCommand(
   const host = parseHostPath(dataDir ?? '')?.host;
   if (host !== undefined) return withFlags(verify, { host });
   const endpoint = isNamedIn(env, product.name) ? null : await product.recovery.findEndpoint(plan, dataDir);
-  return withFlags(verify, connectionFlags(plan, endpoint));
+  // The system's authorities rarely know the certificate of a member, and most clusters ask for one in return.
+  const lacksCertificates =
+    endpoint?.address.startsWith('https:') === true &&
+    plan.connection?.cacert == null &&
+    clientEnvironment(product.name, env).cacert === null;
+  return withFlags(
+    verify,
+    connectionFlags(plan, lacksCertificates ? { ...endpoint, needsCertificates: true } : endpoint),
+  );
 }
 
 /**
@@ -118,6 +126,13 @@ export function kubernetesLines({ kubernetes }: RecoveryPlan, style: Style): str
 /** The flags for the practice cluster of this member; null if it does not belong to one. */
 function labFlags({ dataDir }: RecoveryPlan): { lab: string } | null {
   return dataDir !== null && isLabMember(dataDir) ? { lab: path.relative('', path.dirname(dataDir)) || '.' } : null;
+}
+
+/** Whether a verify command has no certificates, and an endpoint that does not show whether it needs them. */
+export function mayLackCertificates(verify: Command | null): boolean {
+  if (verify === null || !('flags' in verify)) return false;
+  const { endpoint, cacert }: ConnectionFlags = verify.flags;
+  return typeof endpoint === 'string' && !endpoint.includes('://') && cacert == null;
 }
 
 /** The check by hand, if {@link verifyCommand} has no command. */

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import {
   afterApplyLines,
+  mayLackCertificates,
   resultFindings,
   startWords,
   verifyByHand,
@@ -131,6 +132,8 @@ original data.`;
       *screen(style) {
         yield* changes.lines(style);
         yield* afterApplyLines(plan, style);
+        if (mayLackCertificates(verify))
+          yield '  If the member uses TLS, give recover verify --cacert, --cert and --key.';
         const host = parseHostPath(answer.result)?.host;
         if (host !== undefined) yield `  Start the server on ${host}. The other steps are for this machine.`;
         else if (plan.fences.length > 0) yield '  The next steps are for this host.';

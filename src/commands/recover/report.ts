@@ -20,7 +20,7 @@ import {
 import { buildRecoveryPage } from '../../engine/workflows/recover/report/page.ts';
 import { VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { buildRunPage } from '../../engine/workflows/recover/report/run-page.ts';
-import { readRunRecord, RUN_FILE } from '../../engine/workflows/recover/report/run-record.ts';
+import { readRunOfPlan, readRunRecord, RUN_FILE } from '../../engine/workflows/recover/report/run-record.ts';
 import type { RunReport } from '../../engine/model/run-report.ts';
 import { isFile } from '../../engine/system/file-source.ts';
 import { renderHtml } from '../../engine/report/html.ts';
@@ -108,9 +108,8 @@ The HTML report is a single printable file without scripts.`;
     const run = word === undefined ? findRun(given) : null;
     if (run !== null) return { page: await buildRunPage(run, version), next: [] };
     const { plan, file, caseDir, name } = await this.openPlan(word, given);
-    const own = readRunRecord(caseDir);
-    if (own?.planFile != null && path.basename(own.planFile) === path.basename(file))
-      return { page: await buildRunPage(own, version), next: [] };
+    const own = readRunOfPlan(caseDir, file);
+    if (own !== null) return { page: await buildRunPage(own, version), next: [] };
     const record = await readCase(caseDir, file, plan, readPlanText(file), VERIFICATION_FILE);
     const page = buildRecoveryPage(record, version, formatCommand(undoCommand(plan, name)));
     return { page, next: await nextFor(page, record, name) };

@@ -2,6 +2,7 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { type OpenedPlan, caseFlags, planArg, PlanCommand } from '../../cli/recover/case-command.ts';
 import { planScreen } from '../../cli/render/plan.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
+import { recordedEvents } from '../../engine/workflows/recover/apply/status.ts';
 import { lintPlan } from '../../engine/workflows/recover/plan/lint.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { formatCommand, withFlags } from '../../engine/model/command.ts';
@@ -20,17 +21,22 @@ reasons, the steps for adding members again, the evidence and the digests.`;
   static override args = { plan: planArg };
   static override flags = { ...caseFlags };
 
-  protected about([{ plan, name }]: [OpenedPlan]): Answer<RecoveryPlan> {
+  protected about([{ plan, name, caseDir }]: [OpenedPlan]): Answer<RecoveryPlan> {
     // A plan that was made from an archive runs on the unpacked directory, which usually has the member's name.
     const data = sourcePlace(plan) === null ? plan.source : undefined;
     const into = sourcePlace(plan) === null ? `${plan.source}-recovered` : undefined;
+    const last = recordedEvents(plan, caseDir).findLast(({ event }) => event === 'applied' || event === 'undone');
+    // A plan for several members is applied to one after the other.
+    const isApplied = last?.event === 'applied' && plan.copies === undefined;
     return {
       data: plan,
       findings: lintPlan(plan),
-      next: [
-        withFlags(planCommand('recover rehearse', name), { data }),
-        withFlags(planCommand('recover apply', name), { data, into }),
-      ],
+      next: isApplied
+        ? [planCommand('recover status', name), planCommand('recover report', name)]
+        : [
+            withFlags(planCommand('recover rehearse', name), { data }),
+            withFlags(planCommand('recover apply', name), { data, into }),
+          ],
       screen: (style) =>
         planScreen(plan, style, new Date(), formatCommand(undoCommand(plan, name)), this.globals.redact),
     };

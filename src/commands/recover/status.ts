@@ -11,8 +11,14 @@ import {
   memberDirectory,
   journalLost,
   lostDirectory,
+  recordedStatus,
   recoveryStatus,
 } from '../../engine/workflows/recover/apply/status.ts';
+import { warningLines } from '../../cli/render/screen.ts';
+import { HostError } from '../../engine/hosts/host.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
+import { orElse } from '../../engine/system/or-else.ts';
+import { readRunOfPlan } from '../../engine/workflows/recover/report/run-record.ts';
 import { findWorkArea } from '../../engine/workflows/recover/apply/work-area.ts';
 import { readResult, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/workflows/recover/commands.ts';
@@ -27,7 +33,8 @@ const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'plann
 export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
   static override summary = 'Show the progress of a recovery and the next step';
   static override description = `Reads the journal, which is stored with the data and written before and after each
-step. Exits 8 if a step was started but not finished.`;
+step. Exits 8 if a step was started but not finished. If the host of a finished recover run cannot be reached, it shows
+what the case has recorded.`;
   static override examples = ['<%= config.bin %> recover status', '<%= config.bin %> recover status 5c2e91 --json'];
   static override args = { plan: planArg };
   static override flags = {
@@ -36,7 +43,7 @@ step. Exits 8 if a step was started but not finished.`;
   };
 
   protected async about([opened]: [OpenedPlan], dataDir: string | undefined): Promise<Answer<RecoveryStatus>> {
-    const { plan, caseDir, name } = opened;
+    const { plan, file, caseDir, name } = opened;
     const { here, elsewhere } = locateDisks(opened, 'status', dataDir !== undefined);
     // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
     if (
@@ -51,8 +58,17 @@ step. Exits 8 if a step was started but not finished.`;
     const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
     if (lost !== null) throw journalLost(plan, lost);
     const verified = readResult(caseDir, VERIFICATION_FILE, plan);
+    // A damaged record must not hide the journal. `recover report` names the damage.
+    const isRunDone = orElse(() => readRunOfPlan(caseDir, file), null)?.state === 'done';
+    const findings: Finding[] = [];
     const look = async (recoveryPlan: RecoveryPlan) => {
-      const status = await statusAt(recoveryPlan, dataDir ?? memberDirectory(recoveryPlan, plan, caseDir), caseDir);
+      const place = dataDir ?? memberDirectory(recoveryPlan, plan, caseDir);
+      const status = await statusAt(recoveryPlan, place, caseDir).catch((error: unknown) => {
+        if (!(error instanceof HostError) || !isRunDone || place === undefined) throw error;
+        const message = `${error.message}. This is what the case has recorded`;
+        findings.push(finding('host-not-asked', 'warn', message, { fix: error.hint }));
+        return recordedStatus(recoveryPlan, place, caseDir);
+      });
       const since = status.events.at(-1)?.at ?? '';
       const isVerified =
         status.state === 'applied' && verified?.report.verdict === 'verified' && verified.at.toISOString() > since;
@@ -72,17 +88,20 @@ step. Exits 8 if a step was started but not finished.`;
     const next = {
       planned: [apply],
       applying: [withFlags(apply, execute), undo],
-      applied: status.verifiedAt === undefined ? [verify ?? []].flat() : [planCommand('recover report', name)],
+      applied:
+        status.verifiedAt === undefined && !isRunDone ? [verify ?? []].flat() : [planCommand('recover report', name)],
       undoing: [withFlags(undo, { execute: true })],
       undone: pickAgain(status.dataDir),
     }[status.state];
     return {
       data: status,
+      findings,
       exits: status.state === 'applying' || status.state === 'undoing' ? [EXIT.partial] : [],
       next,
       *screen(style) {
         for (const disk of disks) yield* statusLines(disk.status, disk.plan, style);
         yield* elsewhereLines(elsewhere, style);
+        yield* warningLines(findings, style);
       },
     };
   }

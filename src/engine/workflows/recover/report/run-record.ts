@@ -72,3 +72,9 @@ export function readRunRecord(caseDir: string): RunReport | null {
     );
   return { ...run, caseDir };
 }
+
+/** The record of the `recover run` that made this plan file. Null if the plan was not made by the case's run. */
+export function readRunOfPlan(caseDir: string, planFile: string): RunReport | null {
+  const run = readRunRecord(caseDir);
+  return run?.planFile != null && path.basename(run.planFile) === path.basename(planFile) ? run : null;
+}
