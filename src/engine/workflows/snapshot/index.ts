@@ -85,7 +85,7 @@ function withPaths(verification: Verification, copy: string, given: string): Ver
 }
 
 function withFileTime(report: SnapshotFileReport, file: string): SnapshotFileReport {
-  if (recordedAge(report, Date.now()) !== null || report.format === 'unknown') return report;
+  if (recordedAge(report, Date.now()) !== null) return report;
   const fileTime = fs.statSync(file, { throwIfNoEntry: false })?.mtime.toISOString();
   return fileTime === undefined ? report : { ...report, fileTime };
 }

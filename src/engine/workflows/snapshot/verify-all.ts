@@ -43,7 +43,9 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
         return { reports: [], findings: [finding(rule, 'error', error.message, where)] };
       },
     );
-    const aged = judgeAge(placed, target, options, options.nowMs ?? Date.now());
+    // A recent file that is not a snapshot must not hide that the backups have stopped.
+    const known = placed.filter(({ format }) => format !== 'unknown');
+    const aged = judgeAge(known, target, options, options.nowMs ?? Date.now());
     all.reports.push(...placed);
     all.findings.push(...findings, ...aged.findings);
     all.tooOld ||= aged.isTooOld;

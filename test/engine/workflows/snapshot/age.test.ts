@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { withStamp } from '../../../../src/engine/products/etcd/snapshot/stamp.ts';
 import { verifyOne } from '../../../../src/engine/workflows/snapshot/one-snapshot.ts';
 import { verifyAll } from '../../../../src/engine/workflows/snapshot/verify-all.ts';
-import { unpackCase } from '../../../helpers/corpus.ts';
+import { unpackCase, unpackMember } from '../../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const HOUR_MS = 3_600_000;
@@ -55,6 +55,13 @@ describe('the age of an etcd snapshot', () => {
     await judge(plain);
     const { report } = await verifyOne(path.join(root, 'copy.snap'), {});
     assert.deepEqual([report.takenAt, typeof report.fileTime], [null, 'string']);
+  });
+
+  it('is not that of a recent file which is not a snapshot', async () => {
+    assert.equal(
+      await judge(fs.readFileSync(path.join(unpackMember('consul/quorum-loss-187', 'consul-2'), 'raft/raft.db'))),
+      'too old',
+    );
   });
 
   it('is at least that of its file', async () => {
