@@ -22,6 +22,13 @@ describe('live: members of the embedded engine whose configurations differ', fun
     const data = trio.names.map((id) => `${id}=${path.join(trio.root, `${id}.data`)}`);
     const whole = runJson<PickData>(['recover', 'pick', ...data]).envelope;
     assert.deepEqual([whole.error, whole.data.loss.verdict], [undefined, 'none'], JSON.stringify(whole.findings));
+    const files = data.map((place, at) => {
+      const file = path.join(trio.root, `${at}.json`);
+      assert.equal(runJson(['recover', 'collect', place, '-o', file]).code, 0);
+      return file;
+    });
+    const rules = runJson(['inspect', 'member', ...files]).envelope.findings.map(({ rule }) => rule);
+    assert.ok(!rules.includes('cluster-conflict'), rules.join());
     const two = runJson<PickData>(['recover', 'pick', ...data.slice(0, 2)]).envelope;
     assert.deepEqual([two.data.loss.verdict, two.data.loss.proof], ['none', 'proven'], JSON.stringify(two.findings));
   });

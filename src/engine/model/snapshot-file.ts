@@ -49,6 +49,6 @@ export interface SnapshotFileReport {
   formatVersion: number | string | null;
   /** When the snapshot was taken, in RFC 3339, according to its content or its name. Null if neither says so. */
   takenAt: string | null;
-  /** When the file was written, which for a copy is later than the snapshot. Set if `takenAt` is null or in the future. */
+  /** When the file was written, which is too late for a copy. Set if `takenAt` is null or in the future. */
   fileTime?: string;
 }

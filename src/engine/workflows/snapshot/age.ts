@@ -55,7 +55,8 @@ export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequir
     ...report(
       guessed.filter(({ takenAt }) => takenAt === null),
       'the snapshot does not say when it was taken',
-      `Take backups with ${commandText('snapshot save')}, or name each backup with its time in UTC, as in 2026-12-26T055125Z.snap`,
+      `Take backups with ${commandText('snapshot save')}, or name each backup with its time in UTC, ` +
+        'as in 2026-12-26T055125Z.snap',
     ),
     ...report(
       guessed.filter(({ takenAt }) => takenAt !== null),

@@ -4,6 +4,7 @@ import { BLOCK_ENTRIES, type Evidence } from '../../../model/evidence.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, MemberReading } from '../../../model/reading.ts';
+import { storeNamed } from '../../../products/index.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
 
@@ -92,6 +93,9 @@ function matchEntry(a: LogEntry, b: LogEntry): boolean | null {
 
 /** Like `matchEntries`, with the digests that evidence has of single entries and of whole blocks. */
 function* matchDigests(a: Evidence, b: Evidence, ranges: readonly IndexRange[]): Generator<boolean> {
+  // Chained digests differ throughout if entry 1 does, even if only in the display names of the members.
+  const [own, others] = [a, b].map(({ log }) => log.configurations.find(({ index }) => index === 1)?.digest);
+  if (storeNamed(a.report.store).traits.hasChainedChecksums && own !== others) return;
   const wholeBlocks = new Set(b.log.blocks.flatMap(({ digest, entries }) => (entries === undefined ? [digest] : [])));
   for (const { digest } of a.log.blocks) if (wholeBlocks.has(digest)) yield* Array<boolean>(BLOCK_ENTRIES).fill(true);
   const [first, other] = [a.log.firstCommand, b.log.firstCommand];

@@ -101,8 +101,9 @@ export function groupByLineage(
   const unrelated = splitUnrelated(current, pairs);
   if (unrelated.length > 1) {
     const sides = unrelated.map((labels): ClusterGroup => ({ clusterId, labels, sharesIds: true }));
+    const ids = clusterId === null ? 'server ids' : `id, ${clusterId}`;
     const conflict =
-      `the disks belong to different clusters that have the same ${clusterId === null ? 'server ids' : `id, ${clusterId}`}: ` +
+      `the disks belong to different clusters that have the same ${ids}: ` +
       `they share no history (${unrelated.map((labels) => labels.join(', ')).join('; ')})`;
     findings.push(finding('cluster-conflict', 'error', conflict, { fix: whichCluster(sides) }));
     return { clusters: sides, foreign, conflict, isSplitByLogs: true, clusterId: null, findings };
@@ -129,13 +130,13 @@ export function groupComparable(evidences: readonly Evidence[], pairs: readonly 
 
 /** Asks the operator to choose a cluster, and lists the ids to choose from. */
 export function whichCluster(clusters: readonly ClusterGroup[]): string {
+  const choices = clusters.map(({ labels }) => labels.join(' ')).join('; or ');
   if (clusters.some(({ lineage }) => lineage !== undefined))
     return (
       `Name only the data directories of the lineage that was last in service: ` +
-      `${clusters.map(({ labels }) => labels.join(' ')).join('; or ')}. Keep the others, which may hold other writes`
+      `${choices}. Keep the others, which may hold other writes`
     );
-  if (clusters.some(({ sharesIds }) => sharesIds))
-    return `Name the data directories of one cluster only: ${clusters.map(({ labels }) => labels.join(' ')).join('; or ')}`;
+  if (clusters.some(({ sharesIds }) => sharesIds)) return `Name the data directories of one cluster only: ${choices}`;
   const named = clusters.flatMap(({ clusterId, labels }) =>
     clusterId === null ? [] : [`--cluster-id ${clusterId} (${labels.join(', ')})`],
   );
