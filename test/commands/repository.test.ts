@@ -23,6 +23,29 @@ describe('a backup repository', () => {
     );
   });
 
+  const WRITTEN_BY_FORMAT_1 = {
+    pruned: { ranges: ['1: 7-10'], rules: [] },
+    'clock-ahead': { ranges: ['1: 11-14', '1: 10-10'], rules: ['time-in-future'] },
+    restored: { ranges: ['2: 5-5', '1: 26-26', '1: 14-24'], rules: [] },
+    emptied: { ranges: ['2: 5-6', '1: 4-24'], rules: [] },
+    lagging: { ranges: ['1: 9-38'], rules: ['snapshot-unplaced'] },
+  };
+  for (const [repo, expected] of Object.entries(WRITTEN_BY_FORMAT_1))
+    it(`of format 1 is put in order without its clocks, and keeps its newest state in a prune: ${repo}`, () => {
+      spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1-etcd.tar.gz')], { cwd });
+      const verify = () => {
+        const { code, envelope } = runJson<any>(['snapshot', 'verify', '--repo', repo], { cwd });
+        assert.equal(code, 0);
+        const ranges = envelope.data.ranges.map(
+          (each: any) => `${each.timeline}: ${each.firstIndex}-${each.lastIndex}`,
+        );
+        return { ranges, rules: envelope.findings.map(({ rule }) => rule) };
+      };
+      assert.deepEqual(verify(), expected);
+      assert.equal(runCli(['snapshot', 'prune', '--repo', repo, '--keep', '1', '--execute'], { cwd }).code, 0);
+      assert.equal(verify().ranges[0].slice(3), expected.ranges[0]!.slice(3));
+    });
+
   function assertFiring(series: Record<string, string>, firing: string[]): void {
     const expr = 'count by (alertname, repository) (max_over_time(ALERTS{alertstate="firing"}[5m]))';
     const test = {

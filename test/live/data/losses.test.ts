@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
@@ -204,6 +205,27 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     } finally {
       await server.kill();
     }
+  });
+
+  it('follows a cluster that etcdutl has restored from the snapshot of other members', async () => {
+    await start(['x1']);
+    await write(5);
+    const other = trio;
+    try {
+      tool(['snapshot', 'save', '-o', path.join(other.root, 'other.db'), ...store.words]);
+      await start();
+      await trio.kill('n1', { wipe: true });
+      const member = ['--name', 'n1', '--initial-cluster', `n1=${trio.peerUrl('n1')}`];
+      const words = ['--data-dir', at('n1'), ...member, '--initial-advertise-peer-urls', trio.peerUrl('n1')];
+      const etcdutl = path.join(path.dirname(ETCD), 'etcdutl');
+      execFileSync(etcdutl, ['snapshot', 'restore', path.join(other.root, 'other.db'), ...words], { stdio: 'pipe' });
+    } finally {
+      await other.end();
+    }
+    await trio.run('n1', '3.5');
+    written = 5;
+    await shipWrites(3);
+    assert.equal(await countRestored(), 8);
   });
 
   it('waits at its start for a server that is down or slow, and reports no fresh backup meanwhile', async () => {

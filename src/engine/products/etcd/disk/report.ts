@@ -6,7 +6,7 @@ import { memberReport } from '../../../disk/member-report.ts';
 import { heldLock } from '../../../system/proc.ts';
 import type { Backend } from './backend.ts';
 import { changedRowFindings } from './db-against-log.ts';
-import { type EtcdDb, membersByRole } from './db/index.ts';
+import { trustedConfState, type EtcdDb, membersByRole } from './db/index.ts';
 import { type MemberParts, mayBeOutdated } from './member-parts.ts';
 import {
   droppedFindings,
@@ -202,7 +202,7 @@ function memberName(id: string, { members }: Membership, { db }: Backend): strin
 /** Takes the members from the db, when there is no log or the log names none. */
 function fromBackend(membership: Membership, { db }: Backend): void {
   if (!db) return;
-  const confState = (mayBeOutdated(db) ? null : db.confState) ?? membersByRole(db);
+  const confState = (mayBeOutdated(db) ? null : trustedConfState(db)) ?? membersByRole(db);
   membership.voters = new Set(confState.voters);
   membership.learners = new Set(confState.learners);
   membership.members = new Map(db.members.map((member) => [member.id, member]));

@@ -2,7 +2,7 @@ import { CorruptDataError } from '../../../errors.ts';
 import type { Progress } from '../../../model/reading.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
+import { trustedConfState, readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
 import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import { FileSha256 } from '../../../system/file-sha256.ts';
@@ -134,7 +134,7 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const fields = {
     term: db.term,
     index: db.consistentIndex,
-    confState: db.confState ?? (db.members.length === 0 ? null : membersByRole(db)),
+    confState: trustedConfState(db) ?? (db.members.length === 0 ? null : membersByRole(db)),
     formatVersion: db.storageVersion ?? db.clusterVersion,
   };
   if (db.problem !== null) return { ...fields, state };

@@ -197,6 +197,15 @@ export function readSnapshotStatus(bolt: BoltFile): SnapshotStatus {
   return { hash, totalRows, totalBytes: bolt.highWater * bolt.pageSize };
 }
 
+/**
+ * The configuration that 3.5 stores, unless it names servers that are not members. `etcdutl snapshot restore` replaces
+ * the members, and leaves the configuration of the old cluster until the next change.
+ */
+export function trustedConfState({ confState, members }: EtcdDb): StoredConfState | null {
+  const isKnown = (id: string): boolean => members.some((member) => member.id === id);
+  return confState !== null && (members.length === 0 || confState.voters.every(isKnown)) ? confState : null;
+}
+
 /** The configuration according to the `members` bucket. */
 export function membersByRole({ members }: EtcdDb): StoredConfState {
   const ids = (isLearner: boolean) => members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);
