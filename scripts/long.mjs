@@ -88,6 +88,11 @@ const runs = [
     env: { RAFT_INSPECTOR_RECOVERY_ROUNDS: '10' },
   },
   {
+    title: 'backup repositories: 20 sequences on etcd and MinIO, and the alerts in real time',
+    files: ['test/live/data/sequences.test.ts', 'test/live/data/alerts.test.ts'],
+    env: { RAFT_INSPECTOR_LONG: '1' },
+  },
+  {
     title: 'live: etcd 3.3 to 3.5 started on every case, against what the reader says',
     files: ['test/live/etcd-starts.test.ts'],
     env: { RAFT_INSPECTOR_LONG: '1' },
