@@ -1,22 +1,22 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
-import { CorruptDataError } from '../../errors.ts';
+import { CorruptDataError, UsageError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { ReadOptions } from '../../model/reading.ts';
 import { scratchDirectory } from '../../places/unpack-room.ts';
-import { FileSource } from '../../system/file-source.ts';
 import type { ReplayTarget } from '../replay/plan.ts';
 import { openSnapshotSource, type SnapshotSource } from '../replay/sources.ts';
-import type { LogSource, TimeMark } from '../replay/stream.ts';
+import type { LogSource } from '../replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
 import { decryptWith, type Transform } from './encryption.ts';
-import { chooseRestore, type Target } from './history/target.ts';
+import { type Choice, chooseRestore, type Target } from './history/target.ts';
 import type { Backup, Point } from './history/types.ts';
+import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
 import { readLog } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
-import { decodeEntries } from './segment.ts';
 
 export interface FetchOptions extends ReplayTarget, Target, Pick<ReadOptions, 'keys' | 'progress'> {
   /** The file with the private key. */
@@ -41,8 +41,12 @@ export interface FetchedBackup {
  * @throws {RefusedError} `wrong-key`, or as `chooseRestore`.
  */
 export async function fetchBackup(store: ObjectStore, options: FetchOptions): Promise<FetchedBackup> {
-  const { backups, timeline, findings } = chooseRestore(await readExistingCatalog(store), options);
-  const directory = scratchDirectory(options.scratch);
+  return fetchChoice(store, chooseRestore(await readExistingCatalog(store), options), options);
+}
+
+export async function fetchChoice(store: ObjectStore, choice: Choice, options: FetchOptions): Promise<FetchedBackup> {
+  const { backups, timeline, findings } = choice;
+  const directory = makeDownloadDirectory(options);
   const { backup, result, warnings } = await tryBackups(backups, async (each) => {
     const decrypt = await decryptWith(options.identity, each.record.recipients);
     return { decrypt, snapshot: await fetchSnapshot(store, each, decrypt, directory, options) };
@@ -54,6 +58,16 @@ export async function fetchBackup(store: ObjectStore, options: FetchOptions): Pr
     knownEnd: { index: timeline.end.index, atMs: timeline.end.atMs },
     findings: [...findings, ...warnings],
   };
+}
+
+/** The directory exists until this process ends. */
+export function makeDownloadDirectory({ scratch = os.tmpdir() }: Pick<FetchOptions, 'scratch'>): string {
+  try {
+    return scratchDirectory(scratch);
+  } catch (cause) {
+    const problem = `cannot create a directory in ${scratch} (${(cause as NodeJS.ErrnoException).code})`;
+    throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
+  }
 }
 
 /** Opens the first of several equal backups whose snapshot is intact. @throws {CorruptDataError} If none is. */
@@ -134,34 +148,10 @@ async function fetchLog(
   directory: string,
   options: FetchOptions,
 ): Promise<LogSource> {
-  const file = path.join(directory, 'log');
-  fs.writeFileSync(file, '', { mode: 0o600 });
-  const parts: (TimeMark & { offset: number; bytes: number })[] = [];
-  let offset = 0;
+  const log = new LogFile(directory);
   for await (const { segment, content } of readLog(store, backup, decrypt, options)) {
-    fs.appendFileSync(file, content);
-    parts.push({ index: segment.tip.index, atMs: segment.atMs, isExact: true, offset, bytes: content.length });
-    offset += content.length;
+    log.append(segment, content);
     options.progress?.(0, 0, `the log up to entry ${segment.tip.index} of ${backup.lastIndex}`);
   }
-  return {
-    label: store.location,
-    commitFloor: backup.shippedTo,
-    isAllCommitted: true,
-    snapshots: [],
-    ballot: null,
-    marks: parts.filter(({ atMs }, at) => parts[at + 1]?.atMs !== atMs),
-    *entries({ from = 0, to = Infinity }) {
-      using source = FileSource.open(file);
-      // Segments overlap if a shipper has repeated an upload whose answer was lost.
-      let next = from;
-      for (const part of parts)
-        for (const entry of part.index < next ? [] : decodeEntries(source.read(part.offset, part.bytes))) {
-          if (entry.index > to) return;
-          if (entry.index < next) continue;
-          next = entry.index + 1;
-          yield entry;
-        }
-    },
-  };
+  return log.toSource({ label: store.location, commitFloor: backup.shippedTo, marks: [...log.marks()] });
 }
