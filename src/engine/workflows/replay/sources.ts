@@ -13,6 +13,7 @@ import { findFault } from '../inspect/verdict.ts';
 import type { ComparedMember } from '../snapshot/against.ts';
 import { isBackupFile } from '../snapshot/backups.ts';
 import { openSnapshot, verifyOne } from '../snapshot/one-snapshot.ts';
+import { refuseRemoteRepository, refuseRepository } from './repository-as-source.ts';
 import type { LogSource } from './stream.ts';
 
 /** Some archives and file systems keep the times of files only to two seconds. */
@@ -40,6 +41,7 @@ export async function openSources(words: readonly string[], options: SourceOptio
   const members: ComparedMember[] = [];
   for (const word of words) {
     const { path } = parsePlace(word);
+    refuseRepository(path);
     // Each is opened by itself, because two copies of one member have the same name.
     const [place] = (await isBackupFile(path)) ? [] : await openPlaces([word], options);
     if (place === undefined || (place.kind === 'unreadable' && place.error instanceof UnknownStoreError))
@@ -73,8 +75,10 @@ export async function openSnapshotSource(
   path: string,
   { depth: _, ...options }: SourceOptions,
 ): Promise<SnapshotSource> {
+  refuseRepository(path);
   const remote = parseHostPath(path);
   const local = remote === null ? path : await (await import('../../places/ssh.ts')).fetchCopy(remote);
+  if (remote !== null) refuseRemoteRepository(path, local);
   const depth = options.skipsContent === true ? 'count' : 'restore';
   const { report, origin } = await verifyOne(local, { ...options, depth, readsOrigin: true });
   const { path: file } = await openSnapshot(local, report);
