@@ -109,8 +109,9 @@ export interface KeyRules {
   /**
    * Returns a decoder that has to be given the entries in order. It returns null for an entry that changes no key.
    * @param mayReject Null if no state shows it.
+   * @param keys For the entries that are still encrypted, as those in a repository are.
    */
-  decodeRequests(mayReject: boolean | null): (entry: ReplicatedEntry) => KeyRequest | null;
+  decodeRequests(mayReject: boolean | null, keys?: ReadOptions['keys']): (entry: ReplicatedEntry) => KeyRequest | null;
   /** Null if no known program keeps its objects in this product. Both functions return null for other keys. */
   readonly objects: {
     locate(key: Key): ObjectPlace | null;

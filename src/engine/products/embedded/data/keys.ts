@@ -1,16 +1,20 @@
 import path from 'node:path';
 import { type Key, type KeyRequest, type KeyRow, type KeyRules, type StoredKeys, toKey } from '../../../disk/keys.ts';
 import { CorruptDataError, UsageError } from '../../../errors.ts';
-import type { ReadOptions } from '../../../model/reading.ts';
-import { NO_KEYS } from '../../../raft/native/keyring.ts';
+import type { ReadOptions, ReplicatedEntry } from '../../../model/reading.ts';
+import { EMPTY_CHAIN } from '../../../raft/native/chain-hash.ts';
+import { decodeEntry, encodeEntry, storedBytes } from '../../../raft/native/entry-record.ts';
+import { type Keyring, NO_KEYS } from '../../../raft/native/keyring.ts';
 import { decodeKvCommand, type KvCommand, type KvPair } from '../../../raft/native/kv-messages.ts';
 import { decodeRecord } from '../../../raft/native/kv-record.ts';
 import { readKvStream } from '../../../raft/native/kv-stream.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { findNativeDir } from '../disk/data-dir.ts';
+import { shownEntry } from '../disk/log-view.ts';
 import { checkSnapshotFile, hasServiceContent, readSnapshotContent } from '../disk/snapshot-check.ts';
 import { statePairs } from '../disk/state.ts';
+import { toStoredEntry } from './replay.ts';
 
 /** A client repeats a call soon after its first attempt, so this many ids are enough to recognise that. */
 const REMEMBERED_CALLS = 100_000;
@@ -32,9 +36,10 @@ export const keyRules: KeyRules = {
     };
     return [{ index: appliedIndex, historyAfter: null, mayReject: false, read }, ...states];
   },
-  decodeRequests() {
+  decodeRequests(_, keys = NO_KEYS) {
     let [recent, older] = [new Set<string>(), new Set<string>()];
-    return ({ kind, data, requestId }) => {
+    return (entry) => {
+      const { kind, data, requestId } = entry.lockedBy === undefined ? entry : unlockEntry(entry, keys);
       if (kind !== 'command') return null;
       if (requestId !== undefined) {
         if (recent.has(requestId) || older.has(requestId)) return null;
@@ -54,6 +59,18 @@ function requirePlainKeys(place: string, machine: string, missingKey: string | n
     );
   if (missingKey !== null)
     throw new UsageError(`${place} is encrypted with key ${missingKey}`, 'Give the key with --encryption-key-file');
+}
+
+/** The envelope also authenticates the fields of its entry, so the entry is put back into its stored form first. */
+function unlockEntry(entry: ReplicatedEntry, keys: Keyring): ReturnType<typeof shownEntry> {
+  const place = `entry ${entry.index}`;
+  const locked = toStoredEntry(entry);
+  const record = Buffer.alloc(storedBytes(locked, NO_KEYS));
+  encodeEntry(record, 0, locked, EMPTY_CHAIN);
+  const opened = decodeEntry(record, 0, keys);
+  if (!opened.ok) throw new CorruptDataError(place, 0, opened.problem);
+  if (opened.value.entry.lockedChain !== undefined) requirePlainKeys(place, 'kv', entry.lockedBy ?? null);
+  return shownEntry(opened.value.entry);
 }
 
 function openSnapshot(file: string, index: number, { keys }: ReadOptions): StoredKeys {

@@ -73,7 +73,7 @@ export async function writeReplayedLog(
   return { term: tail.term, index: tail.index, chainHash, configuration, generation, keyIds: [...keyIds] };
 }
 
-function toStoredEntry({ index, term, kind, data, appendedAt, wrapper, lockedBy, extensions }: ReplicatedEntry) {
+export function toStoredEntry({ index, term, kind, data, appendedAt, wrapper, lockedBy, extensions }: ReplicatedEntry) {
   return {
     index,
     term,
