@@ -1,13 +1,12 @@
-import os from 'node:os';
 import type { Key, KeyRules, StoredObject } from '../../disk/keys.ts';
 import { RefusedError } from '../../errors.ts';
-import { withScratch } from '../../live/servers/child-server.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
-import type { ReplayOptions } from '../replay/plan.ts';
-import { beginsEmpty, type History, readHistory } from './history.ts';
+import { confirmHistory } from './confirm.ts';
+import { type History, HistoryReader, isInDoubt } from './history.ts';
 import type { KeySources, Selection } from './key-sources.ts';
 import type { KeyChange } from './ledger.ts';
+import type { ServerOptions } from './replayed-state.ts';
 
 /** The version of a key that would be put back. Moments count the entries and revisions that changed selected keys. */
 export interface Candidate {
@@ -20,30 +19,47 @@ export interface Candidate {
   deletedAt: number | null;
 }
 
-export type CandidateOptions = Pick<ReplayOptions, 'until' | 'binary' | 'scratch'>;
+export interface CandidateOptions extends ServerOptions {
+  readonly until?: LogIndex | undefined;
+}
 
 /**
- * Finds the last version of each selected key, or with `until` the keys that existed at that entry. If a value is only in
- * the log, the product's server is asked to apply the log, because only that shows which requests succeeded.
+ * Finds the last version of each selected key, or with `until` the keys that existed at that entry. If a value is only
+ * in the log, the product's server is asked to apply the log, because only that shows which requests succeeded.
  */
 export async function findCandidates(sources: KeySources, selection: Selection, options: CandidateOptions) {
-  const { until } = options;
+  const { rules, target } = sources;
+  const until = target?.until ?? options.until;
   refuseUnknownEntry(sources, until);
-  let history = await readHistory(sources, selection);
-  const isDoubtful = history.changes.some(
-    ({ outcome, position }) => (outcome === 'applied' || outcome === 'unproven') && position <= (until ?? Infinity),
+  const reader = await HistoryReader.open(sources, selection);
+  const history = await confirmHistory(reader, (each) => findDoubts(each, rules, until), options);
+  const candidates = [...chooseVersions(history, rules, until).values()].filter(
+    ({ deletedAt }) => until === undefined || deletedAt === null,
   );
-  const findings: Finding[] = [];
-  try {
-    if (isDoubtful) history = (await readReplayedHistory(sources, selection, options)) ?? history;
-  } catch (error) {
-    if (!(error instanceof RefusedError) || error.rule === 'other-history') throw error;
-    const message = `values from the log could not be confirmed by a server: ${error.reason}`;
-    findings.push(finding('not-replayed', 'warn', message, { fix: error.hint }));
+  return {
+    candidates,
+    findings: [...history.findings, ...(candidates.length > 0 ? [] : [explainNoKeys(history, until)])],
+  };
+}
+
+/**
+ * Finds the changes on which the candidates depend, and which no state confirms. What happened to a key before its
+ * chosen version does not matter. A request after one that is in doubt was judged by it, and so is in doubt too.
+ */
+function findDoubts(history: History, rules: KeyRules, until: LogIndex | undefined): KeyChange[] {
+  const chosen = chooseVersions(history, rules, until);
+  const doubts = new Map<Key, KeyChange[]>();
+  for (const change of history.changes) {
+    const { key, outcome, content, position, end } = change;
+    if (position > (until ?? Infinity) || end !== undefined) continue;
+    if (chosen.get(key)?.change === change) doubts.set(key, []);
+    const own = doubts.get(key);
+    if (own === undefined) continue;
+    if (isInDoubt(change) || (outcome === 'no-effect' && own.length > 0)) own.push(change);
+    // A key that was certainly gone at `until` is not put back, whatever its value was.
+    else if (until !== undefined && content === null && outcome !== 'no-effect') own.length = 0;
   }
-  const candidates = chooseVersions(history, sources.rules, until);
-  if (candidates.length === 0) findings.push(explainNoKeys(history, until));
-  return { candidates, findings: [...history.findings, ...findings] };
+  return [...doubts.values()].flat();
 }
 
 function explainNoKeys({ changes }: History, until: LogIndex | undefined): Finding {
@@ -56,9 +72,9 @@ function explainNoKeys({ changes }: History, until: LogIndex | undefined): Findi
   });
 }
 
-function refuseUnknownEntry({ stream, states }: KeySources, until: LogIndex | undefined): void {
+function refuseUnknownEntry({ stream, states, repository }: KeySources, until: LogIndex | undefined): void {
   if (until === undefined || (stream.pieceAt(until) ?? stream.pieceAt(until + 1)) !== undefined) return;
-  if (states.some(({ index }) => index === until)) return;
+  if ([...states, ...(repository?.later ?? [])].some(({ index }) => index === until)) return;
   throw new RefusedError(
     'log-gap',
     `no source shows the keys at entry ${until}`,
@@ -66,34 +82,7 @@ function refuseUnknownEntry({ stream, states }: KeySources, until: LogIndex | un
   );
 }
 
-/** Returns null if no snapshot or empty cluster leads to the entries. */
-async function readReplayedHistory(sources: KeySources, selection: Selection, options: CandidateOptions) {
-  const { stream, replayRules, rules } = sources;
-  const { apply } = replayRules;
-  const index = options.until ?? stream.pieces.at(-1)?.last ?? 0;
-  const reachable = sources.snapshots
-    .filter(({ report }) => (report.index ?? 0) < index && stream.reachFrom(report.index ?? 0) >= index)
-    .sort((a, b) => (a.report.index ?? 0) - (b.report.index ?? 0));
-  const base = beginsEmpty(sources) && stream.reachFrom(0) >= index ? null : reachable[0];
-  if (apply === null || base === undefined) return null;
-  const entries = () => stream.entries({ from: (base?.report.index ?? 0) + 1, to: index });
-  const job = {
-    base,
-    log: { last: { index, term: stream.pieceAt(index)?.term ?? 0 }, entries },
-    binary: options.binary,
-  };
-  await replayRules.review(job, []);
-  return withScratch(options.scratch ?? os.tmpdir(), 'replay', async (scratch) => {
-    const file = await apply({ ...job, scratch, keepsHistory: true });
-    const replayed = { ...rules.openSnapshot(file, index, {}), label: 'replayed log', isOptional: false };
-    // The replayed state holds every version, so it places them better than a compacted one does.
-    const states = [...sources.states.filter((state) => state.index <= (base?.report.index ?? 0)), replayed];
-    const later = sources.states.filter((state) => state.index >= index);
-    return readHistory({ ...sources, states: [...states, ...later] }, selection);
-  });
-}
-
-function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex | undefined): Candidate[] {
+function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex | undefined): Map<Key, Candidate> {
   const candidates = new Map<Key, Candidate>();
   let moment = 0;
   for (const [at, change] of changes.entries()) {
@@ -109,7 +98,7 @@ function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex |
     else if (content !== null)
       candidates.set(key, { change, object, createdAt: living?.createdAt ?? moment, doomedAt: null, deletedAt: null });
   }
-  return [...candidates.values()].filter(({ deletedAt }) => until === undefined || deletedAt === null);
+  return candidates;
 }
 
 function isSameMoment(change: KeyChange, other: KeyChange | undefined): boolean {

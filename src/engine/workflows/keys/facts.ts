@@ -1,6 +1,7 @@
 // The two kinds of facts about keys: the versions that states hold, and the requests that the log holds.
 import type { Key, KeyCondition, KeyOperation, KeyRow } from '../../disk/keys.ts';
 import { UsageError } from '../../errors.ts';
+import type { EntryRange } from '../../model/reading.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
 import { type KeySources, overlaps, type Selection } from './key-sources.ts';
 import type { KeptValue, ValueStore } from './values.ts';
@@ -47,9 +48,15 @@ export function toVersion(row: KeyRow, source: string, position: LogIndex, value
   return { key: row.key, revision: row.revision, content, source, index: null, position };
 }
 
-export function readRequests(sources: KeySources, selection: Selection, from: LogIndex, values: ValueStore): Request[] {
-  const { rules, states, stream } = sources;
-  const decode = rules.decodeRequests(states.length === 0 ? null : states.some(({ mayReject }) => mayReject));
+export function readRequests(
+  sources: KeySources,
+  selection: Selection,
+  range: EntryRange,
+  values: ValueStore,
+): Request[] {
+  const { rules, states, stream, options } = sources;
+  const isGuarded = states.length === 0 ? null : states.some(({ mayReject }) => mayReject);
+  const decode = rules.decodeRequests(isGuarded, options.keys);
   const select = (operations: readonly KeyOperation[], isOnSuccess: boolean): Operation[] =>
     operations
       .filter((operation) => isSelected(operation, selection))
@@ -59,7 +66,7 @@ export function readRequests(sources: KeySources, selection: Selection, from: Lo
       });
   const requests: Request[] = [];
   let seenRevision = 0;
-  for (const entry of stream.entries({ from })) {
+  for (const entry of stream.entries(range)) {
     const request = decode(entry);
     if (request === null) continue;
     for (const each of request.conditions)

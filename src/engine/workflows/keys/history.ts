@@ -3,10 +3,13 @@ import { type Finding, finding } from '../../model/finding.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
 import { describeRange } from '../replay/plan.ts';
 import { otherHistory } from '../replay/proof.ts';
+import type { SnapshotSource } from '../replay/sources.ts';
+import type { StoredSnapshot } from '../repository/fetch-timeline.ts';
 import { alignVersions } from './align.ts';
 import { readRequests, refuseTooMany, type Request, toVersion, type Version } from './facts.ts';
-import { type KeySources, type KeyState, type Selection, skipState } from './key-sources.ts';
+import { type KeySources, type KeyState, openSnapshotState, type Selection, skipState } from './key-sources.ts';
 import { type KeyChange, Ledger } from './ledger.ts';
+import { dropRepeats } from './repeats.ts';
 import { ValueStore } from './values.ts';
 
 export interface History {
@@ -22,15 +25,38 @@ export interface ReadState {
   readonly live: ReadonlyMap<Key, Version>;
 }
 
-/**
- * Combines all that the sources hold about the selected keys.
- * @throws {RefusedError} `other-history` if two sources hold different content at one revision.
- */
-export async function readHistory(sources: KeySources, selection: Selection): Promise<History> {
-  const values = new ValueStore();
-  const findings: Finding[] = [];
-  const states: ReadState[] = [];
-  for (const state of sources.states) {
+/** Collects all that the sources hold about the selected keys. Further states can be added later. */
+export class HistoryReader {
+  private readonly values = new ValueStore();
+  private readonly states: ReadState[] = [];
+  private readonly findings: Finding[] = [];
+  private readonly taken = new Set<StoredSnapshot>();
+  private requests: readonly Request[] = [];
+
+  private constructor(
+    readonly sources: KeySources,
+    private readonly selection: Selection,
+  ) {}
+
+  /** Of the later snapshots in a repository, it reads only those to which no log leads. */
+  static async open(sources: KeySources, selection: Selection): Promise<HistoryReader> {
+    const { states, stream, repository } = sources;
+    const reader = new HistoryReader(sources, selection);
+    for (const state of states) await reader.addState(state);
+    for (const stored of repository?.later ?? []) {
+      const { index } = stored;
+      if (reader.states.some(({ state }) => state.index <= index && stream.reachFrom(state.index) >= index)) continue;
+      await reader.addStored(stored);
+      // No replay can begin with a snapshot that no log follows.
+      if (stream.pieceAt(index + 1) === undefined) stored.discard();
+    }
+    const read = { ...sources, states: reader.states.map(({ state }) => state) };
+    reader.requests = readRequests(read, selection, { from: 1 }, reader.values);
+    return reader;
+  }
+
+  async addState(state: KeyState): Promise<void> {
+    const { selection, values } = this;
     const [versions, live] = [[] as Version[], new Map<Key, Version>()];
     try {
       await state.read(selection.prefix, (row) => {
@@ -39,14 +65,51 @@ export async function readHistory(sources: KeySources, selection: Selection): Pr
         refuseTooMany(versions.push(version));
         if (row.isLive) live.set(row.key, version);
       });
-      states.push({ state, versions, live });
+      this.states.push({ state, versions, live });
     } catch (error) {
-      findings.push(skipState(state, error));
+      this.findings.push(skipState(state, error));
     }
   }
-  const requests = readRequests(sources, selection, 1, values);
-  const { changes } = followKeys(sources, { selection, states, requests, values });
-  return { changes, findings: [...findings, ...warnOfGaps(sources, states[0]?.state.index)] };
+
+  /** Downloads a snapshot of the repository, and reads it once. Returns null if it cannot be used. */
+  async addStored(stored: StoredSnapshot): Promise<SnapshotSource | null> {
+    const fetched = await stored.fetch();
+    if (!this.taken.has(stored)) {
+      this.taken.add(stored);
+      if ('warning' in fetched) this.findings.push(fetched.warning);
+      else await this.addState(openSnapshotState(fetched.snapshot, this.sources));
+    }
+    return 'warning' in fetched ? null : fetched.snapshot;
+  }
+
+  hasTaken(stored: StoredSnapshot): boolean {
+    return this.taken.has(stored);
+  }
+
+  /** @throws {RefusedError} `other-history` if two sources hold different content at one revision. */
+  combine(): History {
+    const { sources, selection, requests, values } = this;
+    // A replayed state holds every version, so it places them better than a compacted one does.
+    const isCovered = ({ index, completeFrom }: KeyState): boolean =>
+      completeFrom === undefined &&
+      this.states.some(({ state }) => (state.completeFrom ?? Infinity) <= index && index < state.index);
+    const rank = ({ state }: ReadState): number => Number(state.completeFrom === undefined);
+    const states = this.states
+      .filter(({ state }) => !isCovered(state))
+      .sort((a, b) => a.state.index - b.state.index || rank(a) - rank(b));
+    for (const { state, versions } of states)
+      for (const version of versions) [version.index, version.position] = [null, state.index];
+    const { changes } = followKeys(sources, { selection, states, requests, values });
+    return {
+      changes: dropRepeats(changes),
+      findings: [...this.findings, ...warnOfGaps(sources, states[0]?.state.index)],
+    };
+  }
+}
+
+/** Whether the log alone does not show what came of a change, or is the only source of its value. */
+export function isInDoubt({ outcome, content }: KeyChange): boolean {
+  return outcome === 'unproven' || (outcome === 'applied' && content !== null);
 }
 
 /** Whether the log begins with the first entry of a cluster that was empty then. */
@@ -64,7 +127,9 @@ function findGaps({ stream }: KeySources, index: LogIndex): { from: LogIndex; to
 
 /** @param after The entry of the oldest state that is used. */
 export function warnOfGaps(sources: KeySources, after = 0): Finding[] {
-  return findGaps(sources, after).map((gap) =>
+  const { target } = sources;
+  const gaps = findGaps(sources, target?.after ?? after).filter(({ from }) => from <= (target?.until ?? Infinity));
+  return gaps.map((gap) =>
     finding('history-gap', 'warn', `no log holds ${describeRange(gap)}, so changes in that range may be missing`, {
       fix: 'Add a snapshot, or the data of another member',
     }),
@@ -111,7 +176,8 @@ function placeVersions({ state, versions }: ReadState, requests: readonly Reques
     requests.filter(({ index }) => first <= index && index <= state.index),
     first,
   );
-  const { historyAfter } = state;
+  const { historyAfter, completeFrom } = state;
+  if (completeFrom !== undefined && historyAfter !== 0) return [{ from: completeFrom, to: state.index }];
   const oldest = versions.find(({ revision }) => revision >= (historyAfter ?? Infinity));
   if (historyAfter === 0) return [{ from: first, to: state.index }];
   return oldest === undefined ? [] : [{ from: Math.max(first, oldest.position + 1), to: state.index }];

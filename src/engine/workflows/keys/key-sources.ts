@@ -3,11 +3,20 @@ import { AFTER_ALL_KEYS, type Key, type KeyRules, keyToBytes, type StoredKeys, t
 import type { ReplayRules } from '../../disk/replay.ts';
 import { CorruptDataError, UnreadableError, UsageError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
+import type { StateAsOf } from '../../model/state-as-of.ts';
 import type { Product } from '../../products/product.ts';
+import type { LogIndex } from '../../raft/core/types.ts';
 import { assessMember } from '../inspect/verdict.ts';
 import { mergeSources } from '../replay/proof.ts';
-import { identifyProduct, openSources, type SourceOptions, type Sources } from '../replay/sources.ts';
+import {
+  identifyProduct,
+  openSources,
+  type SnapshotSource,
+  type SourceOptions,
+  type Sources,
+} from '../replay/sources.ts';
 import type { EntryStream } from '../replay/stream.ts';
+import type { FetchedTimeline } from '../repository/fetch-timeline.ts';
 
 /** The keys of one source at one entry. */
 export interface KeyState extends StoredKeys {
@@ -15,6 +24,8 @@ export interface KeyState extends StoredKeys {
   readonly label: string;
   /** A member's state can be done without, because its log may hold the same. */
   readonly isOptional: boolean;
+  /** Set for the result of a replay that has kept every version from this entry on. */
+  readonly completeFrom?: LogIndex;
 }
 
 export interface KeySources extends Sources {
@@ -24,11 +35,33 @@ export interface KeySources extends Sources {
   /** The oldest first. */
   readonly states: readonly KeyState[];
   readonly stream: EntryStream;
+  readonly options: SourceOptions;
+  /** Its first snapshot is among `snapshots`, and its log is in `stream`. */
+  readonly repository: FetchedTimeline | null;
+  /** Set if the repository was read only as far as one state needs. */
+  readonly target: TargetState | null;
+}
+
+export interface TargetState {
+  /** The entry of the snapshot from which the log leads to it, and its own last entry. */
+  readonly after: LogIndex;
+  readonly until: LogIndex;
+  readonly asOf: StateAsOf;
 }
 
 /** @throws {UsageError} If the product has no plain keys. @throws {RefusedError} `other-history`, `bad-snapshot`. */
 export async function openKeySources(words: readonly string[], options: SourceOptions): Promise<KeySources> {
-  const sources = await openSources(words, options);
+  return combineSources(await openSources(words, options), null, options);
+}
+
+/** Merges the logs, and opens the states. @throws As `openKeySources`. */
+export async function combineSources(
+  others: Sources,
+  repository: FetchedTimeline | null,
+  options: SourceOptions,
+): Promise<KeySources> {
+  const stored = repository === null ? [] : [repository.snapshot];
+  const sources = { ...others, snapshots: [...stored, ...others.snapshots] };
   const product = identifyProduct(sources);
   const rules = await product.data.loadKeyRules?.();
   if (rules === undefined)
@@ -37,13 +70,9 @@ export async function openKeySources(words: readonly string[], options: SourceOp
       'inspect log shows its entries, and snapshot restore --replay builds a copy at an earlier one',
     );
   const replayRules = await product.data.loadReplayRules();
-  const { stream, findings: unproven } = mergeSources(sources, replayRules);
-  const findings = [...sources.findings, ...unproven];
-  const states = sources.snapshots.map(({ file, report }): KeyState => ({
-    ...rules.openSnapshot(file, report.index ?? 0, options),
-    label: `snapshot ${report.path}`,
-    isOptional: false,
-  }));
+  const { stream, findings: unproven } = mergeSources(sources, replayRules, repository?.shipped, stored);
+  const findings = [...sources.findings, ...(repository?.findings ?? []), ...unproven];
+  const states = sources.snapshots.map((snapshot) => openSnapshotState(snapshot, { rules, options }));
   for (const { directory, reading } of sources.members) {
     const { report } = reading;
     const label = `state of ${report.label}`;
@@ -64,7 +93,18 @@ export async function openKeySources(words: readonly string[], options: SourceOp
     stream,
     findings,
     states: states.sort((a, b) => a.index - b.index),
+    options,
+    repository,
+    target: null,
   };
+}
+
+export function openSnapshotState(
+  { file, report }: SnapshotSource,
+  { rules, options }: Pick<KeySources, 'rules' | 'options'>,
+): KeyState {
+  const label = `snapshot ${report.path}`;
+  return { ...rules.openSnapshot(file, report.index ?? 0, options), label, isOptional: false };
 }
 
 /** Returns the warning for a damaged state that can be done without, and throws any other error again. */

@@ -3,8 +3,9 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { counted } from '../../model/measure-words.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
 import { readRequests, touches, toVersion, type Version } from './facts.ts';
-import { followKeys, warnOfGaps } from './history.ts';
-import type { KeySources, Selection } from './key-sources.ts';
+import { followKeys, isInDoubt, warnOfGaps } from './history.ts';
+import type { KeySources, KeyState, Selection } from './key-sources.ts';
+import { type ServerOptions, withReplayedState } from './replayed-state.ts';
 import { type KeyUsage, UsageCounter } from './usage.ts';
 import { ValueStore } from './values.ts';
 
@@ -29,7 +30,7 @@ export interface KeyListing {
   readonly findings: readonly Finding[];
 }
 
-export interface ListingOptions {
+export interface ListingOptions extends ServerOptions {
   readonly limit: number;
   /** How many parts of a key after the prefix make a group. */
   readonly depth: number | undefined;
@@ -37,17 +38,36 @@ export interface ListingOptions {
 }
 
 /**
- * Lists the keys of the newest state, as the log after it has changed them. Only the keys that this part of the log
- * touches are kept in memory.
+ * Lists the keys of the newest state, as the log after it has changed them. A repository can hold many hours of log
+ * after its snapshot, so the product's server confirms the values from that log, if it is installed.
  */
 export async function listKeys(
   sources: KeySources,
   selection: Selection,
   options: ListingOptions,
 ): Promise<KeyListing> {
-  const state = sources.states.at(-1);
+  const { repository, replayRules } = sources;
+  const { listing, changes } = await listState(sources, sources.states.at(-1), selection, options);
+  if (repository === null || replayRules.apply === null || !changes.some(isInDoubt)) return listing;
+  const run = { base: repository.snapshot, to: changes.at(-1)?.position ?? 0, keepsHistory: false };
+  const replayed = await withReplayedState(sources, run, options, (state) =>
+    listState(sources, state, selection, options),
+  );
+  if ('result' in replayed) return replayed.result.listing;
+  const isUnproven = changes.some(({ outcome }) => outcome === 'unproven');
+  return isUnproven ? { ...listing, findings: [...listing.findings, replayed.warning] } : listing;
+}
+
+/** Only the keys that the log after the state touches are kept in memory. */
+async function listState(
+  sources: KeySources,
+  state: KeyState | undefined,
+  selection: Selection,
+  options: ListingOptions,
+) {
+  const last = sources.target?.until ?? Math.max(state?.index ?? 0, sources.stream.pieces.at(-1)?.last ?? 0);
   const values = new ValueStore();
-  const requests = readRequests(sources, selection, (state?.index ?? 0) + 1, values);
+  const requests = readRequests(sources, selection, { from: (state?.index ?? 0) + 1, to: last }, values);
   const operations = requests.flatMap((request) => request.operations);
   const named = new Set(
     [...operations, ...requests.flatMap(({ conditions }) => conditions)].flatMap((each) =>
@@ -73,7 +93,7 @@ export async function listKeys(
   });
 
   const states = state === undefined ? [] : [{ state, versions: [...live.values()], live }];
-  const { newest } = followKeys(sources, { selection, states, requests, values });
+  const { newest, changes } = followKeys(sources, { selection, states, requests, values });
   for (const { key, revision, content, source, outcome } of newest) {
     if (content?.value == null) continue;
     const { value, lease } = content;
@@ -89,8 +109,8 @@ export async function listKeys(
   }
   const doubtful = newest.filter(({ outcome, content }) => outcome === 'unproven' || content?.value === null).length;
   const message = `the last request for ${counted(doubtful, 'key')} is only in the log, and may have failed`;
-  return {
-    index: Math.max(state?.index ?? 0, sources.stream.pieces.at(-1)?.last ?? 0),
+  const listing: KeyListing = {
+    index: last,
     keys: first.finish(),
     usage: usage.finish(),
     findings: [
@@ -98,6 +118,7 @@ export async function listKeys(
       ...(doubtful === 0 ? [] : [finding('keys-unproven', 'warn', message, { fix: 'inspect history shows them' })]),
     ],
   };
+  return { listing, changes };
 }
 
 /** Keeps the lowest keys of an unsorted stream. */

@@ -61,14 +61,18 @@ export async function openTarget(cluster: LiveCluster, progress: Progress): Prom
 }
 
 /** Warns if the sources are of another cluster, as they are after a restore. @throws {UsageError} For another product. */
-export function checkTarget({ product, snapshots, members }: KeySources, target: Target): Finding[] {
+export function checkTarget({ product, snapshots, members, repository }: KeySources, target: Target): Finding[] {
   if (product.name !== target.product)
     throw new UsageError(
       `the sources hold data of ${product.title}, and the cluster is ${target.product}`,
       'Check the endpoint',
     );
   const origins = [
-    ...snapshots.map(({ report, origin }) => ({ ...report, clusterId: origin.clusterId ?? null })),
+    ...snapshots.map((snapshot) => {
+      // All members may have been replaced since the oldest snapshot of a repository.
+      const recorded = snapshot === repository?.snapshot ? repository.clusterId : null;
+      return { ...snapshot.report, clusterId: recorded ?? snapshot.origin.clusterId ?? null };
+    }),
     ...members.map(({ reading }) => reading.report),
   ];
   const stranger = origins.find(({ clusterId, confState }) =>

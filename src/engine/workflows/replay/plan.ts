@@ -138,7 +138,12 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
   };
 }
 
-function describeState(sources: ReplaySources, stream: EntryStream, rules: ReplayRules, index: LogIndex): StateAsOf {
+export function describeState(
+  sources: ReplaySources,
+  stream: EntryStream,
+  rules: ReplayRules,
+  index: LogIndex,
+): StateAsOf {
   const { snapshot, complete, knownEnd } = sources;
   const marks = readMarks(stream, [snapshot], rules, Math.max(snapshot.report.index ?? 0, index - DATED_ENTRIES));
   const { after = null, before = null } = boundTimes(marks, [index]).get(index) ?? {};
@@ -182,7 +187,7 @@ function copyEntry({ extensions, wrapper, ...entry }: ReplicatedEntry): Replicat
   };
 }
 
-function chooseEnd(
+export function chooseEnd(
   stream: EntryStream,
   snapshot: SnapshotSource,
   rules: ReplayRules,

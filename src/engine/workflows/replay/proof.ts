@@ -1,6 +1,7 @@
 import type { ReplayRules } from '../../disk/replay.ts';
 import { RefusedError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
+import type { MemberReport } from '../../model/member-report.ts';
 import type { LogPosition } from '../../raft/core/types.ts';
 import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import { type SnapshotSource, type Sources, toLogSource } from './sources.ts';
@@ -18,19 +19,24 @@ export interface ProvenStream {
 /**
  * Merges the logs of the sources, and checks that they and the snapshots are of one history.
  * @param shipped The log that a repository holds for the snapshot. It was checked against the cluster when it was stored.
+ * @param stored The snapshots that come from that repository.
  * @throws {RefusedError} `other-history`.
  */
 export function mergeSources(
   { snapshots, members }: Pick<Sources, 'snapshots' | 'members'>,
   rules: ReplayRules,
   shipped?: LogSource,
+  stored: readonly SnapshotSource[] = snapshots,
 ): ProvenStream {
   refuseStrangers(members);
+  if (shipped !== undefined) refuseForeignSnapshots(snapshots, stored[0]?.origin.clusterId, shipped);
   const known = snapshots.flatMap(({ report: { term, index } }): LogPosition[] =>
     term === null || index === null ? [] : [{ term, index }],
   );
   const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)));
   const stream = new EntryStream([...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)], 1, known);
+  // The stream has compared the entries that a member shares with the repository.
+  const isShared = members.every(({ reading: { report } }) => holdsEntryOf(shipped, report));
   const findings = snapshots.flatMap((snapshot, at) => {
     // A member vouches for the log that follows the snapshot only if it holds the beginning of it too.
     const next = (snapshot.report.index ?? 0) + 1;
@@ -41,12 +47,19 @@ export function mergeSources(
         },
       }) => stream.pieceAt(next) === undefined || (log.firstIndex <= next && next <= log.lastIndex),
     );
-    if (isOfLog(snapshot, stream, rules) || isVouched === true || members.length === 0) return [];
+    const needsProof = stored.includes(snapshot) ? !isShared : stream.sources.length > 0;
+    if (isOfLog(snapshot, stream, rules) || isVouched === true || !needsProof) return [];
     const message = `nothing contradicts that ${snapshot.report.path} and the log are of one history, but it is not proven`;
     const fix = 'Make sure that the cluster was not restored or set up again after the snapshot was taken';
     return [finding('history-unproven', 'warn', message, { fix })];
   });
   return { stream, findings };
+}
+
+/** Whether a log holds one of the entries that a member knows to be committed. */
+function holdsEntryOf(shipped: LogSource | undefined, { log, commitFloor }: MemberReport): boolean {
+  const [entry] = shipped?.entries({ from: log.firstIndex, to: Math.min(log.lastIndex, commitFloor) }) ?? [];
+  return entry !== undefined;
 }
 
 export function otherHistory(reason: string): RefusedError {
@@ -59,6 +72,20 @@ function refuseStrangers(members: readonly ComparedMember[]): void {
   if (stranger !== undefined)
     throw otherHistory(
       `${first?.path} is of cluster ${first?.clusterId}, and ${stranger.path} of ${stranger.clusterId}`,
+    );
+}
+
+function refuseForeignSnapshots(
+  snapshots: readonly SnapshotSource[],
+  clusterId: string | undefined,
+  shipped: LogSource,
+): void {
+  const foreign = snapshots.find(
+    ({ origin }) => clusterId !== undefined && (origin.clusterId ?? clusterId) !== clusterId,
+  );
+  if (foreign !== undefined)
+    throw otherHistory(
+      `${shipped.label} is of cluster ${clusterId}, and ${foreign.report.path} of ${foreign.origin.clusterId}`,
     );
 }
 
