@@ -42,6 +42,21 @@ export const serverFlags = {
   scratch: replay.text('<dir>', 'Where to keep temporary copies (default: the directory for temporary files)'),
 };
 
+/** For the commands that read keys from a repository. */
+export const keyRepoFlags = { ...repoRestoreFlags, scratch: serverFlags.scratch };
+
+export const binariesFlag = replay.texts(
+  '<file>',
+  'etcd: program that applies the log; repeat it for each version in the log (default: ETCD_BINARY, then PATH)',
+);
+
+export const beforeFlag = Flags.string({
+  helpValue: '<time>',
+  dependsOn: ['repo'],
+  exclusive: ['until'],
+  summary: 'With --repo: use the keys as they were before this time, such as 2026-03-14T09:30:00Z',
+});
+
 export const targetFlags = {
   until: Flags.integer({
     helpGroup: 'REPLAY',
@@ -65,7 +80,6 @@ export const replayFlag = Flags.string({
 });
 
 export const sourceArg = Args.string({
-  required: true,
   description: 'Snapshot file, data directory or archive: path or [user@]host:path',
 });
 
@@ -95,7 +109,7 @@ export function replayOptions(flags: Values<typeof targetFlags & typeof serverFl
 }
 
 /** Takes RFC 3339, and times as this tool prints them. The zone is required, because a guess could be hours off. */
-function parseTime(text: string): number {
+export function parseTime(text: string): number {
   const [, date, time, zone] =
     /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i.exec(text) ?? [];
   const ms = Date.parse(`${date}T${time}${zone?.replace(/UTC/i, 'Z')}`);

@@ -1,12 +1,13 @@
 import { type Key, keyToBytes, type StoredObject } from '../../engine/disk/keys.ts';
 import { counted, showSize } from '../../engine/model/measure-words.ts';
+import { describeStateAsOf, type StateAsOf } from '../../engine/model/state-as-of.ts';
 import type { Outcome } from '../../engine/workflows/keys/ledger.ts';
 import type { ListedKey } from '../../engine/workflows/keys/listing.ts';
 import type { KeyGroup, KeyUsage } from '../../engine/workflows/keys/usage.ts';
 import type { TimeBounds } from '../../engine/workflows/replay/times.ts';
 import { jsonValue, type ShownValue } from '../flags/kv.ts';
 import { escapeBytes, hashKey, type Redaction } from '../frame/escape.ts';
-import { head, rest, shortList, table } from '../render/screen.ts';
+import { head, paragraphs, rest, shortList, table } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
 import { columns } from '../render/table.ts';
 
@@ -26,6 +27,8 @@ export function redactObject(object: StoredObject | null, redaction: Redaction):
 export interface KeysData extends KeyUsage {
   product: string;
   index: number;
+  /** Only for a repository. */
+  asOf?: StateAsOf;
   keys: (Omit<ListedKey, 'value'> & Partial<ShownValue>)[];
 }
 
@@ -34,6 +37,8 @@ export function* keysLines(data: KeysData, style: Style): Lines {
   const history = `; history: ${counted(total.historyVersions, 'version')}, ${showSize(total.historyBytes)}`;
   const summary = `${counted(total.keys, 'key')}, ${showSize(total.bytes)}${total.historyVersions > 0 ? history : ''}`;
   yield* head(style, 'KEYS', summary, `${data.product} at entry ${data.index}`);
+  if (data.asOf !== undefined)
+    yield* [...paragraphs(style, [['shows', `the state as of ${describeStateAsOf(data.asOf)}`]]), ''];
   const hasObjects = keys.some(({ object }) => object !== null);
   if (keys.length > 0) {
     yield* columns(keys, [

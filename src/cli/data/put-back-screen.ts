@@ -1,4 +1,5 @@
 import { counted } from '../../engine/model/measure-words.ts';
+import { describeStateAsOf, type StateAsOf } from '../../engine/model/state-as-of.ts';
 import type { PutBackAction, UndoAction } from '../../engine/workflows/keys/put-back.ts';
 import { capitals, head, listing, paragraphs, rest, shortList } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
@@ -10,6 +11,8 @@ export interface PutBackData {
   clusterId: string | null;
   /** Null if nothing was written. */
   journal: string | null;
+  /** Only for a repository with `--until` or `--before`. */
+  asOf?: StateAsOf;
   keys: {
     key: string;
     action: PutBackAction | UndoAction;
@@ -42,9 +45,10 @@ export function countChanges({ keys }: Pick<PutBackData, 'keys'>): number {
 }
 
 export function* putBackLines(data: PutBackData, style: Style): Lines {
-  const { state, keys, clusterId, journal } = data;
+  const { state, keys, clusterId, journal, asOf } = data;
   const summary = `${countChanges(data)} of ${counted(keys.length, 'key')}${state === 'preview' ? ' would change' : ' changed'}`;
   yield* head(style, capitals(state), summary, clusterId === null ? '' : `cluster ${clusterId}`);
+  if (asOf !== undefined) yield* paragraphs(style, [['from', `the state as of ${describeStateAsOf(asOf)}`]]);
   for (const [action, meaning] of Object.entries(MEANINGS)) {
     const own = keys.filter((each) => each.action === action);
     if (own.length === 0) continue;

@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core';
-import { readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
+import { keyRepoFlags, readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
 import { historyLines, type HistoryRow, keyText, redactObject } from '../../cli/data/key-screens.ts';
+import { openFromFlags } from '../../cli/data/key-sources.ts';
 import { countFlag, givenFlags } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
@@ -8,9 +9,9 @@ import { findingLines, head } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
 import { counted } from '../../engine/model/measure-words.ts';
-import { readHistory } from '../../engine/workflows/keys/history.ts';
-import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
-import { boundTimes, readMarks } from '../../engine/workflows/replay/times.ts';
+import { findTimes } from '../../engine/workflows/keys/change-times.ts';
+import { HistoryReader } from '../../engine/workflows/keys/history.ts';
+import { selectKeys } from '../../engine/workflows/keys/key-sources.ts';
 
 interface HistoryData {
   product: string;
@@ -20,13 +21,15 @@ interface HistoryData {
 export default class InspectHistory extends BaseCommand<HistoryData> {
   static override summary = 'Show what happened to a key or a prefix';
   static override description = `Combines any number of snapshots and data directories of one etcd, Consul or embedded
-cluster. Each change is shown with its entry, its time or the bounds on it, its user, and its source.
+cluster. Each change is shown with its entry, its time or the bounds on it, its user, and its source. --repo adds a
+whole timeline of a backup repository, from its oldest snapshot on.
 
 A log also holds requests that failed. They are marked as having no effect, or as possibly failed if the sources do not
 show what came of them. Values are hidden unless you add --redact none.`;
   static override examples = [
     '<%= config.bin %> inspect history /var/lib/etcd --prefix /config/',
     '<%= config.bin %> inspect history night.db n1.tgz n2.tgz --namespace team-3 --tail 50',
+    '<%= config.bin %> inspect history --repo s3://backups/etcd --identity key.txt --prefix /config/',
   ];
   static override strict = false;
   static override args = { source: sourceArg };
@@ -34,6 +37,7 @@ show what came of them. Values are hidden unless you add --redact none.`;
     ...selectionFlags,
     key: Flags.string({ helpValue: '<key>', exclusive: ['prefix'], summary: 'Only this key' }),
     tail: countFlag(1, 'Show only the last n changes'),
+    ...keyRepoFlags,
     ...sourceFlags,
   };
 
@@ -42,12 +46,20 @@ show what came of them. Values are hidden unless you add --redact none.`;
     const { redact } = this.globals;
     if ((flags.prefix ?? flags.key ?? flags.namespace) === undefined)
       throw new UsageError('no keys are selected', 'Add --prefix, --key or --namespace');
-    const sources = await openKeySources(argv as string[], readOptions(flags, this.progress));
-    const history = await readHistory(sources, selectKeys(flags, sources));
+    const sources = await openFromFlags(
+      {
+        words: argv as string[],
+        flags,
+        scope: 'timeline',
+        reword: (words, repository) =>
+          command('inspect history', words, { ...givenFlags(InspectHistory.flags, flags), ...repository }),
+      },
+      readOptions(flags, this.progress),
+    );
+    const history = (await HistoryReader.open(sources, selectKeys(flags, sources))).combine();
     const shown = history.changes.slice(-(flags.tail ?? Infinity));
-    const marks = readMarks(sources.stream, sources.snapshots, sources.replayRules, 0);
-    const times = boundTimes(
-      marks,
+    const times = findTimes(
+      sources,
       shown.map(({ position }) => position),
     );
     function* rows(): Generator<HistoryRow> {
@@ -71,7 +83,10 @@ show what came of them. Values are hidden unless you add --redact none.`;
       }
     }
     const findings = [...sources.findings, ...history.findings];
-    const given = givenFlags({ ...selectionFlags, ...sourceFlags }, { ...flags, prefix: flags.prefix ?? flags.key });
+    const given = givenFlags(
+      { ...selectionFlags, ...keyRepoFlags, ...sourceFlags },
+      { ...flags, prefix: flags.prefix ?? flags.key },
+    );
     const hasDeletes = shown.some(({ content, outcome }) => content === null && outcome !== 'no-effect');
     return {
       data: { product: sources.product.name, changes: { [Symbol.iterator]: rows } },

@@ -1,29 +1,42 @@
 import { Flags } from '@oclif/core';
-import { readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
+import {
+  beforeFlag,
+  binariesFlag,
+  keyRepoFlags,
+  readOptions,
+  selectionFlags,
+  sourceArg,
+  sourceFlags,
+} from '../../cli/data/flags.ts';
 import { type KeysData, keysLines, keyText, redactObject } from '../../cli/data/key-screens.ts';
-import { countFlag } from '../../cli/flags/common.ts';
+import { openFromFlags } from '../../cli/data/key-sources.ts';
+import { countFlag, givenFlags } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeBytes } from '../../cli/frame/escape.ts';
 import { findingLines } from '../../cli/render/screen.ts';
-import { CheckFailedError } from '../../engine/errors.ts';
+import { CheckFailedError, UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 import { decodeValue } from '../../engine/workflows/inspect/decoders.ts';
-import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import { selectKeys } from '../../engine/workflows/keys/key-sources.ts';
 import { listKeys } from '../../engine/workflows/keys/listing.ts';
 import type { KeyGroup } from '../../engine/workflows/keys/usage.ts';
 
 export default class InspectKeys extends BaseCommand<KeysData> {
-  static override summary = 'List the keys in a snapshot or data directory';
+  static override summary = 'List the keys in a snapshot, data directory or backup repository';
   static override description = `Works for etcd, Consul and the embedded engine, without a server. After the keys, it
 shows what fills the database, with live data apart from history. Kubernetes objects are grouped by resource and by
 namespace.
+
+With --repo, it lists the newest state in a backup repository, or the one that --until or --before selects. If etcd is
+installed here, a scratch server confirms the values that only the log of an etcd repository holds.
 
 Values are hidden unless you add --redact none. --value prints the exact bytes of one value into a pipe or a file, and
 exits 3 if the key does not exist.`;
   static override examples = [
     '<%= config.bin %> inspect keys backup.db --prefix /config/',
     '<%= config.bin %> inspect keys /var/lib/etcd --limit 0',
+    '<%= config.bin %> inspect keys --repo s3://backups/etcd --before 2026-03-14T09:30Z --prefix /config/',
     "<%= config.bin %> inspect keys backup.db --value /registry/secrets/shop/db --decode 'auger decode'",
   ];
   static override args = { source: sourceArg };
@@ -46,6 +59,15 @@ exits 3 if the key does not exist.`;
       dependsOn: ['value'],
       summary: 'Pass the value through this program',
     }),
+    until: Flags.integer({
+      min: 0,
+      helpValue: '<index>',
+      dependsOn: ['repo'],
+      summary: 'With --repo: use the keys as they were after this entry',
+    }),
+    before: beforeFlag,
+    ...keyRepoFlags,
+    binary: binariesFlag,
     ...sourceFlags,
   };
 
@@ -53,11 +75,24 @@ exits 3 if the key does not exist.`;
     const { args, flags } = await this.parse(InspectKeys);
     const { redact } = this.globals;
     const isOneValue = flags.value !== undefined;
-    const sources = await openKeySources([args.source], { ...readOptions(flags, this.progress), skipsContent: true });
+    if (args.source !== undefined && flags.repo !== undefined)
+      throw new UsageError('a path and --repo cannot be combined', 'Give one of them');
+    const sources = await openFromFlags(
+      {
+        words: args.source === undefined ? [] : [args.source],
+        flags,
+        scope: 'state',
+        reword: (_, repository) =>
+          command('inspect keys', [], { ...givenFlags(InspectKeys.flags, flags), ...repository }),
+      },
+      { ...readOptions(flags, this.progress), skipsContent: true },
+    );
     const listing = await listKeys(sources, selectKeys({ ...flags, key: flags.value }, sources), {
       limit: isOneValue ? 1 : flags.limit,
       depth: flags.depth,
       withValues: isOneValue || redact === 'none',
+      binary: flags.binary,
+      scratch: flags.scratch,
     });
     const { decode } = flags;
     const keys = listing.keys.map((row) =>
@@ -68,6 +103,7 @@ exits 3 if the key does not exist.`;
     const data: KeysData = {
       product: sources.product.name,
       index: listing.index,
+      ...(sources.target && { asOf: sources.target.asOf }),
       total,
       keys: keys.map(({ key, value, object, ...row }) => ({
         key: keyText(key, redact),
@@ -85,8 +121,13 @@ exits 3 if the key does not exist.`;
       return { ...answer, screen: (style) => [...keysLines(data, style), ...findingLines(findings, style)] };
     const bytes = keys[0]?.value;
     if (bytes === undefined)
-      throw new CheckFailedError(`${args.source} has no key ${flags.value}`, 'It may have been deleted', {
-        next: [command('inspect history', [args.source], { key: flags.value })],
+      throw new CheckFailedError(`${args.source ?? flags.repo} has no key ${flags.value}`, 'It may have been deleted', {
+        next: [
+          command('inspect history', [args.source], {
+            ...givenFlags({ ...keyRepoFlags, ...sourceFlags }, flags),
+            key: flags.value,
+          }),
+        ],
       });
     const lines = decode === undefined ? [escapeBytes(bytes)] : bytes.toString('utf8').trimEnd().split('\n');
     return { ...answer, bytes, screen: (style) => [...lines, ...findingLines(findings, style)] };

@@ -1,7 +1,15 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
-import { readOptions, selectionFlags, serverFlags, sourceFlags } from '../../cli/data/flags.ts';
+import {
+  beforeFlag,
+  binariesFlag,
+  keyRepoFlags,
+  readOptions,
+  selectionFlags,
+  sourceFlags,
+} from '../../cli/data/flags.ts';
 import { keyText } from '../../cli/data/key-screens.ts';
+import { type KeySourceRequest, openFromFlags } from '../../cli/data/key-sources.ts';
 import { countChanges, type PutBackData, putBackLines } from '../../cli/data/put-back-screen.ts';
 import { countFlag, givenFlags, REPEATABLE, textFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
@@ -12,7 +20,7 @@ import { command, type Command, type ToolCommand, withFlags } from '../../engine
 import type { Finding } from '../../engine/model/finding.ts';
 import { findCandidates } from '../../engine/workflows/keys/candidates.ts';
 import { PutBackJournal } from '../../engine/workflows/keys/journal.ts';
-import { openKeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import { selectKeys } from '../../engine/workflows/keys/key-sources.ts';
 import {
   checkTarget,
   openTarget,
@@ -26,8 +34,9 @@ type RestoreFlags = Interfaces.InferredFlags<typeof KvRestore.flags>;
 
 export default class KvRestore extends ChangeCommand<PutBackData> {
   static override summary = 'Put deleted keys back into a running cluster';
-  static override description = `Finds the last value of each key in snapshots and data directories, and creates the keys
-that the cluster lacks. Works for etcd, Consul and the embedded engine. Without --execute, it only previews the change.
+  static override description = `Finds the last value of each key in snapshots, data directories and a whole timeline
+of a backup repository, and creates the keys that the cluster lacks. Works for etcd, Consul and the embedded engine.
+Without --execute, it only previews the change.
 
 Keys that exist with another value, and keys with a lease, are listed and skipped. A key that somebody writes at the
 same time is never overwritten. Kubernetes objects come back as they were before their deletion began, owners first.
@@ -36,6 +45,7 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
   static override examples = [
     '<%= config.bin %> kv restore --prefix /config/ --source now.db --endpoint 10.0.0.11:2379',
     '<%= config.bin %> kv restore --namespace team-3 --source night.db cp-1:/var/lib/etcd --host cp-1 --execute',
+    '<%= config.bin %> kv restore --prefix /config/ --repo s3://backups/etcd --before 2026-03-14T09:30Z --host cp-1',
     '<%= config.bin %> kv restore --undo kv-restore-20260314T093000.ndjson --endpoint 10.0.0.11:2379 --execute',
   ];
   static override flags = {
@@ -50,6 +60,7 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
       'Put back the keys that existed after this entry, with the values that they had then',
       '<index>',
     ),
+    before: beforeFlag,
     overwrite: Flags.boolean({ summary: 'Also replace keys that exist with another value; needs --confirm' }),
     include: Flags.string({
       ...REPEATABLE,
@@ -59,10 +70,11 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     journal: textFlag('<file>', 'Where to record the writes (default: ./kv-restore-<time>.ndjson)'),
     undo: Flags.string({
       helpValue: '<file>',
-      exclusive: ['source', 'prefix', 'namespace', 'until', 'journal'],
+      exclusive: ['source', 'repo', 'prefix', 'namespace', 'until', 'before', 'journal'],
       summary: 'Take back the writes in this journal',
     }),
-    ...serverFlags,
+    ...keyRepoFlags,
+    binary: binariesFlag,
     ...sourceFlags,
     ...changeFlags,
     ...liveFlags,
@@ -71,10 +83,13 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
   protected async execute(): Promise<Answer<PutBackData>> {
     const { flags } = await this.parse(KvRestore);
     this.checkOverrides([]);
-    if (flags.undo === undefined && (flags.source === undefined || (flags.prefix ?? flags.namespace) === undefined))
+    if (
+      flags.undo === undefined &&
+      ((flags.source ?? flags.repo) === undefined || (flags.prefix ?? flags.namespace) === undefined)
+    )
       throw new UsageError(
         'the keys and their source are required',
-        'Add --prefix or --namespace, and --source <snapshot or data directory>',
+        'Add --prefix or --namespace, and --source <snapshot or data directory> or --repo <repository>',
       );
     return withCluster(flags, async (opened) => {
       const target = await openTarget(opened.cluster, this.progress);
@@ -92,22 +107,17 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     target: Target,
     preview: ToolCommand<'kv restore'>,
   ) {
-    const sources = await openKeySources(flags.source ?? [], readOptions(flags, this.progress));
-    const warnings = [...sources.findings, ...checkTarget(sources, target)];
-    const found = await findCandidates(
-      sources,
-      selectKeys({ prefix: flags.prefix, namespace: flags.namespace }, sources),
-      flags,
-    );
-    const plan = await planPutBack(sources, found.candidates, target, {
+    const found = await this.findKeys(flags, target, preview);
+    const plan = await planPutBack(found.sources, found.candidates, target, {
       overwrite: flags.overwrite,
       include: flags.include ?? [],
     });
-    const findings = [...warnings, ...found.findings, ...plan.findings];
+    const findings = [...found.findings, ...plan.findings];
     const report = (state: PutBackData['state'], journal: string | null = null): PutBackData => ({
       state,
       clusterId: target.clusterId,
       journal,
+      ...(found.asOf && { asOf: found.asOf }),
       keys: plan.keys.map(({ action, candidate: { change } }) => {
         const { key, source, index, revision } = change;
         return { key: keyText(key, this.globals.redact), action, source, index, revision };
@@ -136,6 +146,24 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     return answer(report('restored', file), findings, [
       command('kv restore', [], { undo: file, ...opened.connection }),
     ]);
+  }
+
+  private async findKeys(flags: RestoreFlags, target: Target, preview: ToolCommand<'kv restore'>) {
+    const { source: words = [], prefix, namespace, until, before } = flags;
+    const reword: KeySourceRequest['reword'] = (source, repository) => withFlags(preview, { source, ...repository });
+    const search = async (scope: KeySourceRequest['scope'], given: RestoreFlags) => {
+      const sources = await openFromFlags({ words, flags: given, scope, reword }, readOptions(flags, this.progress));
+      const warnings = [...sources.findings, ...checkTarget(sources, target)];
+      const { candidates, findings } = await findCandidates(sources, selectKeys({ prefix, namespace }, sources), given);
+      return { sources, candidates, findings: [...warnings, ...findings], asOf: sources.target?.asOf };
+    };
+    const found = await search((until ?? before) === undefined ? 'timeline' : 'state', flags);
+    const { target: state, repository } = found.sources;
+    if (state === null || !found.candidates.some(({ object }) => object?.deletedAt != null)) return found;
+    // The deletion of an object began before the snapshot that leads to the target, so its last good version is older.
+    const earlier = await search('timeline', { ...flags, until: state.until, timeline: repository?.timeline });
+    const ofTarget = found.sources.findings.filter(({ rule }) => !earlier.findings.some((each) => each.rule === rule));
+    return { ...earlier, findings: [...ofTarget, ...earlier.findings], asOf: state.asOf };
   }
 
   private async undo(file: string, { execute }: RestoreFlags, target: Target, preview: ToolCommand<'kv restore'>) {
