@@ -8,6 +8,7 @@ import { isLong } from '../../helpers/it-when-long.ts';
 import { ControlPlane, kubernetesMissing } from '../../helpers/kubernetes.ts';
 import { pause } from '../../helpers/pause.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
+import { RunningShipper } from './shipper.ts';
 import { ETCD, tool } from './stores.ts';
 
 const WATCHED_SECONDS = isLong ? 60 : 10;
@@ -20,6 +21,7 @@ describe('live: a deleted Kubernetes namespace', function () {
   this.timeout(480_000);
   let etcd: EtcdTrio;
   let plane: ControlPlane;
+  let shipper: RunningShipper | undefined;
 
   const get = async (url: string) => JSON.parse(await plane.request('GET', url));
   const create = (url: string, name: string, rest = {}) => plane.request('POST', url, { metadata: { name }, ...rest });
@@ -45,6 +47,20 @@ describe('live: a deleted Kubernetes namespace', function () {
     return create(`${APPS}/deployments`, name, { spec: { replicas: 2, selector: { matchLabels: labels }, template } });
   }
 
+  const ctl = (...words: string[]) => etcdctl(etcd.endpoints, [...etcd.words.slice(2), ...words], etcdBinaries('3.5'));
+
+  const compact = () =>
+    ctl('compact', '--physical', String(JSON.parse(ctl('put', 'mark', 'x', '-w', 'json')).header.revision));
+
+  async function deleteAndCompact(namespace: string): Promise<void> {
+    await plane.request('DELETE', `/api/v1/namespaces/${namespace}`);
+    await plane.until(
+      'the namespace is gone',
+      async () => !(await plane.request('GET', '/api/v1/namespaces')).includes(`"${namespace}"`),
+    );
+    compact();
+  }
+
   before(async function () {
     skipWithout(this, kubernetesMissing() ?? etcdBinariesMissing());
     ensureBuilt();
@@ -53,6 +69,7 @@ describe('live: a deleted Kubernetes namespace', function () {
     await plane.start(CONTROLLERS);
   });
   after(async () => {
+    await shipper?.end();
     await plane?.stop();
     await etcd?.end();
   });
@@ -77,14 +94,7 @@ describe('live: a deleted Kubernetes namespace', function () {
     const objects = await listObjects();
     assert.equal(objects.length, 12);
 
-    await plane.request('DELETE', SHOP);
-    await plane.until(
-      'the namespace is gone',
-      async () => !(await plane.request('GET', '/api/v1/namespaces')).includes('"shop"'),
-    );
-    const ctl = (...words: string[]) =>
-      etcdctl(etcd.endpoints, [...etcd.words.slice(2), ...words], etcdBinaries('3.5'));
-    ctl('compact', '--physical', String(JSON.parse(ctl('put', 'mark', 'x', '-w', 'json')).header.revision));
+    await deleteAndCompact('shop');
 
     const { resources } = tool(['inspect', 'keys', night, '--namespace', 'shop']).data;
     assert.ok(resources.some(({ name }: { name: string }) => name === 'secrets'));
@@ -105,5 +115,56 @@ describe('live: a deleted Kubernetes namespace', function () {
     // A ReplicaSet starts new pods before its old ones are back, and on a busy machine it may keep either.
     const isCompared = (object: string): boolean => isLong || !/"name":"\w+-\w+-\w+"/.test(object);
     assert.deepEqual((await listObjects()).filter(isCompared), objects.filter(isCompared));
+  });
+
+  it('comes back from a repository whose newest snapshot was taken after the delete and a compaction', async () => {
+    const [depot, repo] = ['/api/v1/namespaces/depot', path.join(etcd.root, 'repo')];
+    const secret = (name: string, password: string) => ({ metadata: { name }, stringData: { password } });
+    const save = () => tool(['snapshot', 'save', '--repo', repo, ...etcd.words]);
+    async function listDepot(): Promise<unknown[]> {
+      const lists = await Promise.all(
+        ['secrets', 'configmaps', 'serviceaccounts'].map((kind) => get(`${depot}/${kind}`)),
+      );
+      return [await get(depot), ...lists.flatMap(({ items }) => items)].map(
+        ({ metadata: { name, uid, deletionTimestamp }, data }) => ({ name, uid, deletionTimestamp, data }),
+      );
+    }
+    await create('/api/v1/namespaces', 'depot');
+    for (const name of ['db', 'retired']) await plane.request('POST', `${depot}/secrets`, secret(name, 'old'));
+    const appliedIndex = async () => JSON.parse(ctl('endpoint', 'status', '-w', 'json'))[0].Status.raftAppliedIndex;
+    shipper = new RunningShipper({ directories: [path.join(etcd.root, 'n1')], words: etcd.words, appliedIndex }, repo);
+    await shipper.event('snapshot');
+
+    await create(`${depot}/configmaps`, 'early', { data: { size: '1' } });
+    await plane.request('DELETE', `${depot}/secrets/retired`);
+    save();
+    await create(`${depot}/configmaps`, 'late', { data: { size: '2' } });
+    await plane.request('PUT', `${depot}/secrets/db`, secret('db', 'new'));
+    await plane.until('a service account', async () => (await get(`${depot}/serviceaccounts`)).items.length === 1);
+    const objects = await listDepot();
+    assert.equal(objects.length, 5);
+    await deleteAndCompact('depot');
+    await shipper.catchUp();
+    save();
+
+    const words = ['kv', 'restore', '--repo', repo, '--namespace', 'depot', ...etcd.words];
+    const done = tool([...words, '--journal', path.join(etcd.root, 'journal'), '--execute']);
+    assert.deepEqual(done.findings, []);
+    await plane.until('the objects', async () => (await listDepot()).length === objects.length);
+    assert.deepEqual(await listDepot(), objects);
+
+    // At this target, the nearest snapshot holds the object only with its deletion mark.
+    const stuck = `${depot}/configmaps/stuck`;
+    await plane.request('POST', `${depot}/configmaps`, {
+      metadata: { name: 'stuck', finalizers: ['example.com/hold'] },
+    });
+    await plane.request('DELETE', stuck);
+    compact();
+    save();
+    const until = String(await appliedIndex());
+    await plane.request('PUT', stuck, { metadata: { ...(await get(stuck)).metadata, finalizers: [] } });
+    await shipper.catchUp();
+    const { keys } = tool([...words, '--until', until]).data;
+    assert.equal(keys.find(({ key }: { key: string }) => key.endsWith('/stuck')).action, 'create');
   });
 });

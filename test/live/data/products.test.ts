@@ -117,6 +117,62 @@ for (let seed = FIRST; seed <= LAST; seed++)
           tool(['kv', 'restore', '--undo', at('second'), ...store.words, '--execute']);
           assert.deepEqual(await store.readAll(), undone);
         });
+
+        it('lists the keys in the repository: the newest, and those of an entry and of a time', async () => {
+          await work(20);
+          await shipper.catchUp();
+          const list = (...words: string[]) =>
+            tool(['inspect', 'keys', '--repo', at('repo'), '--prefix', 'app/', '--redact', 'none', ...words]).data;
+          const toKeys = ({ keys }: { keys: Keys[] }): Keys =>
+            Object.fromEntries(keys.map(({ key, value }) => [key, value]));
+          assert.deepEqual(toKeys(list()), await store.readAll());
+          const earlier = list('--until', String(middle.index));
+          assert.deepEqual([toKeys(earlier), earlier.asOf.index], [middle.keys, middle.index]);
+          assert.deepEqual(toKeys(list('--before', middle.time)), middle.keys);
+          const unreached = ['inspect', 'keys', '--repo', at('repo'), '--until'];
+          assert.equal(tool([...unreached, '1'], 4).error?.rule, 'snapshot-too-late');
+          assert.equal(tool([...unreached, '99999'], 4).error?.rule, 'log-gap');
+        });
+
+        it('shows and puts back a delete that lies before the newest snapshot, from the repository alone', async () => {
+          const repo = ['--repo', at('repo')];
+          const save = () => shipper.catchUp().then(() => tool(['snapshot', 'save', ...repo, ...store.words]));
+          await store.put('app/gone-old', 'secret-old');
+          await save();
+          await store.put('app/gone-brief', 'secret-first');
+          await store.swap('app/gone-brief', 'secret-second', true);
+          await store.swap('app/gone-brief', 'secret-never', false);
+          await shipper.catchUp();
+          const [keys, time] = [await store.readAll(), new Date().toISOString()];
+          await pause(100);
+          for (const key of ['app/gone-old', 'app/gone-brief']) await store.delete(key);
+          await save();
+
+          const history = tool(['inspect', 'history', ...repo, '--prefix', 'app/gone-']);
+          const { changes } = history.data;
+          assert.deepEqual(
+            [changes[0], ...changes.slice(-2)].map(({ op, key }: Keys) => `${op} ${key}`),
+            ['put app/gone-old', 'delete app/gone-old', 'delete app/gone-brief'],
+          );
+          assert.ok(changes.at(-1).time.before.at > time);
+          assert.deepEqual(history.findings, []);
+          assert.doesNotMatch(JSON.stringify(history), /secret-/);
+
+          const words = [...history.next[0]!.split(' ').slice(1, -2), ...store.words];
+          const before = tool([...words, '--before', time, '--source', store.directories[0]!]);
+          assert.deepEqual(
+            before.data.keys.map(({ action }: Keys) => action),
+            ['create', 'create'],
+          );
+          assert.deepEqual(
+            before.findings.filter(({ rule }) => rule !== 'time-imprecise'),
+            [],
+          );
+          const preview = tool([...words, '--journal', at('third')]);
+          assert.deepEqual(preview.findings, []);
+          tool(preview.next[0]!.split(' ').slice(1));
+          assert.deepEqual(await store.readAll(), keys);
+        });
       }
 
       it('restores every key: the newest and those of a time from the repository, those of an entry from a disk', async () => {

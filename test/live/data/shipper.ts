@@ -7,7 +7,7 @@ import type { Keys, Store } from './stores.ts';
 /** A `snapshot follow` that runs beside the test, and ends by itself if the test forgets it. */
 export class RunningShipper extends RunningCli {
   constructor(
-    private readonly store: Store,
+    private readonly store: Pick<Store, 'directories' | 'words' | 'appliedIndex'>,
     private readonly repo: string,
     private readonly options: { member?: number; words?: string[]; env?: Keys } = {},
   ) {
