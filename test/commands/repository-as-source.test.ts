@@ -43,6 +43,16 @@ describe('a backup repository that is given as a plain source', () => {
     assert.equal(run('inspect', 'keys', 'repo/snapshots/20261227T053949415Z-db2e3563.snap').code, 0);
   });
 
+  it('is not restored without its log, and is not called verified without a warning', () => {
+    assert.equal(run('snapshot', 'restore', 'repo', '--into', 'new').code, 2);
+    assert.equal(run('snapshot', 'rehearse', 'repo').code, 2);
+    for (const name of ['verify', 'list']) {
+      const { code, envelope } = run('snapshot', name, 'repo');
+      assert.deepEqual([code, envelope.findings.map(({ rule }) => rule)], [0, ['repository-log-not-read']]);
+      assert.match(runCli(['snapshot', name, 'repo'], { cwd }).stdout, /is a backup repository/);
+    }
+  });
+
   it('is a usage error like a missing source', () => {
     assert.equal(run('inspect', 'keys').code, 2);
     assert.equal(run('inspect', 'history', '--prefix', 'a').code, 2);

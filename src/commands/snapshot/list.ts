@@ -21,6 +21,7 @@ import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
 import { command } from '../../engine/model/command.ts';
+import { warnOfRepositories } from '../../engine/workflows/replay/repository-as-source.ts';
 import { repoFlag, requireFileOrRepo } from '../../cli/data/flags.ts';
 import type { RepositoryData } from '../../cli/data/repository.ts';
 
@@ -61,7 +62,7 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
           fix: error.hint,
         }),
       );
-    findings.push(...ageFindings(rows, nowMs, flags['require-recorded-age']));
+    findings.push(...warnOfRepositories(argv as string[]), ...ageFindings(rows, nowMs, flags['require-recorded-age']));
     const warnings = findings
       .filter((finding) => finding.severity !== 'info' && finding.rule !== UNREACHED)
       .map((finding) =>

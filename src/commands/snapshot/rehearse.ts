@@ -18,6 +18,7 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
 import { recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
 import { rehearseSnapshot } from '../../engine/workflows/rehearsal/rehearse-snapshot.ts';
+import { refuseRepositoryWithLog } from '../../engine/workflows/replay/repository-as-source.ts';
 import { repoRestoreFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
 import { planFromFlags } from '../../cli/data/replay.ts';
 
@@ -60,6 +61,7 @@ because the server program is not installed or Vault stayed sealed.`;
     const { args, flags } = await this.parse(SnapshotRehearse);
     const overrides = [...this.checkOverrides(OVERRIDES['snapshot rehearse'])];
     requireFileOrRepo(args.snapshot !== undefined, flags);
+    refuseRepositoryWithLog(args.snapshot);
     const { label = DEFAULT_LABEL } = flags;
     if (!/^[\w.-]{1,64}$/.test(label))
       throw new UsageError('--label is not a valid name', 'Use up to 64 letters, digits, dots and hyphens');

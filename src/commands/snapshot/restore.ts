@@ -30,6 +30,7 @@ import {
   targetFlags,
 } from '../../cli/data/flags.ts';
 import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
+import { refuseRepositoryWithLog } from '../../engine/workflows/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
@@ -84,6 +85,7 @@ hosts.`;
     const { args, flags } = await this.parse(SnapshotRestore);
     const overrides = this.checkOverrides(OVERRIDES['snapshot restore']);
     requireFileOrRepo(args.snapshot !== undefined, flags);
+    refuseRepositoryWithLog(args.snapshot);
     const addresses = flags.address ?? [];
     for (const address of addresses) refuseCredentials(address);
     const preview = command(

@@ -13,6 +13,7 @@ import { AGE_UNKNOWN, TOO_OLD, withShownTime } from '../../engine/workflows/snap
 import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { command, type Command } from '../../engine/model/command.ts';
+import { LOG_NOT_READ, warnOfRepositories } from '../../engine/workflows/replay/repository-as-source.ts';
 import { repoReadFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
 import type { RepositoryData } from '../../cli/data/repository.ts';
 
@@ -21,7 +22,7 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, TOO_OLD, AGE_UNKNOWN];
+const NOTES = [MEMBER_NOT_WHOLE, LOG_NOT_READ, TOO_OLD, AGE_UNKNOWN];
 /** The findings whose remedy the screen shows. */
 const SHOWN_FIXES = [AGE_UNKNOWN, 'snapshot-unverifiable'];
 
@@ -84,6 +85,7 @@ encryption key is missing.`;
       maxAgeMs: flags['max-age'],
       requiresRecordedAge: flags['require-recorded-age'],
     });
+    findings.push(...warnOfRepositories(argv as string[]));
     const exits: ExitCode[] = [];
     if (reports.some((report) => report.verdict === 'unverifiable')) exits.push(EXIT.unverifiable);
     if (reports.some((report) => report.verdict === 'bad')) exits.push(EXIT.findings);

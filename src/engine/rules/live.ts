@@ -105,7 +105,8 @@ export const REQUESTS = {
     },
     'not-authorized': {
       cause: 'The cluster does not accept the certificate or the user, or S3 does not accept the credentials.',
-      remedy: 'Check `--cacert`, `--cert` and `--key`. For etcd, also check `ETCDCTL_USER`. For S3, check the policy of the bucket.',
+      remedy:
+        'Check `--cacert`, `--cert` and `--key`. For etcd, also check `ETCDCTL_USER`. For S3, check the policy of the bucket.',
     },
     'request-too-large': {
       cause: 'etcd does not accept a value of this size.',

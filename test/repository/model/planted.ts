@@ -36,7 +36,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/model.ts', 'isStanding === true ? refusal : null', 'null'),
   ],
   'a restore does not say that the cluster was replaced': [
-    edit('history/target.ts', '} else if (earlier !== undefined) {', '} else if (false) {'),
+    edit('history/target.ts', 'if (earlier !== undefined) {', 'if (false) {'),
   ],
   'a time inside a hole restores an earlier state': [edit('history/target.ts', 'beforeMs <= lastMs + 1', 'true')],
   'a shipper that cannot work keeps the lease': [

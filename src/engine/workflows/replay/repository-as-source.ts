@@ -4,10 +4,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { command } from '../../model/command.ts';
+import { type Finding, finding } from '../../model/finding.ts';
 import { orElse } from '../../system/or-else.ts';
 
 const SNAPSHOTS = 'snapshots';
-const FOLDERS = [SNAPSHOTS, 'log'];
+const LOG = 'log';
+const FOLDERS = [SNAPSHOTS, LOG];
 /** The names of snapshots, of their records and of histories begin like this. */
 const STORED_NAME = /^\d{8}T\d{9}Z-[0-9a-f]{8}[.-]/;
 
@@ -42,6 +44,24 @@ export function refuseRepository(given: string): void {
   if (given.startsWith('s3://') || isRepository(given)) throw new RepositoryAsSourceError(given, given);
   if (FOLDERS.includes(path.basename(path.resolve(given))) && listStored(given).length > 0)
     throw new RepositoryAsSourceError(given, path.join(given, '..'));
+}
+
+/** A restore of such a folder would drop the log. Without a log, it is just a folder with a snapshot. */
+export function refuseRepositoryWithLog(given: string | undefined): void {
+  if (given !== undefined && hasLog(given)) throw new RepositoryAsSourceError(given, given);
+}
+
+export const LOG_NOT_READ = 'repository-log-not-read';
+
+/** For the commands that check each snapshot in a folder. */
+export function warnOfRepositories(given: readonly string[]): Finding[] {
+  return given
+    .filter(hasLog)
+    .map((repo) => finding(LOG_NOT_READ, 'warn', `${repo} is a backup repository, whose log is read only with --repo`));
+}
+
+function hasLog(directory: string): boolean {
+  return listStored(path.join(directory, LOG)).length > 0;
 }
 
 /** @param copy The local copy of what `given` names on another host. */

@@ -9,8 +9,8 @@ import type { TimeMark } from '../replay/stream.ts';
 import { openRepository, readExistingCatalog } from './catalog.ts';
 import { decryptWith } from './encryption.ts';
 import { type FetchedBackup, fetchChoice, type FetchOptions, fetchSnapshot, makeDownloadDirectory } from './fetch.ts';
-import { chooseRestore, describePoint, type Target } from './history/target.ts';
-import { type Backup, type Catalog, type History, isUsable, type Timeline } from './history/types.ts';
+import { chooseRestore, type Target } from './history/target.ts';
+import { type Backup, type History, isUsable, type Timeline } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
 import { readLog } from './read-log.ts';
@@ -96,21 +96,7 @@ async function chooseTimeline(location: string, target: Target) {
   const store = await openRepository(location);
   const catalog = await readExistingCatalog(store);
   const choice = chooseRestore(catalog, target);
-  const { timeline, findings } = choice;
-  return {
-    store,
-    choice: { ...choice, findings: [...findings, ...warnOfEarlierTimeline(catalog, timeline)] },
-    clusterId: timeline.backups[0]?.record.clusterId ?? null,
-  };
-}
-
-/** `chooseRestore` names the timeline before the chosen one only if that is the newest. */
-function warnOfEarlierTimeline({ timelines }: Catalog, timeline: Timeline): Finding[] {
-  const at = timelines.indexOf(timeline);
-  const earlier = timelines[at + 1];
-  if (at === 0 || earlier === undefined) return [];
-  const message = `timeline ${earlier.number}, which ended at ${describePoint(earlier.end)}, was not read`;
-  return [finding('history-replaced', 'warn', message, { fix: `To read it, give --timeline ${earlier.number}` })];
+  return { store, choice, clusterId: choice.timeline.backups[0]?.record.clusterId ?? null };
 }
 
 /** Consecutive entries that one history holds. */

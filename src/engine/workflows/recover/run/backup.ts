@@ -4,6 +4,7 @@ import { asSentence, showList, showTime } from '../../../model/measure-words.ts'
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { describeStateAsOf, stateOfSnapshot } from '../../../model/state-as-of.ts';
 import { describeRange, findReach, planReplay, type Replay } from '../../replay/plan.ts';
+import { refuseRepositoryWithLog } from '../../replay/repository-as-source.ts';
 import { openSnapshotSource } from '../../replay/sources.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../pick/backups.ts';
@@ -22,6 +23,7 @@ export interface RunBackup {
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const { snapshot: file, repo, identity, timeline, overrides = [] } = options;
+  refuseRepositoryWithLog(file);
   if (file !== undefined) return { snapshot: await verifyForRestore({ file, overrides, ...readOptions(options) }) };
   if (repo === undefined) return { snapshot: null };
   const { openRepository } = await import('../../repository/catalog.ts');

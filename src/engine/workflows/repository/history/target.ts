@@ -80,13 +80,15 @@ function isInside({ backups, histories, end }: Timeline, { until }: Target): boo
 
 function explainChoice(catalog: Catalog, timeline: Timeline, best: Backup, target: Target): Finding[] {
   const findings = catalog.findings.map((each): Finding => ({ ...each, severity: 'warn' }));
-  const [newest = timeline, earlier] = catalog.timelines;
+  const [newest = timeline] = catalog.timelines;
+  const earlier = catalog.timelines.find(({ number }) => number < timeline.number);
   if (timeline !== newest) {
     const message = `this state is of timeline ${timeline.number}, and the cluster went on in timeline ${newest.number}, up to ${describePoint(newest.end)}`;
     findings.push(finding('earlier-history', 'warn', message, { fix: 'snapshot list --repo shows the timelines' }));
-  } else if (earlier !== undefined) {
-    const message = `timeline ${newest.number} does not continue timeline ${earlier.number}, which ended at ${describePoint(earlier.end)}. The cluster was restored or started again in between`;
-    const fix = `To restore what it held before, add --timeline ${earlier.number}`;
+  }
+  if (earlier !== undefined) {
+    const message = `timeline ${timeline.number} does not continue timeline ${earlier.number}, which ended at ${describePoint(earlier.end)}. The cluster was restored or started again in between`;
+    const fix = `To use what it held before, give --timeline ${earlier.number}`;
     findings.push(finding('history-replaced', 'warn', message, { fix }));
   }
   const missing = findMissing(timeline, best.lastIndex);
