@@ -48,7 +48,7 @@ describe('a backup repository that is given as a plain source', () => {
     assert.equal(run('snapshot', 'rehearse', 'repo').code, 2);
     for (const name of ['verify', 'list']) {
       const { code, envelope } = run('snapshot', name, 'repo');
-      assert.deepEqual([code, envelope.findings.map(({ rule }) => rule)], [0, ['repository-log-not-read']]);
+      assert.deepEqual([code, envelope.findings.some(({ rule }) => rule === 'repository-log-not-read')], [0, true]);
       assert.match(runCli(['snapshot', name, 'repo'], { cwd }).stdout, /is a backup repository/);
     }
   });

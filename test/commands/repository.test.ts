@@ -23,6 +23,14 @@ describe('a backup repository', () => {
     );
   });
 
+  it('of format 2 has both of its timelines, with the keys of its joined segments', () => {
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-2.tar.gz')], { cwd });
+    assert.equal(runCli(['snapshot', 'verify', '--repo', 'repo'], { cwd }).code, 0);
+    const countKeys = (...words: string[]): number =>
+      runJson<any>(['inspect', 'keys', '--repo', 'repo', ...words], { cwd }).envelope.data.keys.length;
+    assert.deepEqual([countKeys('--timeline', '1'), countKeys()], [300, 102]);
+  });
+
   const WRITTEN_BY_FORMAT_1 = {
     pruned: { ranges: ['1: 7-10'], rules: [] },
     'clock-ahead': { ranges: ['1: 11-14', '1: 10-10'], rules: ['time-in-future'] },
