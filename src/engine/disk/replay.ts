@@ -37,6 +37,8 @@ export interface LogTail {
 export interface ReplayRules {
   /** Whether one call of a client can be several entries. */
   readonly splitsCalls: boolean;
+  /** Whether a restore into a running cluster leaves exactly one index out of the log. */
+  readonly skipsIndexAtRestore: boolean;
   /** When an entry was written, in milliseconds, if it shows that. */
   readTime(entry: ReplicatedEntry): number | null;
   /** Whether a backup needs a new snapshot after this entry, because a replay cannot be relied on to cross it. */

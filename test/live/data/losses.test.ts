@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../../src/engine/raft/adapters/free-ports.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
@@ -161,6 +162,36 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     assert.match(screen.stdout, new RegExp(`state as of entry ${await store.appliedIndex()}, 20\\d\\d-`));
   });
 
+  it('restores a time within an outage from a snapshot that was saved in it, after the shipper has caught up', async () => {
+    await start();
+    await shipWrites(5);
+    for (let count = 0; count < 10; count++) await store.put('large', 'x'.repeat(1 << 20));
+    await store.delete('large');
+    await write(20);
+    tool(['snapshot', 'save', ...repo, ...store.words]);
+    const before = new Date().toISOString();
+    await write(5);
+    await shipWrites(0);
+    assert.equal(await countRestored('--before', before), 25);
+  });
+
+  it('keeps the idle end of a range when another history begins', async () => {
+    await start();
+    const shipper = follow();
+    await shipper.event('snapshot');
+    await write(5);
+    await shipper.catchUp();
+    await pause(1100);
+    const before = new Date().toISOString();
+    await pause(500);
+    await shipper.interrupt();
+    const [history = ''] = fs.readdirSync(at('repo/log'));
+    await write(5);
+    await follow({ words: ['--recipient', await identityToRecipient(await generateIdentity())] }).event('snapshot');
+    await until('the next lease', () => !fs.readFileSync(at('repo/shipper.json'), 'utf8').includes(history));
+    assert.equal(await countRestored('--before', before), 5);
+  });
+
   it('reports a snapshot from a clock that is ahead, and neither prefers it nor calls it fresh', async () => {
     await start();
     await write(1);
@@ -173,19 +204,22 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     tool(['snapshot', 'verify', ...repo, '--max-age', '1s'], 10);
   });
 
-  it('lets a standby take over from a shipper whose member was set aside after a restore', async () => {
+  it('lets a standby take over from a shipper whose member was set aside after a restore to an early entry', async () => {
     await start();
     const [client = 0, peer = 0] = await freePorts(2);
     const words = ['--endpoint', `${trio.endpoints[0]},http://127.0.0.1:${client}`];
     const first = follow({ words: ['--standby'] }, { ...store, words });
     await first.event('snapshot');
     await write(20);
+    const early = ['--until', String(await store.appliedIndex())];
+    await write(60);
     await first.catchUp();
     await trio.kill('n1', { wipe: true });
     tool([
       'snapshot',
       'restore',
       ...repo,
+      ...early,
       '--into',
       at('n2'),
       '--name',

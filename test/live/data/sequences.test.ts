@@ -20,6 +20,11 @@ describe('live: a backup repository, in random sequences on etcd and MinIO', fun
 
   for (let seed = FIRST; seed <= LAST; seed++)
     it(`restores what it has acknowledged or says what is missing, seed ${seed}`, async () => {
-      await runSequence(seed, await RealWorld.start(), counts);
+      await runSequence(
+        seed,
+        await RealWorld.start(),
+        counts,
+        SEEDS === String(seed) && !process.env['CI'] ? console.log : undefined,
+      );
     });
 });

@@ -30,7 +30,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
   ],
   'the guard against an empty cluster ignores the shipped log': [
-    edit('history/placement.ts', 'isVisiblyRestored(observed) ? stored : logged', 'stored'),
+    edit('history/placement.ts', 'mayBeRewound ? stored : logged', 'true ? stored : logged'),
   ],
   'a refusal ends when the empty cluster has taken enough writes': [
     edit('history/model.ts', 'isStanding === true ? refusal : null', 'null'),

@@ -22,6 +22,8 @@ import type { Outcome, Restored, World } from './world.ts';
 
 const REPO = ['--repo', 's3://backups/etcd'];
 const WAIT_MS = 150_000;
+/** S3 rejects a request whose clock is off by 15 minutes. */
+const limitError = (errorMs: number): number => Math.sign(errorMs) * 600_000;
 
 interface Shipper {
   readonly process: RunningCli;
@@ -66,7 +68,7 @@ export class RealWorld implements World {
   }
 
   private async tool(words: string[], clockErrorMs = 0): Promise<any> {
-    const env = { ...this.minio.env, ETCD_BINARY: ETCD, ...shiftClock(clockErrorMs) };
+    const env = { ...this.minio.env, ETCD_BINARY: ETCD, ...shiftClock(limitError(clockErrorMs)) };
     const run = new RunningCli(['snapshot', ...words, ...REPO, '--json'], env);
     await run.ended;
     const envelope = JSON.parse(run.stdout);
@@ -96,7 +98,7 @@ export class RealWorld implements World {
   async startShipper(clockErrorMs: number): Promise<void> {
     // The link stands for the host, so that a shipper can lose its member while the cluster goes on.
     if (fs.lstatSync(this.directory, { throwIfNoEntry: false }) === undefined) fs.symlinkSync('n1', this.directory);
-    this.shippers.push(await this.launch(this.directory, clockErrorMs));
+    this.shippers.push(await this.launch(this.directory, limitError(clockErrorMs)));
   }
 
   private async launch(directory: string, clockErrorMs: number): Promise<Shipper> {

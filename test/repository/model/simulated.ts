@@ -19,7 +19,7 @@ import type { Outcome, Restored, World } from './world.ts';
 /** The ways in which products restore: with a new index or the old one, and with new ids or the old ones. */
 const STYLES = [
   { kind: 'etcd', keepsIndex: false, keepsId: true },
-  { kind: 'etcd', keepsIndex: false, keepsId: false },
+  { kind: 'etcd', keepsIndex: true, keepsId: false },
   { kind: 'consul', keepsIndex: true, keepsId: true },
 ] as const;
 const JOINED_SEGMENTS = 3;

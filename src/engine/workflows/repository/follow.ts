@@ -1,11 +1,12 @@
-import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
+import { CorruptDataError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import { mayPass, unlessFailed } from '../../live/failures.ts';
 import { sleep } from '../../system/wait.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { isFuture } from './history/types.ts';
 import { JOINED_BYTES, JOINED_SEGMENTS, joinSegments } from './join.ts';
-import { Lease, RENEW_MS, type Shipped } from './lease.ts';
+import { Lease, RENEW_MS } from './lease.ts';
 import type { ObjectStore } from './object-store.ts';
+import type { Shipped } from './record.ts';
 import { Shipper, type ShipperEvent, type ShipperOptions } from './shipper.ts';
 import type { BackedUpCluster, ShippedMember } from './source.ts';
 
@@ -176,7 +177,8 @@ export class Follower {
       [this.hasWorked, this.startFailure] = [true, null];
       return { event: 'standby', message: error.reason, hint: '' };
     }
-    if (!this.hasWorked && !mayPass(error)) throw error;
+    // A snapshot can arrive damaged, and one of etcd 3.4 is not usable before the first write.
+    if (!this.hasWorked && !mayPass(error) && !(error instanceof CorruptDataError)) throw error;
     if (!this.hasWorked) this.startFailure = error;
     this.failures++;
     return { event: 'problem', message: error.message, hint: error.hint };

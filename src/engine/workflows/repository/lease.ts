@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
 import type { ObjectStore } from './object-store.ts';
-import { readJson, SKEW_MS } from './record.ts';
+import { readJson, type Shipped, SHIPPED, SKEW_MS } from './record.ts';
 
 const NAME = 'shipper.json';
 const LEASE_MS = 20_000;
@@ -18,14 +18,10 @@ const LEASE = z.object({
   pidSpace: z.string().nullable(),
   expiresAtMs: z.number(),
   isReleased: z.boolean().optional(),
-  /** The last shipped entry, the last time at which the cluster had no later one, and its revision then. */
-  shipped: z
-    .object({ history: z.string(), index: z.int(), completeAtMs: z.number(), revision: z.int().optional() })
-    .nullable(),
+  shipped: SHIPPED.nullable(),
 });
 
 type LeaseRecord = z.output<typeof LEASE>;
-export type Shipped = NonNullable<LeaseRecord['shipped']>;
 
 export function readLease(store: ObjectStore): Promise<LeaseRecord | null> {
   return readJson(store, { name: NAME, schema: LEASE });

@@ -12,6 +12,15 @@ export const SKEW_MS = 60_000;
 
 const count = z.int().nonnegative();
 
+/** The last shipped entry of a history, the last time at which the cluster had no later one, and its revision then. */
+export const SHIPPED = z.object({
+  history: z.string(),
+  index: z.int(),
+  completeAtMs: z.number(),
+  revision: z.int().optional(),
+});
+export type Shipped = z.output<typeof SHIPPED>;
+
 export const RECORD = z.object({
   format: z.literal([1, FORMAT]),
   /** The object with the snapshot, and its size and SHA-256 as it is stored. */
@@ -35,6 +44,8 @@ export const RECORD = z.object({
   adopts: z.array(z.string()).optional(),
   /** Set if nothing showed that the snapshot continues its timeline. It is the entry at which the timeline ended then. */
   unplacedAt: count.optional(),
+  /** What the lease said about the history before the one that this snapshot begins. */
+  previous: SHIPPED.optional(),
 });
 
 /** Describes a stored snapshot. It is written after the snapshot and removed before it. */

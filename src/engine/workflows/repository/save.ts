@@ -89,7 +89,8 @@ export async function saveToRepository(
     const observed: Observed = {
       ...facts,
       isCurrent: taken.isCurrent,
-      leader: findLeader(states),
+      applied: findApplied(states, taken, catalog),
+      beginsHistory: isShipper,
       hasDiverged: false,
       isShipping: !isShipper && (await isShipping(store)),
     };
@@ -114,6 +115,7 @@ export async function saveToRepository(
       clusterId,
       history: isShipper ? nameHistory(name, place.timeline, tagCluster({ clusterId, recipients })) : null,
       ...place,
+      ...(isShipper && catalog.contents.shipped !== null && { previous: catalog.contents.shipped }),
     };
     await writeJson(store, recordName(record), record);
     if (catalog.refusal !== null && relation !== 'unplaced') await unlessFailed(store.remove([REFUSAL.name]));
@@ -148,11 +150,14 @@ function findClusterId(states: readonly EndpointState[], { member }: DownloadedS
   );
 }
 
-function findLeader(states: readonly EndpointState[]): Observed['leader'] {
-  const [leader] = states
-    .filter(({ state, isLeader }) => state === 'serving' && isLeader)
-    .sort((a, b) => (b.term ?? 0) - (a.term ?? 0));
-  return leader?.index == null ? null : { index: leader.index, term: leader.term ?? null };
+/** The leader and the member that took a confirmed snapshot are up to date. Any other one can only show progress. */
+function findApplied(states: readonly EndpointState[], { member }: DownloadedSnapshot, { timelines }: Catalog) {
+  const end = timelines[0]?.end.index ?? 0;
+  const [best] = states
+    .filter(({ state, index }) => state === 'serving' && index !== null)
+    .filter(({ isLeader, memberId, index }) => isLeader || memberId === member || (index ?? 0) >= end)
+    .sort((a, b) => (b.term ?? 0) - (a.term ?? 0) || (b.index ?? 0) - (a.index ?? 0));
+  return best === undefined ? null : { index: best.index ?? 0, term: best.term ?? null };
 }
 
 async function upload(store: ObjectStore, object: string, content: Chunks, progress: (bytes: number) => void) {

@@ -195,6 +195,7 @@ export class Shipper {
     const compareWithMember = async (snapshot: DownloadedSnapshot, { timelines: [newest] }: Catalog) => {
       await this.member.check(snapshot);
       const tips = newest?.histories.find((log) => log.tips.length > 0)?.tips ?? [];
+      if (this.wasRestoredAfter(this.history?.cursor.index)) return true;
       return commit !== null && tips.some((tip) => this.read(tip, commit) === 'diverged');
     };
     const { recipients } = this.options;
@@ -210,6 +211,13 @@ export class Shipper {
       atMs: Date.parse(base.takenAt),
     });
     return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
+  }
+
+  /** A member that was sent a snapshot has a gap in its log too, but a wider one. */
+  private wasRestoredAfter(index: LogIndex | undefined): boolean {
+    if (index === undefined || !this.member.rules.skipsIndexAtRestore) return false;
+    const [last, next] = this.member.tail.entries(index);
+    return last?.index === index && next?.index === index + 2;
   }
 
   /** Lets the shipper notice a cluster that was replaced before its first entry was shipped. */

@@ -18,6 +18,7 @@ const FIRST_VERSION = '3.0';
 
 export const replayRules: ReplayRules = {
   splitsCalls: false,
+  skipsIndexAtRestore: false,
   readTime: readRenewTime,
   needsSnapshot: (entry) => readVersion(entry) !== null || isForcedRemoval(entry),
   compareWithLog,

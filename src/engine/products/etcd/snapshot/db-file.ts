@@ -87,7 +87,8 @@ function readImage(
   try {
     const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', ...(progress ? { progress } : {}) });
     const problem = firstProblem(db);
-    if (skipsContent === true && problem === null) return { term: db.term, index: db.consistentIndex };
+    if (skipsContent === true && problem === null)
+      return { term: db.term, index: db.consistentIndex, formatVersion: db.storageVersion ?? db.clusterVersion };
     if (problem === null) list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
     else list.fail('pages', problem.message, problem.byteOffset);
     if (depth === 'restore' && problem === null) tryRestore(db, list);

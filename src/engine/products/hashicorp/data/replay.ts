@@ -13,6 +13,7 @@ export function replayRules(kind: HashicorpKind): ReplayRules {
   return {
     // A write to a versioned secret, for example, stores the version and then its metadata.
     splitsCalls: kind === 'vault',
+    skipsIndexAtRestore: true,
     readTime: readAppendTime,
     // A restore and a recovery with peers.json both leave a gap in the log, which already ends its history.
     needsSnapshot: (entry) => kind === 'vault' && changesUnsealKeys(entry),

@@ -44,7 +44,9 @@ export function listFindings(facts: Facts): Finding[] {
             'cluster-refused',
             'warn',
             `backups stopped at ${showTime(refusal.refusedAt)}, because the cluster seemed to have started again without its data`,
-            { fix: 'Restore it, or accept its present data with snapshot save --repo --override other-cluster' },
+            {
+              fix: 'Restore it. When its data is what you want to back up, run snapshot save --repo once with --override other-cluster',
+            },
           ),
         ]),
   ];

@@ -1,5 +1,5 @@
 import type { LogIndex } from '../../../raft/core/types.ts';
-import { parseHistory, type SnapshotRecord, tagCluster, timeInName, withoutSuffix } from '../record.ts';
+import { parseHistory, type Shipped, type SnapshotRecord, tagCluster, timeInName, withoutSuffix } from '../record.ts';
 import { listFindings } from './findings.ts';
 import { type Derived, deriveTimelines } from './format-1.ts';
 import { findNeighbours, findReach, fitsLog } from './logs.ts';
@@ -121,13 +121,15 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
   const { index, object } = record;
   const isUnplaced = record.unplacedAt !== undefined || derived.unplacedAt.has(object);
   const log = isUnplaced ? undefined : chooseLog(record, context);
-  const { before, ending, after } = findNeighbours(log ?? { history: '', spans: [], tips: [] }, index);
+  const { ending, after } = findNeighbours(log ?? { history: '', spans: [], tips: [] }, index);
   const reached = log && findReach(log, index);
   const lastIndex = reached?.tip.index ?? index;
-  const shipped = contents.shipped?.history === log?.history ? contents.shipped : null;
+  const shipped = findShipped(contents, log?.history);
   const completeAtMs = shipped !== null && shipped.index === lastIndex ? shipped.completeAtMs || undefined : undefined;
 
   const takenMs = Date.parse(record.takenAt);
+  // The segments of a backlog all have the time of the catch-up. Only the last of them ended the log at that time.
+  const before = log?.spans.findLast(({ tip, atMs }) => tip.index < index && atMs !== (ending ?? after)?.atMs);
   const earliestMs = before?.atMs ?? (log && log.history !== record.history ? timeInName(log.history) : 0);
   const isWrong = isFuture(takenMs, nowMs) || takenMs < earliestMs || takenMs > (after?.atMs ?? Infinity);
   const fromMs = isWrong ? ((ending ?? after)?.atMs ?? completeAtMs ?? takenMs) : takenMs;
@@ -145,6 +147,14 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
     defect: isRebuilt ? 'no-record' : size === undefined ? 'no-object' : size === record.bytes ? null : 'wrong-size',
     isUnplaced,
   };
+}
+
+/** The last report on a history. The next history overwrites the lease, so its record keeps that report. */
+function findShipped({ shipped, records }: Contents, history: string | undefined): Shipped | null {
+  const reports = [shipped, ...records.map(({ previous }) => previous)].flatMap((report) =>
+    report != null && report.history === history ? [report] : [],
+  );
+  return reports.sort((a, b) => a.index - b.index || a.completeAtMs - b.completeAtMs).at(-1) ?? null;
 }
 
 /** Any log of the timeline can continue a snapshot, if it is encrypted to the same keys. The longest one is chosen. */
@@ -200,14 +210,15 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
   };
 }
 
-function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup[], { shipped }: Contents): History {
+function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup[], contents: Contents): History {
+  const shipped = findShipped(contents, log.history);
   const users = backups.filter(({ history, record }) => history === log.history || record.history === log.history);
   const [first, last] = [log.spans[0], log.spans.at(-1)];
   const ends: Point[] = [
     { index: 0, atMs: timeInName(log.history) || 0 },
     ...users.flatMap(({ record, fromMs }) => (record.history === null ? [] : [{ index: record.index, atMs: fromMs }])),
     ...(last === undefined ? [] : [{ index: last.tip.index, atMs: last.atMs }]),
-    ...(shipped?.history === log.history ? [{ index: shipped.index, atMs: shipped.completeAtMs }] : []),
+    ...(shipped === null ? [] : [{ index: shipped.index, atMs: shipped.completeAtMs }]),
   ];
   const end = ends.reduce((a, b) => (b.index >= a.index ? { index: b.index, atMs: Math.max(a.atMs, b.atMs) } : a));
   // A snapshot that another log carries further still explains this one.

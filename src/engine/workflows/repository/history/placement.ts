@@ -7,6 +7,7 @@ import type { Catalog, Timeline } from './types.ts';
 const REVISION_SLACK = 2;
 /** The index of some snapshots leaves out the last entries if they changed nothing, such as that of an election. */
 const UNCOUNTED_ENTRIES = 64;
+const FEW_WRITES = 10;
 const ADOPTED_HISTORIES = 100;
 
 type State = Pick<SnapshotRecord, 'clusterId' | 'index' | 'term' | 'revision'>;
@@ -16,10 +17,11 @@ type Identity = Pick<SnapshotRecord, 'product' | 'clusterId' | 'members' | 'addr
 export interface Observed extends State, Identity {
   /** Whether a majority has confirmed it. */
   readonly isCurrent: boolean;
-  /** What the leader had applied after the snapshot was taken, if it shows that. */
-  readonly leader: { readonly index: LogIndex; readonly term: Term | null } | null;
+  /** What the cluster had applied after the snapshot was taken, if it shows that. */
+  readonly applied: { readonly index: LogIndex; readonly term: Term | null } | null;
   /** Set if the cluster has committed another entry at the end of the stored log. */
   readonly hasDiverged: boolean;
+  readonly beginsHistory: boolean;
   /** Whether a shipper is running, which would have noticed a restore. */
   readonly isShipping: boolean;
 }
@@ -45,7 +47,7 @@ export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
 }
 
 function relate({ contents, refusal }: Catalog, newest: Timeline, observed: Observed): Placement['relation'] {
-  const { index, term, leader } = observed;
+  const { index, term, applied } = observed;
   const { end } = newest;
   const last = findLastRecord(newest);
   const isOther =
@@ -54,23 +56,29 @@ function relate({ contents, refusal }: Catalog, newest: Timeline, observed: Obse
   // A member without a majority can be left over from before a restore, so it never begins a timeline.
   if (!observed.isCurrent) return !isOther && isAhead && newest.number === 1 ? 'continues' : 'unplaced';
   if (isOther) return 'replaces';
-  if (leader !== null) {
-    const hasGoneBack = Math.max(index, leader.index) < end.index || (leader.term ?? Infinity) < (end.term ?? 0);
+  if (applied !== null) {
+    const hasGoneBack = Math.max(index, applied.index) < end.index || (applied.term ?? Infinity) < (end.term ?? 0);
     if (hasGoneBack) return 'replaces';
-    if (leader.term !== null) return 'continues';
+    if (applied.term !== null) return 'continues';
   }
   if (isAhead) return 'continues';
   if (index >= end.index || index < (last?.index ?? 0) || index + UNCOUNTED_ENTRIES < end.index) return 'replaces';
-  return leader !== null || observed.isShipping ? 'continues' : 'unplaced';
+  if (applied !== null || observed.isShipping) return 'continues';
+  // A log has to be in some timeline, and a needless one costs only a warning.
+  return observed.beginsHistory ? 'replaces' : 'unplaced';
 }
 
 export function findLastRecord({ backups }: Timeline): SnapshotRecord | undefined {
   return backups.find(({ isUnplaced, defect }) => !isUnplaced && defect !== 'no-record')?.record;
 }
 
+function haveOtherIds(a: Pick<State, 'clusterId'>, b: Pick<State, 'clusterId'>): boolean {
+  return a.clusterId !== null && b.clusterId !== null && a.clusterId !== b.clusterId;
+}
+
 /** Whether two states cannot be of one log. Along a log, an entry raises the revision by at most one. */
 export function contradicts(a: State, b: State, { hasRevisions }: { hasRevisions: boolean }): boolean {
-  if (a.clusterId !== null && b.clusterId !== null && a.clusterId !== b.clusterId) return true;
+  if (haveOtherIds(a, b)) return true;
   const [low, high] = a.index <= b.index ? [a, b] : [b, a];
   const entries = high.index - low.index;
   if (low.term !== null && high.term !== null && (entries === 0 ? low.term !== high.term : low.term > high.term))
@@ -89,11 +97,10 @@ function listUnnumbered({ histories, backups }: Timeline): string[] {
 /** A restore gives a cluster new ids, so one that runs at the same addresses counts as the same. */
 export function isStranger(own: Identity, known: Identity): boolean {
   const shares = (field: 'members' | 'addresses'): boolean => own[field].some((each) => known[field].includes(each));
-  const hasOtherId = own.clusterId !== null && known.clusterId !== null && own.clusterId !== known.clusterId;
-  return own.product !== known.product || !(shares('addresses') || (shares('members') && !hasOtherId));
+  return own.product !== known.product || !(shares('addresses') || (shares('members') && !haveOtherIds(own, known)));
 }
 
-/** A cluster that began empty needs an entry for each revision. A restore keeps the revision and resets the index. */
+/** A cluster that began empty needs an entry for each revision. etcdutl keeps the revision and resets the index. */
 function isVisiblyRestored({ index, revision }: Pick<State, 'index' | 'revision'>): boolean {
   return revision !== null && revision > index;
 }
@@ -110,12 +117,13 @@ export function seemsEmptied({ contents }: Catalog, newest: Timeline, observed: 
   const stored = last?.revision ?? 0;
   const reported = histories.some(({ history }) => history === shipped?.history) ? shipped?.revision : undefined;
   const logged = Math.max(stored, reported ?? stored + end.index - (last?.index ?? 0));
-  const known = isVisiblyRestored(observed) ? stored : logged;
+  // This tool's restore gives new ids, and may have gone back to any entry after a snapshot.
+  const mayBeRewound = haveOtherIds(observed, last ?? observed) && observed.revision > FEW_WRITES;
+  const known = isVisiblyRestored(observed) || mayBeRewound ? stored : logged;
   return known > 1 && observed.revision <= Math.max(1, known / 2);
 }
 
 /** Whether a cluster may be the one that was refused. However far that one has come since, it is still refused. */
 export function mayBeRefused(refusal: Refusal, state: Pick<State, 'clusterId' | 'index' | 'revision'>): boolean {
-  const hasOtherId = state.clusterId !== null && refusal.clusterId !== null && state.clusterId !== refusal.clusterId;
-  return !hasOtherId && !isVisiblyRestored(state);
+  return !haveOtherIds(state, refusal) && !isVisiblyRestored(state);
 }

@@ -2,8 +2,7 @@
 // no clock. docs/formats/repository.md explains the terms.
 import type { Finding } from '../../../model/finding.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
-import type { Shipped } from '../lease.ts';
-import { type Expired, type Refusal, SKEW_MS, type SnapshotRecord } from '../record.ts';
+import { type Expired, type Refusal, type Shipped, SKEW_MS, type SnapshotRecord } from '../record.ts';
 import type { Tip } from '../segment.ts';
 
 /** One segment, or several that follow each other without a gap. */
