@@ -43,6 +43,9 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('follow.ts', 'this.member.detect();', ''),
     edit('follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
   ],
+  'a follower that is behind vouches for the backup': [
+    edit('shipper.ts', 'const isBehind = this.history !== null &&', 'const isBehind = false &&'),
+  ],
   'the snapshot with the latest time wins': [
     edit(
       'history/target.ts',

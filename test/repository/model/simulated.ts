@@ -40,6 +40,8 @@ export class SimulatedWorld implements World {
   readonly store = new MemoryStore();
   readonly slackMs = 0;
   private readonly style: (typeof STYLES)[number];
+  /** Otherwise the only endpoint is that of a follower. */
+  private readonly namesLeader: boolean;
   private elapsedMs = 0;
   private clockErrorMs = 0;
   private clusters = 1;
@@ -53,6 +55,7 @@ export class SimulatedWorld implements World {
 
   constructor(seed: number) {
     this.style = STYLES[seed % STYLES.length]!;
+    this.namesLeader = seed % 4 !== 0;
     Date.now = () => this.nowMs() + this.clockErrorMs;
     performance.now = () => this.elapsedMs;
     this.elect();
@@ -94,7 +97,12 @@ export class SimulatedWorld implements World {
         const [own, hasLeader] = [this.survivor ?? this.state, this.survivor === null];
         const ids = { endpoint, memberId: 'm1', clusterId: keepsId ? 'c' : `c${this.clusters}`, problem: null };
         const position = { index: own.index, term: own.term, revision: revision(own) };
-        return { ...ids, ...position, state: hasLeader ? 'serving' : 'no-leader', isLeader: hasLeader };
+        return {
+          ...ids,
+          ...position,
+          state: hasLeader ? 'serving' : 'no-leader',
+          isLeader: hasLeader && this.namesLeader,
+        };
       },
       withSnapshot: (work: any) => {
         this.elapsedMs++;

@@ -24,6 +24,13 @@ const REVISION_SLACK = 1000;
 const CHECK_SNAPSHOTS_MS = 15_000;
 const CHECK_LOG_MS = 300_000;
 
+/**
+ * A follower that stays behind the stored log is either catching up or part of a restored cluster. Only a confirmed
+ * snapshot tells which. It is taken after the first time, and then at most as often as the second one says.
+ */
+const BEHIND_MS = 5000;
+const BEHIND_AGAIN_MS = 300_000;
+
 export type ShipperOptions = Pick<SaveOptions, 'recipients' | 'overrides'>;
 
 /** Why a new history begins. */
@@ -53,6 +60,9 @@ export class Shipper {
   /** An override counts for the cluster that the operator saw, and not for one that replaces it months later. */
   private overrides: readonly string[];
   private readonly hasRevisions: boolean;
+  private behindSince: number | null = null;
+  /** The history that was begun because the endpoint was behind, and when. */
+  private probed = { history: '', at: 0 };
   private checked = { snapshots: '', snapshotsAt: 0, logAt: 0 };
 
   constructor(
@@ -77,10 +87,13 @@ export class Shipper {
     if (this.history === null && this.due === null) yield* this.resume(state);
     else if (this.history !== null && this.due === null && !(await this.isRestorable(this.history)))
       [this.history, this.due] = [null, 'gap'];
+    const isBehind = this.history !== null && state.index < this.history.cursor.index;
+    this.behindSince = isBehind ? (this.behindSince ?? performance.now()) : null;
+    if (performance.now() - (this.behindSince ?? Infinity) > BEHIND_MS && this.mayProbe()) this.due ??= 'gap';
     for (const { history } = this; history !== null && commit !== null && this.due === null;) {
       const batch = this.contradicts(state, history) ? 'diverged' : this.read(history.cursor, commit);
       this.doubts = batch === 'gap' || batch === 'diverged' ? this.doubts + 1 : 0;
-      if (this.doubts === 0) this.overrides = [];
+      if (this.doubts === 0 && !isBehind) this.overrides = [];
       if (this.doubts >= ROUNDS_TO_BELIEVE) this.due = batch === 'gap' ? 'gap' : 'restored';
       if (typeof batch === 'string') break;
       yield await this.upload(history, batch, atMs);
@@ -92,7 +105,8 @@ export class Shipper {
 
   /** Whether the repository is known to hold the cluster's entries up to this index. */
   holds(index: LogIndex): boolean {
-    return this.due === null && this.doubts === 0 && (this.history?.cursor.index ?? -1) >= index;
+    const isSure = this.due === null && this.doubts === 0 && this.behindSince === null;
+    return isSure && (this.history?.cursor.index ?? -1) >= index;
   }
 
   get needsSnapshot(): boolean {
@@ -102,8 +116,14 @@ export class Shipper {
   /** Whether `advance` would find the repository complete, or have anything to do. */
   canAdvance(state: CommitState): boolean {
     const [{ history }, commit] = [this, this.readCommit(state)];
-    if (history === null || this.holds(state.index) || this.contradicts(state, history)) return true;
+    if (history === null || this.contradicts(state, history)) return true;
+    if (state.index < history.cursor.index) return this.mayProbe();
+    if (state.index === history.cursor.index) return true;
     return commit !== null && this.read(history.cursor, commit) !== 'waiting';
+  }
+
+  private mayProbe(): boolean {
+    return this.probed.history !== this.history?.name || performance.now() - this.probed.at > BEHIND_AGAIN_MS;
   }
 
   /** If a server reports no term, its state file has that of the last applied entry. */
@@ -203,6 +223,8 @@ export class Shipper {
     const { record: base, relation } = await saveToRepository(this.store, this.source, options);
     const { index, term, object } = base;
     this.overrides = [];
+    if (this.behindSince !== null && relation === 'continues')
+      this.probed = { history: base.history ?? '', at: performance.now() };
     this.adopt({
       name: base.history ?? '',
       base,
@@ -232,7 +254,7 @@ export class Shipper {
   }
 
   private adopt(history: History): void {
-    [this.history, this.due, this.doubts] = [history, null, 0];
+    [this.history, this.due, this.doubts, this.behindSince] = [history, null, 0, null];
     this.checked = { snapshots: '', snapshotsAt: performance.now(), logAt: performance.now() };
   }
 
