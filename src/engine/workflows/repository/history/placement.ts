@@ -33,7 +33,9 @@ export interface Placement extends Pick<SnapshotRecord, 'adopts' | 'unplacedAt'>
 
 export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
   const [newest] = catalog.timelines;
-  const timeline = Math.max(newest?.number ?? 0, catalog.refusal?.timeline ?? 0) + 1;
+  // Each record that is lost may have begun a timeline, and may be put back.
+  const lost = catalog.strays.length;
+  const timeline = Math.max(newest?.number ?? 0, catalog.refusal?.timeline ?? 0) + lost + 1;
   if (newest === undefined) return { relation: 'first', timeline };
   const relation = relate(catalog, newest, observed);
   if (relation === 'replaces') return { relation, timeline };
