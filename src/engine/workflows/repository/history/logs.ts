@@ -20,7 +20,7 @@ export class LogSummary {
   ) {}
 
   /** Takes the segments in the order of their names. */
-  add({ history, first, tip, atMs, isJoined }: Segment): void {
+  add({ history, first, tip, atMs }: Segment): void {
     if (isExpired({ history, tip }, this.expired)) return;
     const log = this.found.get(history) ?? { history, spans: [], tips: [], mayGrow: false };
     this.found.set(history, log);
@@ -32,8 +32,8 @@ export class LogSummary {
       last !== undefined &&
       first <= last.tip.index + 1 &&
       !this.cuts.some((cut) => first - 1 <= cut && cut <= tip.index);
-    if (isPlain && log.mayGrow) log.spans[log.spans.length - 1] = { first: last.first, tip, atMs, isJoined: true };
-    else log.spans.push({ first, tip, atMs, isJoined });
+    if (isPlain && log.mayGrow) log.spans[log.spans.length - 1] = { first: last.first, tip, atMs };
+    else log.spans.push({ first, tip, atMs });
     log.mayGrow = isPlain;
   }
 

@@ -142,7 +142,6 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
     lastIndex,
     shippedTo: Math.max(index, log?.spans.at(-1)?.tip.index ?? 0, shipped?.index ?? 0),
     fromMs,
-    certainMs: after?.isJoined === true && after.first <= index ? after.atMs : fromMs,
     lastMs: Math.max(fromMs, reached?.atMs ?? 0, completeAtMs ?? 0),
     defect: isRebuilt ? 'no-record' : size === undefined ? 'no-object' : size === record.bytes ? null : 'wrong-size',
     isUnplaced,

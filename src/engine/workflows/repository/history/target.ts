@@ -60,8 +60,7 @@ function findBackups({ backups }: Timeline, { until, beforeMs, hasOtherLogs = fa
   const reaching = early.filter(({ lastIndex, lastMs }) =>
     beforeMs === undefined ? lastIndex >= (until ?? 0) : reachesTime(lastMs, beforeMs),
   );
-  const isDoubtful = ({ certainMs }: Backup): number => Number(certainMs >= (beforeMs ?? Infinity));
-  if (reaching.length > 0) return usableFirst(reaching.sort((a, b) => isDoubtful(a) - isDoubtful(b)));
+  if (reaching.length > 0) return usableFirst(reaching);
   return hasOtherLogs ? usableFirst(findNewest(early)) : [];
 }
 

@@ -11,8 +11,6 @@ export interface Span {
   readonly tip: Tip;
   /** When the entry at the tip was known to be committed. */
   readonly atMs: number;
-  /** Whether it holds several segments, whose own times are not known. */
-  readonly isJoined: boolean;
 }
 
 /** The log that a shipper stored under the name of one history. */
@@ -60,8 +58,6 @@ export interface Backup {
   readonly shippedTo: LogIndex;
   /** When it was taken. Where the times of the log contradict its own, they count. */
   readonly fromMs: number;
-  /** The log proves that it was taken by this time. It is `fromMs` unless joined segments hide their times. */
-  readonly certainMs: number;
   /** The last time at which the cluster is known to have had no entry after `lastIndex`. */
   readonly lastMs: number;
   /** With `no-record`, the record was derived from the log, and has no checksum. */
