@@ -76,6 +76,15 @@ describe('joined segments, in a repository that the test builds', function () {
     assert.equal(listNames(store, '.gz').length, 10);
   });
 
+  it('are still made if no segment may be removed', async () => {
+    const store = await buildRepository(35);
+    store.remove = () => Promise.reject(new Error('denied'));
+    await joinSegments(store, HISTORY, 10, () => listNames(store, '.tgz').length < 2);
+    assert.equal(listNames(store, '.tgz').length, 2);
+    await assert.rejects(joinSegments(store, HISTORY, 10), /denied/);
+    assert.deepEqual([listNames(store, '.tgz').length, await readToEnd(store)], [3, 35]);
+  });
+
   it('lose nothing wherever the joining is interrupted', async () => {
     for (let changes = 0; changes < 25; changes++) {
       const store = await buildRepository(25);

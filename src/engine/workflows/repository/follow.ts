@@ -194,7 +194,7 @@ export class Follower {
     const isDue = event.event === 'resumed' || segments >= joinedSegments || bytes >= JOINED_BYTES;
     if (!isDue || history === undefined || this.joining !== null) return;
     this.unjoined = { segments: 0, bytes: 0 };
-    this.joining = joinSegments(this.store, history, joinedSegments)
+    this.joining = joinSegments(this.store, history, joinedSegments, () => this.isActive)
       .then(
         () => undefined,
         (error: unknown) => void (this.joinFailure = { error }),
@@ -242,5 +242,5 @@ function describeJoinFailure(error: unknown): FollowEvent {
   if (!(error instanceof InspectorError)) throw error;
   const hint =
     'Nothing is lost, and shipping goes on. Joining needs the right to delete objects, and snapshot prune does it too';
-  return { event: 'problem', message: `old segments could not be joined: ${error.message}`, hint };
+  return { event: 'problem', message: `old segments could not be joined or removed: ${error.message}`, hint };
 }

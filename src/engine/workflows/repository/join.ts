@@ -19,22 +19,29 @@ const FEWEST_SEGMENTS = 8;
  * stay until the next call, which reads the joined object back before it removes them. A restore that is running
  * therefore rarely finds one gone, and an interruption loses nothing. Returns the number of segments that it joined.
  * @param groupSize The number of segments in a full group.
+ * @param isWanted Ends the work early. A long log can take many minutes.
  */
-export async function joinSegments(store: ObjectStore, history: string, groupSize = JOINED_SEGMENTS): Promise<number> {
+export async function joinSegments(
+  store: ObjectStore,
+  history: string,
+  groupSize = JOINED_SEGMENTS,
+  isWanted = (): boolean => true,
+): Promise<number> {
+  const failures: unknown[] = [];
   let [group, count] = [[] as Segment[], 0];
   let joined: { readonly segment: Segment; readonly covered: Segment[] } | undefined;
   const isCovered = ({ first, tip }: Segment): boolean =>
     joined !== undefined && joined.segment.first <= first && tip.index <= joined.segment.tip.index;
   const removeCovered = async (): Promise<void> => {
-    if (joined === undefined || joined.covered.length === 0) return;
+    if (joined === undefined || joined.covered.length === 0 || failures.length > 0) return;
     if ((await unlessDamaged(readStored(store, joined.segment))) === null) return;
-    await removeAll(
-      store,
-      joined.covered.map(({ name }) => name),
-    );
+    const names = joined.covered.map(({ name }) => name);
+    // Credentials that may not delete can still join, which is all that a restore needs.
+    await removeAll(store, names).catch((error: unknown) => failures.push(error));
   };
 
   for await (const segment of listSegments(store, history)) {
+    if (!isWanted()) return count;
     if (segment.isJoined) {
       if (isCovered(segment)) continue;
       await removeCovered();
@@ -52,6 +59,7 @@ export async function joinSegments(store: ObjectStore, history: string, groupSiz
     }
   }
   await removeCovered();
+  if (failures.length > 0) throw failures[0];
   return count;
 }
 
