@@ -11,7 +11,11 @@ const NO_REBUILT_RECORD = edit('history/model.ts', 'if (object === undefined || 
 /** Ways in which a repository can lose data silently. The model test has to notice each of them. */
 export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
   'the snapshot of a lagging member beats the shipped log': [
-    edit('history/placement.ts', 'if (!observed.isCurrent) return', 'if (false) return'),
+    edit(
+      'history/placement.ts',
+      'if (!observed.isCurrent) return',
+      "if (!observed.isCurrent) return 'replaces'; if (false) return",
+    ),
   ],
   'a lost record hides its history': [
     NO_REBUILT_RECORD,
