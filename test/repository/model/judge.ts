@@ -200,6 +200,8 @@ class Judge {
     assert.notDeepEqual(findings, [], 'the snapshot of a member without a majority has no warning');
     const isCounted = findings?.every(({ rule }) => rule !== 'snapshot-unplaced') === true;
     if (isCounted && !isPrefix(frozen.keys, this.acknowledged?.keys ?? [])) this.acknowledged = frozen;
+    // In a disaster, no shipper is left to take a better snapshot afterwards.
+    await this.checkNewest();
   }
 
   private async outage({ count, restartsShipper, losesAnswers }: StepOf<'outage'>): Promise<void> {
