@@ -59,10 +59,14 @@ describe('live: what a restored or recovered etcd member starts with', function 
   it('raises the revision of Kubernetes data unless that is turned off, and leads to the other hosts', async () => {
     await backUp('/registry/namespaces/default');
     const { rules, next } = restore('bumped');
-    assert.deepEqual(rules, ['restart-kubernetes']);
+    assert.deepEqual(rules, ['restart-kubernetes', 'snapshot-age-unknown']);
     assert.match(next.at(-1) ?? '', /^raft-inspector member add /);
     assert.deepEqual(await (await start('bumped')).count(), { keys: 1, revision: 1_000_000_002 });
-    assert.deepEqual(restore('kept', '--bump-revision', '0').rules, ['revision-may-go-back', 'restart-kubernetes']);
+    assert.deepEqual(restore('kept', '--bump-revision', '0').rules, [
+      'revision-may-go-back',
+      'restart-kubernetes',
+      'snapshot-age-unknown',
+    ]);
     assert.equal((await (await start('kept')).count()).revision, 2);
     const { stdout } = runCli(['snapshot', 'restore', 'backup.db', '--into', 'preview'], { cwd: root });
     assert.match(
