@@ -6,7 +6,7 @@ import path from 'node:path';
 export function buildId(root) {
   const hash = crypto.createHash('sha256');
   const files = fs.readdirSync(path.join(root, 'src'), { recursive: true, encoding: 'utf8' });
-  for (const file of files.filter((name) => name.endsWith('.ts')).sort())
+  for (const file of files.filter((name) => /\.(ts|sh)$/.test(name)).sort())
     hash.update(`${file.replaceAll(path.sep, '/')}\0`).update(fs.readFileSync(path.join(root, 'src', file)));
   return hash.digest('hex').slice(0, 8);
 }

@@ -8,6 +8,7 @@ import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
 import { bundleThread, cacheThread } from './reading-thread.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
+import { inlineShellScripts } from './shell-scripts.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
@@ -15,6 +16,7 @@ const partial = process.argv.includes('--partial');
 const schemaWorker = await bundleSchemaWorker(root);
 const define = {
   ...schemaWorker.define,
+  ...inlineShellScripts(root),
   __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
   __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
 };

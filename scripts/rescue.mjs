@@ -9,6 +9,7 @@ import process from 'node:process';
 import vm from 'node:vm';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
+import { inlineShellScripts } from './shell-scripts.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
@@ -59,6 +60,7 @@ async function bundle(outfile) {
     define: {
       ...(await bundleSchemaWorker(root)).define,
       __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
+      ...inlineShellScripts(root),
       __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
       'import.meta.url': '__url',
     },

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { build } from 'esbuild';
+import { inlineShellScripts } from '../../scripts/shell-scripts.mjs';
 import { ROOT } from '../helpers/cli.ts';
 import type { KilledJob } from './killed-child.ts';
 
@@ -27,6 +28,7 @@ export class KilledChildren {
       platform: 'node',
       target: 'node20',
       packages: 'external',
+      define: inlineShellScripts(ROOT),
       logLevel: 'error',
     });
     return new KilledChildren(script);

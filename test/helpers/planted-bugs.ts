@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
+import { inlineShellScripts } from '../../scripts/shell-scripts.mjs';
 import { PLANTED_BUGS } from '../sim/bugs/all.ts';
 import type { Edit } from '../sim/bugs/planted-bug.ts';
 import { ROOT } from './cli.ts';
@@ -72,6 +73,7 @@ export async function bundleWithEdits(files: readonly string[], edits: readonly 
       format: 'esm',
       target: 'node20.19',
       platform: 'node',
+      define: inlineShellScripts(ROOT),
       logLevel: 'silent',
       plugins: [plant(edits, planted)],
     });

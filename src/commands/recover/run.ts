@@ -68,6 +68,7 @@ and 9 if there is no data to recover from.`;
     ),
     'machine-module': choices.text('<file>', MACHINE_MODULE_SUMMARY),
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
+    'data-on-hosts': choices.toggle('Keep the backup on each host, and fetch only what is needed (recommended)'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
     ...changeFlags,
@@ -147,6 +148,7 @@ and 9 if there is no data to recover from.`;
       bumpRevision: flags['bump-revision'],
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
+      dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
       instruct: (step) => {

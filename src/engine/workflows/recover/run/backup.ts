@@ -11,7 +11,7 @@ import { endsAfter } from '../pick/backups.ts';
 import { describeObstacle, findLogs } from '../pick/reach.ts';
 import { requireChecksum, verifyForRestore } from '../restore/restore.ts';
 import { type Course, names } from './course.ts';
-import type { HostsPick } from './disks.ts';
+import type { HostsPick } from './ranking.ts';
 import { describeAmount } from './judge.ts';
 import type { RunOptions } from './options.ts';
 

@@ -8,7 +8,8 @@ import type { Replay } from '../../replay/plan.ts';
 import { NoSourceError } from '../plan/refusals.ts';
 import { chooseReplay, describeRestoreCourse, type RunBackup } from './backup.ts';
 import { type Course, describeHost, type HostCourse, hostsWith, joining, names, NO_COURSE, NO_LOSS } from './course.ts';
-import { describeLoss, type HostDisk, type HostsPick, isBlank, pickAmong, readDisks } from './disks.ts';
+import { type HostDisk, readDisks } from './disks.ts';
+import { describeLoss, type HostsPick, isBlank, pickAmong } from './ranking.ts';
 import type { RunJournal } from './journal.ts';
 import {
   describeAmount,

@@ -1,5 +1,6 @@
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { type HostDisk, type HostsPick, isBlank } from './disks.ts';
+import { type HostDisk } from './disks.ts';
+import { type HostsPick, isBlank } from './ranking.ts';
 import { findMember, type ServingCluster } from './survey.ts';
 
 // The comparisons of disks, clusters and snapshots on which the choice of a course rests.

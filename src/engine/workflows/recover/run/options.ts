@@ -35,6 +35,8 @@ export interface RunOptions {
   readonly keys?: OpenOptions['keys'];
   /** How to start a server on this machine. Without it, a recovery is not rehearsed. */
   readonly rehearsal?: RehearsalServerOptions | undefined;
+  /** Keeps the backup on each host, and fetches only what the decision and the rewrite need. */
+  readonly dataOnHosts?: boolean | undefined;
   readonly unsealCommand?: string | undefined;
   /** Issues certificates for members that get a new id. */
   readonly authorityKey?: string | undefined;

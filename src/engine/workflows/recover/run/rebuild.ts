@@ -18,7 +18,6 @@ import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
 import { rehearseSnapshot } from '../../rehearsal/rehearse-snapshot.ts';
 import { alarmsCheck, guarded, verifyRecovery } from '../../rehearsal/verify.ts';
 import { applyOnHost, buildAhead, type BuiltResult, resultOf } from '../apply/on-host.ts';
-import { checkOthersAreDown } from '../apply/preflight.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
 import { keepResult, passedRehearsal, REHEARSAL_FILE, VERIFICATION_FILE } from '../case/case-results.ts';
@@ -26,10 +25,12 @@ import { keepEvidence } from '../pick/keep-evidence.ts';
 import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
-import { describeLoss, type HostDisk, type HostsPick, pickAmong, planRecovery, readDisks, settleAll } from './disks.ts';
+import { type HostDisk, readDisks, settleAll } from './disks.ts';
+import { describeLoss, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
 import type { Rebuild } from './journal.ts';
 import { serversOf, serversOn } from './judge.ts';
 import { readRebuildPlan } from './old-members.ts';
+import { checkOthers } from './old-voters.ts';
 import type { RunOptions } from './options.ts';
 import { undoRunCommand } from './run-case.ts';
 import type { Steps } from './steps.ts';
@@ -168,15 +169,6 @@ async function prepareRecovery(
   };
   journal.note({ event: 'rebuild', rebuild, loss });
   return { rebuild, built };
-}
-
-/** @throws {RefusedError} `others-alive`, `others-unidentified`. */
-async function checkOthers(plan: RecoveryPlan, source: SurveyedHost, steps: Steps, stage: 'before' | 'begun') {
-  const { access, overrides = [] } = steps.options;
-  const askOthers = await access.askOthersFrom(source.server);
-  const world = { askOthers, readClientAddresses: () => Promise.resolve(new Map()) };
-  const job = { plan, dataDir: source.server.data.dataDir, shortId: shortPlanId(plan), lifted: new Set(overrides) };
-  await checkOthersAreDown({ ...job, world }, stage);
 }
 
 /**

@@ -1,5 +1,4 @@
 import crypto from 'node:crypto';
-import path from 'node:path';
 import { DriftError, type InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { unknownServiceError } from '../../../hosts/command-service.ts';
 import type { Host, HostError } from '../../../hosts/host.ts';
@@ -10,7 +9,8 @@ import { operatorName } from '../plan/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
 import { chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
-import { type HostsPick, planRecovery, readAhead } from './disks.ts';
+import { readAhead } from './disks.ts';
+import { type HostsPick } from './ranking.ts';
 import {
   describeOldRun,
   dropUnappliedRebuilds,
@@ -19,9 +19,10 @@ import {
   whyClusterIsAnother,
   whyRebuildIsGone,
 } from './earlier-run.ts';
+import { forecastRebuild } from './forecast-rebuild.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
-import { describeAlarms, rebuildCluster, restoreFor } from './rebuild.ts';
+import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { Steps } from './steps.ts';
@@ -85,7 +86,9 @@ class Run {
     this.backup = await openBackup(this.options);
     const isFinal = isConfirmed || isLocked;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
-    const warnings = isFinal ? [] : await this.checkAhead(first);
+    const warnings = isFinal
+      ? []
+      : (await forecastRebuild(first.course, first.pick, this.runCase, this.options)).warnings;
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
     const isRebuild = first.course.source !== null;
@@ -172,21 +175,6 @@ class Run {
     this.runCase.close();
     this.runCase = new RunCase(unusedCase(this.options.hosts));
     return true;
-  }
-
-  /** Makes the plan and throws it away, so that the operator learns of a refusal or a warning before confirming. */
-  private async checkAhead({ course, pick }: Assessment): Promise<string[]> {
-    if (pick === null) return [];
-    const warnings: string[] = [];
-    const advice = 'Let the run rehearse it with your own server program, from PATH or --binary.';
-    if (course.situation === 'recover')
-      await planRecovery(pick, this.options, (server) => {
-        warnings.push(`This recovery has not been tested with ${server}. ${advice}`);
-      });
-    const into = path.join(this.runCase.directory, 'preview');
-    for (const host of hostsWith(course, 'restore'))
-      warnings.push(...describeAlarms(await restoreFor(host, course, this.options, into, false)));
-    return warnings;
   }
 
   /** Anything may have happened while the operator read the preview, including another operator's run. */

@@ -1,0 +1,1 @@
+export function inlineShellScripts(root: string): Record<string, string>;
