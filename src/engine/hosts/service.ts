@@ -1,6 +1,8 @@
+import type { Forecast } from '../model/forecast.ts';
+
 /** Stops and starts a server on its host. Each call does nothing if the server is already in the wanted state. */
 export interface Service {
-  readonly kind: 'systemd' | 'static-pod' | 'commands' | 'unknown';
+  readonly kind: 'systemd' | 'static-pod' | 'commands' | 'hooks' | 'unknown';
   /** For screens, such as `etcd.service`. */
   readonly title: string;
   /** Whether a process of the server exists. */
@@ -18,6 +20,8 @@ export interface Service {
    * @throws {InspectorError} If it does not start, with the last line of its log.
    */
   start(): Promise<void>;
+  /** Finds what would keep the server from being stopped and started, and what else a stop affects. It only reads. */
+  forecast?(): Promise<Forecast>;
   /** The end of the server's log, or null if it cannot be found. */
   readLog(lines: number): Promise<string | null>;
 }

@@ -78,17 +78,6 @@ export function joinHost(server: HostServer, options: JoinOptions): Promise<Join
 }
 
 /**
- * Removes the member that the cluster lists for a host whose server is stopped and whose data is gone, and returns its id.
- * If several hosts are lost, this comes before the first `joinHost`, because etcd adds nobody while a voter is down. It
- * does nothing once the server has been started again.
- */
-export function removeOldMember(server: HostServer, options: Omit<JoinOptions, 'changeId'>): Promise<string | null> {
-  return withJoin(server, { ...options, changeId: '' }, async (join) =>
-    (await join.hasBegun()) ? null : join.removeOld(),
-  );
-}
-
-/**
  * Changes the settings of a server that is about to start on recovered or restored data as a cluster of one, if they
  * would get in its way now or at a later restart. Returns the files that were changed.
  * @param first The id that the data now has, for products whose settings name it.
