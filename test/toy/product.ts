@@ -68,6 +68,10 @@ export const product: Product = {
   drill: { electionMs: { fast: 1000, calm: 1000 }, writesKeys: false, numbersWrites: false },
   recovery: {
     hostAdvice: GENERAL_HOST_ADVICE,
+    returningVoters: {
+      recover: { areIgnored: false, effect: 'The new cluster may obey an old leader.' },
+      restore: { areIgnored: false, effect: 'The new cluster may obey an old leader.' },
+    },
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     dataDirSetting: '--data',

@@ -86,9 +86,19 @@ export interface RecoveredEndpoint {
   readonly needsCertificates: boolean;
 }
 
+/** What the voters of the old cluster do if they are started again on their old data. */
+export interface ReturningVoters {
+  /** Whether the new cluster rejects their messages. If it does not, they have to be blocked. */
+  readonly areIgnored: boolean;
+  /** A sentence about what they do to the new cluster. */
+  readonly effect: string;
+}
+
 /** Product-specific advice shown after a recovery: how to start the member, connect to it and add members again. */
 export interface ProductRecovery {
   readonly hostAdvice: HostAdvice;
+  /** After a recovery from a member's data, and after the restore of a snapshot. */
+  readonly returningVoters: Readonly<Record<'recover' | 'restore', ReturningVoters>>;
   /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */
   readonly cachingPrograms: readonly string[];
   /** The flag or setting that names the data directory; null if no single flag or setting does. */

@@ -1,5 +1,5 @@
 import { APPENDS_TO_LOG, type ProductRecovery, type StoreRecovery } from '../../disk/recovery-description.ts';
-import { HOST_ADVICE } from './recover/host-advice.ts';
+import { HOST_ADVICE, RETURNING_VOTERS } from './recover/host-advice.ts';
 
 export const storeRecovery: StoreRecovery = {
   targets: [
@@ -27,6 +27,7 @@ export const storeRecovery: StoreRecovery = {
 
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
+  returningVoters: RETURNING_VOTERS,
   cachingPrograms: [],
   holdsOnlyDefaults: null,
   dataDirSetting: 'dataDir:',

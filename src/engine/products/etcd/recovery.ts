@@ -2,7 +2,7 @@ import path from 'node:path';
 import { APPENDS_TO_LOG, type ProductRecovery, type StoreRecovery } from '../../disk/recovery-description.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
-import { HOST_ADVICE } from './recover/host-advice.ts';
+import { HOST_ADVICE, RETURNING_VOTERS } from './recover/host-advice.ts';
 
 const dataDirectory = () => import('./recover/data-directory.ts');
 
@@ -42,6 +42,7 @@ export const storeRecovery: StoreRecovery = {
 
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
+  returningVoters: RETURNING_VOTERS,
   cachingPrograms: ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'],
   holdsOnlyDefaults: async (dataDir) => (await dataDirectory()).holdsOnlyDefaults(dataDir),
   dataDirSetting: '--data-dir',

@@ -7,7 +7,7 @@ import {
 } from '../../disk/recovery-description.ts';
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
-import { hostAdviceFor } from './recover/host-advice.ts';
+import { hostAdviceFor, returningVotersFor } from './recover/host-advice.ts';
 import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
@@ -86,6 +86,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
   const address = client[product].localEndpoint;
   return {
     hostAdvice: hostAdviceFor(product),
+    returningVoters: returningVotersFor(product),
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     dataDirSetting: product === 'vault' ? null : '-data-dir',

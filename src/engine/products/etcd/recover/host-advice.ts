@@ -1,3 +1,4 @@
+import type { ProductRecovery } from '../../../disk/recovery-description.ts';
 import type { HostAdvice } from '../../../model/old-members.ts';
 
 export const HOST_ADVICE: HostAdvice = {
@@ -8,4 +9,9 @@ export const HOST_ADVICE: HostAdvice = {
   join:
     'add it with "member add", and give it the --initial-cluster and --initial-cluster-state=existing that this ' +
     'prints. With its old settings, a member without data founds a new, empty cluster',
+};
+
+export const RETURNING_VOTERS: ProductRecovery['returningVoters'] = {
+  recover: { areIgnored: true, effect: 'The new cluster rejects them as removed members.' },
+  restore: { areIgnored: true, effect: 'The new cluster has another cluster id, and rejects their messages.' },
 };

@@ -1,3 +1,4 @@
+import type { ProductRecovery } from '../../../disk/recovery-description.ts';
 import { GENERAL_HOST_ADVICE, type HostAdvice } from '../../../model/old-members.ts';
 
 const GOSSIP_JOIN =
@@ -28,4 +29,12 @@ export function hostAdviceFor(program: string): HostAdvice {
     default:
       return GENERAL_HOST_ADVICE;
   }
+}
+
+/** hashicorp/raft has no cluster id, and a server obeys any leader with a term that is not lower than its own. */
+export function returningVotersFor(_program: string): ProductRecovery['returningVoters'] {
+  const effect =
+    'The new cluster cannot tell old voters from its own members. A leader that they elect can depose its leader ' +
+    'and overwrite its writes, without any client being involved.';
+  return { recover: { areIgnored: false, effect }, restore: { areIgnored: false, effect } };
 }

@@ -1,0 +1,89 @@
+import net from 'node:net';
+import { showList } from '../../../model/measure-words.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
+import type { Product } from '../../../products/product.ts';
+import { quorumOf } from '../../../raft/core/types.ts';
+
+/** A voter of the old cluster that the run has neither stopped nor kept. */
+export interface UnaccountedVoter {
+  readonly id: string;
+  readonly name: string | null;
+  /** Its peer addresses, as `host:port` or as URLs. */
+  readonly addresses: readonly string[];
+}
+
+export interface ReturningVotersFacts {
+  readonly product: Product;
+  readonly voters: readonly UnaccountedVoter[];
+  /** The number of voters that the old cluster had. */
+  readonly formerVoterCount: number;
+  readonly rebuild: 'recover' | 'restore';
+  /** The hosts of the new cluster with their peer addresses, which are never blocked. */
+  readonly members?: readonly { readonly host: string; readonly address: string | null }[];
+}
+
+/**
+ * Tells the operator which old voters are unaccounted for, what they do if they return, and how to block them. Each
+ * element is either prose or one shell command, which `isBlockCommand` recognises so that a screen does not wrap it.
+ */
+export function describeReturningVoters(facts: ReturningVotersFacts): string[] {
+  const { product, voters, formerVoterCount, rebuild } = facts;
+  if (voters.length === 0) return [];
+  const { areIgnored, effect } = product.recovery.returningVoters[rebuild];
+  const names = showList(voters.map(showVoter));
+  const who =
+    voters.length === 1
+      ? `The old voter ${names} is unaccounted for. Keep it switched off until its data has been set aside.`
+      : `The old voters ${names} are unaccounted for. Keep them switched off until their data has been set aside.`;
+  const clients =
+    voters.length >= quorumOf(formerVoterCount)
+      ? 'This is a majority of the old cluster, which can elect a leader and accept writes that the new cluster never gets.'
+      : 'Without a majority, an old voter accepts no writes, but it may answer reads with old data.';
+  return [`${who} ${clients} ${effect}`, ...(areIgnored ? [] : describeBlock(facts))];
+}
+
+/** Whether an element of `describeReturningVoters` is a command. */
+export function isBlockCommand(line: string): boolean {
+  return /^(?:sudo ip route|getent ahosts) /.test(line);
+}
+
+function showVoter({ id, name, addresses }: UnaccountedVoter): string {
+  const hosts = [...new Set(addresses.flatMap((address) => hostPart(address) ?? []))];
+  const label = name ?? id;
+  return hosts.length === 0 || hosts.includes(label) ? label : `${label} (${hosts.join(', ')})`;
+}
+
+function describeBlock({ voters, members = [] }: ReturningVotersFacts): string[] {
+  const own = new Set(members.flatMap(({ host, address }) => [host.toLowerCase(), hostPart(address ?? '')]));
+  const targetsOf = ({ addresses }: UnaccountedVoter): string[] =>
+    addresses.flatMap((address) => hostPart(address) ?? []).filter((host) => !own.has(host) && !isLocal(host));
+  const targets = [...new Set(voters.flatMap(targetsOf))];
+  const others = voters.filter((voter) => targetsOf(voter).length === 0).map(({ id, name }) => name ?? id);
+  const unblocked =
+    others.length === 0
+      ? []
+      : [`No address is known that belongs only to ${showList(others, 'or')}, so there is no command to block it.`];
+  if (targets.length === 0) return unblocked;
+  const where = members.length === 0 ? 'every host of the new cluster' : showList(members.map(({ host }) => host));
+  return [
+    `Unless you are sure that no old voter can start, run this on ${where} as soon as the recovery has ended:`,
+    ...targets.map(blockCommand),
+    'This blocks all traffic to those addresses until the host reboots. To lift it, put "del" in place of "replace".',
+    ...unblocked,
+  ];
+}
+
+function blockCommand(host: string): string {
+  if (net.isIP(host) !== 0) return `sudo ip route replace blackhole ${shellQuote(host)}`;
+  return `getent ahosts ${shellQuote(host)} | while read -r ip _; do sudo ip route replace blackhole "$ip"; done`;
+}
+
+/** The IP address or the name in a peer address. Null if it has neither, since addresses come from a server's data. */
+function hostPart(address: string): string | null {
+  const match = /^(?:[a-z]+:\/\/)?(?:\[([\da-f:.]+)\]|([a-z\d][\w.-]*))(?::\d+)?\/?$/i.exec(address);
+  return (match?.[1] ?? match?.[2])?.toLowerCase() ?? null;
+}
+
+function isLocal(host: string): boolean {
+  return /^(?:localhost|127(?:\.\d+){3}|0\.0\.0\.0|::1?)$/.test(host);
+}
