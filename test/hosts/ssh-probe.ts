@@ -24,9 +24,12 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
   async forward(host) {
     const [, port] = (await host.forward('10.77.0.12:22')).split(':');
     const greeting = await text(net.connect(Number(port), '127.0.0.1').end('bye\n'));
-    const reached = await Promise.all(['10.77.0.12:22', '10.77.0.12:9'].map((at) => host.reach(at, 20_000)));
+    const reached = await Promise.all(
+      ['10.77.0.12:22', '10.77.0.12:9'].map((at) => host.reach(at, 20_000, { toForward: true })),
+    );
     return [greeting.slice(0, 7), ...reached];
   },
+  reach: (host) => Promise.all(['10.77.0.12:22', '10.77.0.12:9', '10.77.0.99:22'].map((at) => host.reach(at, 5000))),
   /** Runs the script under the lock, and then tries to run another. */
   async lock(host) {
     const options = { leaseSeconds: Number(LEASE), graceSeconds: 1, progress: console.error };

@@ -138,6 +138,11 @@ describe('hosts over real ssh', () => {
     assert.deepEqual([alone['jumped'], alone['no-forwarding']?.fault], [through, 'forwarding']);
   });
 
+  it('tries a connection from a host that does not forward', async () => {
+    const targets = ['etcd-1', 'no-forwarding'];
+    assert.deepEqual(await probe('reach', targets), each(targets, ['open', 'closed', 'silent']));
+  });
+
   /** A script that keeps writing, and ignores the end of its connection. */
   const WRITER = 'trap "" PIPE HUP; while :; do echo x >> /tmp/written; sleep 0.05; done';
   const IS_QUIET = 'rm /tmp/written; sleep 0.3; [ -e /tmp/written ] || echo quiet';

@@ -21,10 +21,10 @@ export interface Host {
   forward(address: string): Promise<string>;
   /**
    * Whether the host can open a TCP connection to `address`. A forwarded port does not show that: it accepts every
-   * connection, and closes it if the host fails.
+   * connection, and closes it if the host fails. It needs no forwarding if the host has a program that can try it.
    * @throws {HostError} If the host cannot be asked.
    */
-  reach(address: string, timeoutMs: number): Promise<Reach>;
+  reach(address: string, timeoutMs: number, options?: ReachOptions): Promise<Reach>;
   /**
    * For `lockHosts`. Until it is set to null, this shell code runs before each script that runs as root, and bars the
    * script by failing. It defines the function `leave`, which is called after the script.
@@ -36,6 +36,11 @@ export interface Host {
 
 /** `closed` means refused. `silent` means no route, an unknown name, or no answer in time. */
 export type Reach = 'open' | 'closed' | 'silent';
+
+export interface ReachOptions {
+  /** Tries the way that `forward` takes, and fails with the fault `forwarding` if that way is barred. */
+  readonly toForward?: boolean;
+}
 
 export interface HostRunOptions {
   /** Scripts run as root, through `sudo -n` unless the login is root. With this option they run as the login user. */

@@ -8,6 +8,7 @@ import { type Host, HostError, type HostResult, type HostRunOptions, type Reach 
 import { LINE_RUNNER, runScript, type Unfinished } from './script.ts';
 import { explainFailure, type SshRoute, wasTurnedAway } from './ssh-faults.ts';
 import { newSocketPath, tether } from './tether.ts';
+import { tryConnection } from './try-connection.ts';
 
 const TARGET = /^(?:(\w[\w.@\\$-]*)@)?(?:(\w[\w.-]*)|\[([\da-f:.]+(?:%[\w.-]+)?)\]|([\da-f]*:[\da-f]*:[\da-f:.]*))$/i;
 const CONNECT_SECONDS = 5;
@@ -58,9 +59,10 @@ export function sshHost(target: string): Host {
   return {
     name,
     target,
-    run: (script, args = [], options = {}) => client.run(script, args, options),
+    run: (script, args, options) => client.run(script, args, options),
     forward: (address) => client.forward(address),
-    reach: (address, timeoutMs) => client.reach(address, timeoutMs),
+    reach: (address, timeoutMs, options) =>
+      options?.toForward === true ? client.reachByForwarding(address, timeoutMs) : client.reach(address, timeoutMs),
     guard: (script) => void (client.guard = script),
     close: () => client.close(),
   };
@@ -88,7 +90,7 @@ class SshClient {
     private readonly destination: string,
   ) {}
 
-  async run(script: string, args: readonly string[], options: HostRunOptions): Promise<HostResult> {
+  async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
     if (this.calls < MAX_CALLS) this.calls += 1;
     else await new Promise<void>((resolve) => this.waiting.push(resolve));
     try {
@@ -228,7 +230,7 @@ class SshClient {
 
   /** Each connection gets an `ssh -W`, so the local port stays valid when the host is connected to again. */
   private async listen(address: string): Promise<net.Server> {
-    await this.reach(address, FORWARD_PROBE_MS);
+    await this.reachByForwarding(address, FORWARD_PROBE_MS);
     const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
       socket.on('error', () => undefined).unref();
       this.connect().then(
@@ -255,8 +257,28 @@ class SshClient {
   }
 
   async reach(address: string, timeoutMs: number): Promise<Reach> {
+    this.checkAddress(address);
+    const answer = await tryConnection(this, address, timeoutMs);
+    if (answer !== null) return answer;
+    return this.reachByForwarding(address, timeoutMs).catch((error: unknown) => {
+      if (!(error instanceof HostError) || error.fault !== 'forwarding') throw error;
+      const message = `${error.message}, and no program there can try the connection`;
+      throw new HostError(
+        this.name,
+        'forwarding',
+        message,
+        'Install bash, perl, python, curl or nc on that host, or set "AllowTcpForwarding local" in its sshd_config',
+      );
+    });
+  }
+
+  private checkAddress(address: string): void {
     if (!/^(?:\w[\w.-]*|\[[\w:.%-]+\]):\d{1,5}$/.test(address))
       throw new UsageError(`"${address}" is not an address that ${this.name} can connect to`, 'Write host:port');
+  }
+
+  async reachByForwarding(address: string, timeoutMs: number): Promise<Reach> {
+    this.checkAddress(address);
     const link = await this.connect();
     let end = await this.probe(link, address, timeoutMs);
     // The master prints the reasons for all probes, without their addresses. A connection of its own leaves no doubt.

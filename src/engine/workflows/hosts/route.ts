@@ -88,7 +88,7 @@ export function routeThrough(
 
 /** A forwarded port accepts every connection, so the host is first asked whether the server does. */
 async function tunnel(host: Gateway, address: string): Promise<string> {
-  const state = await host.reach(address, REACH_MS);
+  const state = await host.reach(address, REACH_MS, { toForward: true });
   if (state !== 'open') throw new NoConnection(state);
   return host.forward(address);
 }
