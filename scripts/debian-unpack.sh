@@ -9,6 +9,7 @@ target=$2
 shift 2
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 # The machine's own mirror carries the other releases as well.
+# shellcheck disable=SC2016 # $(REPO_URI) is a placeholder of apt.
 mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | grep '/debian/*$' | head -n 1)}
 if [ -z "$mirror" ]; then
   echo 'no mirror of Debian in the sources of apt: name one in DEBIAN_MIRROR' >&2

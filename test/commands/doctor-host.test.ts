@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { HostReport } from '../../src/engine/workflows/doctor/host/examine-host.ts';
 import { BIN, type Envelope, ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { copyMember } from '../helpers/corpus.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 
 describe('doctor host', function () {
   this.timeout(60_000);
@@ -38,7 +38,7 @@ describe('doctor host', function () {
     const words = ['--mount', 'sh', '-c', script, 'sh', room, process.execPath, BIN];
     const { status, stdout } = spawnSync('unshare', words, { encoding: 'utf8' });
     if (status === 99 || status === null || stdout === '')
-      return skipSaying(this, 'no file system can be mounted here');
+      return skipWithout(this, 'no file system can be mounted here');
     const { data } = JSON.parse(stdout) as Envelope<HostReport>;
     const detail = (name: string): string => data.checks.find((check) => check.name === name)?.detail ?? '';
     assert.equal(status, 3);

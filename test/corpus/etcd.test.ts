@@ -5,10 +5,10 @@ import { compareExpectedErrors, compareHealthOfTheOthers } from './case-truth.ts
 import { comparePickInProcess } from './pick-in-process.ts';
 import { memberCases, membersOf, readMember } from './case-reading.ts';
 import { compareEtcdMember } from './etcd-truth.ts';
-import { sampledCases } from '../helpers/scope.ts';
+import { dividedCases } from '../helpers/scope.ts';
 
 describe('corpus: etcd members against the servers’ own libraries', () => {
-  for (const name of sampledCases(memberCases('etcd'), 16)) {
+  for (const name of dividedCases(memberCases('etcd'), 16)) {
     it(name, () => {
       const truth = new TruthComparison(name, truthOf(name));
       const readings = new Map(membersOf(name).map((member) => [member, readMember(name, member)]));

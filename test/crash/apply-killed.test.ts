@@ -91,7 +91,9 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     return { root, dataDir, plan, file, original: tree(dataDir, isMountPoint) };
   }
 
-  for (const [name, swap] of Object.entries(SWAPS)) {
+  // A short run has one exchange in each layout.
+  const swaps = Object.entries(SWAPS).filter((_, at) => LONG || at === (isMountPoint ? 2 : 0));
+  for (const [name, swap] of swaps) {
     it(`apply, exchanging ${name}: a re-run finishes, undo gives the original back`, async () => {
       const trial = await planted(`trial-${Object.keys(SWAPS).indexOf(name)}`, swap);
       const { calls } = run('apply', trial.file, 0, 'before');

@@ -58,8 +58,9 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     children.remove();
   });
 
-  // A short run gives each case one of the two layouts.
-  for (const sample of CASES.filter((_, at) => LONG || at % 2 === Number(isMountPoint))) {
+  // A short run has one case of each store, in one of the two layouts.
+  const short = isMountPoint ? ['etcd/acked-beyond-commit-3614', 'native/v1-healthy'] : ['consul/quorum-loss-187'];
+  for (const sample of CASES.filter(({ name }) => LONG || short.includes(name))) {
     it(`apply and undo of ${sample.name} ${sample.words.join(' ')}`, async () => {
       const root = temporaryDirectory('case-', scratch);
       const dataDir = path.join(root, 'data');
@@ -125,7 +126,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     const whole = contentOf(request.into);
     assert.ok(calls > 20, String(calls));
     const counts = { absent: 0, complete: 0 };
-    const stride = LONG ? 1 : Math.ceil(calls / 12);
+    const stride = LONG ? 1 : Math.ceil(calls / 5);
     for (let kill = calls; kill >= 1; kill -= stride) {
       fs.rmSync(request.into, { recursive: true, force: true });
       assert.ok(children.run({ verb: 'restore', restore: { ...request, now }, kill, moment: 'before' }).killed);

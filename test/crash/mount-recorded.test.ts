@@ -8,6 +8,7 @@ import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { MOVED_ON } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import { FAKE_CHANGES, FAKE_DATA, FAKE_FILES, FAKE_OPTIONS, fakePlan, plantFake } from '../helpers/fake-recovery.ts';
 import { mountedWorld } from '../helpers/mounts.ts';
+import { sampled } from '../helpers/scope.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';
 import { crashEverywhere } from './recorded.ts';
 
@@ -58,7 +59,7 @@ function assertSafe(ops: SimulatedFiles, whole: readonly Files[], where: string)
   assert.ok(isBlocked || whole.some((files) => text(files) === text(found)), `${where}: ${text(found)}`);
 }
 
-for (const layout of LAYOUTS) {
+for (const layout of sampled(LAYOUTS, 1)) {
   const mounts = layout.mounts.map((mount) => path.join(FAKE_DATA, mount));
   const work = path.join(FAKE_DATA, layout.work);
   const world = (ops: SimulatedFiles) => mountedWorld(ops, mounts);

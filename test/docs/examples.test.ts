@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { loadAll } from 'js-yaml';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
-import { programMissing, skipSaying } from '../helpers/skip-without.ts';
+import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const EXAMPLES = path.join(ROOT, 'examples');
@@ -46,7 +46,7 @@ describe('examples', () => {
 
   it('the units are what systemd takes', function () {
     const missing = programMissing('systemd-analyze', '--version');
-    if (missing !== null) return skipSaying(this, missing); // CI runs in a container without systemd
+    if (missing !== null) return skipWithout(this, missing);
     const root = temporaryDirectory('raft-inspector-units-');
     try {
       const units = files.filter((name) => /\.(?:service|timer)$/.test(name)).map((name) => path.basename(name));

@@ -5,7 +5,7 @@ import { TOPICS } from '../../src/cli/help/help.ts';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { corpusCases, truthOf, unpackCase } from '../helpers/corpus.ts';
 import { keyText } from '../helpers/sample-keys.ts';
-import { sampled } from '../helpers/scope.ts';
+import { divided } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 import { GOLDEN, isUpdating, Transcript } from './transcript.ts';
@@ -36,10 +36,10 @@ const DETAILED = [
 /** The two cases of several hundred megabytes would take a third of the whole run. The tests of the corpus cover them. */
 const RECORDED = corpusCases().filter((name) => !['etcd/missing-segment-34', 'etcd/multi-segment-34'].includes(name));
 
-/** All cases, or in a quick run a few detailed ones and a few of the others. */
+/** `npm test` has a few detailed cases and a few of the others, and `npm run test:slow` has the rest. */
 const CORPUS_CASES = [
-  ...sampled(DETAILED, 3),
-  ...sampled(
+  ...divided(DETAILED, 3),
+  ...divided(
     RECORDED.filter((name) => !DETAILED.includes(name)),
     2,
   ),
@@ -161,7 +161,7 @@ describe('golden screens', function () {
         transcript.check(name);
       });
 
-    for (const name of sampled(NATIVE_CASES, 1))
+    for (const name of divided(NATIVE_CASES, 1))
       it(`native/${name}`, () => {
         const fixture = path.join(NATIVE, name);
         const flags = name === 'v2-encrypted' ? ['--encryption-key-file', 'keys'] : [];

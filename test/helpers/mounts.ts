@@ -9,7 +9,7 @@ import type { ApplyWorld } from '../../src/engine/workflows/recover/apply/world.
 import { ROOT } from './cli.ts';
 import { fakeWorld } from './fake-recovery.ts';
 import { systemError } from './memory-disk.ts';
-import { skipSaying } from './skip-without.ts';
+import { skipWithout } from './skip-without.ts';
 
 const INSIDE = 'RAFT_INSPECTOR_OWN_MOUNTS';
 
@@ -25,7 +25,7 @@ export function describeWithMounts(title: string, file: string, body: (this: Sui
       this.timeout(3_600_000);
       const namespaces = ['--mount', '--net', '--'];
       if (spawnSync('unshare', [...namespaces, 'true']).status !== 0)
-        return skipSaying(this, 'a mount namespace cannot be made here (unshare --mount)');
+        return skipWithout(this, 'a mount namespace cannot be made here (unshare --mount)');
       const mocha = [process.execPath, path.join(ROOT, 'node_modules/mocha/bin/mocha.js'), file, '--fgrep', title];
       const script = 'ip link set lo up && exec "$@" --fail-zero';
       const ran = spawnSync('unshare', [...namespaces, 'sh', '-c', script, 'sh', ...mocha], {

@@ -8,7 +8,10 @@ export function skipWithout(test: Context, missing: string | null): void {
   skipSaying(test, missing);
 }
 
-/** Skips a test for a reason that holds in CI as well, as a right that a container does not give. */
+/**
+ * Skips a test for a reason that is accepted in CI too: no package has that version of a server, the checkout has no
+ * history, or the machine lacks a right or a device. For a program that .ci/run installs, use `skipWithout`.
+ */
 export function skipSaying(test: Context, reason: string): void {
   console.error(`    skipped: ${reason}`);
   test.skip();

@@ -33,8 +33,8 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
       await assertSurvivesRestart(bed().members);
     });
 
-    // Nomad takes a minute to notice a lost server.
-    (product === 'nomad' ? itWhenLong : it)(
+    // CI takes one product. Nomad would need a minute to notice the lost server.
+    (product === 'consul' ? it : itWhenLong)(
       'replaces a member whose disk is lost, while the others serve',
       async () => {
         await bed().wipe(3);

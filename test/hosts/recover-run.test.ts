@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import type { Envelope } from '../helpers/cli.ts';
+import { itWhenLong } from '../helpers/it-when-long.ts';
 import { useBed } from './bed/bed.ts';
 import {
   actions,
@@ -121,7 +122,7 @@ describe('recover run on three hosts with etcd', function () {
     await assertSurvivesRestart(bed, keys);
   });
 
-  it('stops at a host of another cluster, until it is told which cluster to keep', async () => {
+  itWhenLong('stops at a host of another cluster, until it is told which cluster to keep', async () => {
     const bed = theBed();
     const keys = await writeKeys(bed, 'before', 1);
     await bed.wipe(3);

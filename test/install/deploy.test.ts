@@ -5,7 +5,7 @@ import path from 'node:path';
 import { loadAll } from 'js-yaml';
 import { parseNodeConfig } from '../../src/engine/raft/node/config.ts';
 import { ROOT } from '../helpers/cli.ts';
-import { programMissing, skipSaying } from '../helpers/skip-without.ts';
+import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('deploy/', () => {
@@ -41,7 +41,7 @@ describe('deploy/', () => {
 
   it('systemd accepts the unit', function () {
     const missing = programMissing('systemd-analyze', '--version');
-    if (missing !== null) skipSaying(this, missing);
+    if (missing !== null) skipWithout(this, missing);
     const unit = path.join(ROOT, 'deploy/systemd/raft-member.service');
     const { status, stderr } = spawnSync('systemd-analyze', ['verify', '--man=no', unit], { encoding: 'utf8' });
     assert.equal(status, 0, stderr);

@@ -5,7 +5,7 @@ import type { BenchRecord } from '../../src/engine/model/bench-record.ts';
 import { findEtcd } from '../../src/engine/products/etcd/server.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { cli } from '../helpers/lab.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 // No time is judged here: limits are set where every machine meets them, or none does.
@@ -39,7 +39,7 @@ describe('live: bench', function () {
   });
 
   it('bench read gets every value back, from etcd too', async function () {
-    if ((await findEtcd()) === null) return skipSaying(this, 'etcd is not on PATH');
+    if ((await findEtcd()) === null) return skipWithout(this, 'etcd is not on PATH');
     const { exit, data } = await bench('bench read', ...SHORT, '--against', 'etcd');
     const results = data.results.map(({ engine, figures }) => [engine, figures.failed, figures.perSecond! > 0]);
     assert.deepEqual(

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import { raftBoltdbReader } from '../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 import { consulBinary } from '../helpers/consul-server.ts';
-import { programMissing, skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const START_MS = 40_000;
@@ -56,7 +56,7 @@ describe('live: Consul 1.8.7 starts, or does not, as the reader says', function 
     if ('missing' in found) return skipWithout(this, found.missing);
     binary = found.binary;
     const noNetwork = programMissing('unshare', '-n', 'true');
-    if (noNetwork !== null) skipSaying(this, 'no right to a network of its own (unshare -n)');
+    if (noNetwork !== null) skipWithout(this, 'no right to a network of its own (unshare -n)');
   });
   beforeEach(() => void (top = temporaryDirectory('consul-starts-')));
   afterEach(() => fs.rmSync(top, { recursive: true, force: true }));

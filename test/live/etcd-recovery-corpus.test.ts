@@ -5,7 +5,8 @@ import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { copyMember, corpusCases, truthOf, unpackMember, type Truth } from '../helpers/corpus.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { base64, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { sampled } from '../helpers/scope.ts';
+import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 
 /** Elections in a tenth of a second: a cluster of one elects itself, and there are many to start. */
@@ -59,7 +60,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
   let server: LoneEtcd | null = null;
 
   before(function () {
-    if (etcdBinariesMissing() !== null) this.skip();
+    skipWithout(this, etcdBinariesMissing());
   });
 
   afterEach(async () => {
@@ -117,7 +118,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     assert.equal(await on.get('recovered'), 'yes');
   }
 
-  for (const { name, truth } of sources) {
+  for (const { name, truth } of sampled(sources, 5)) {
     const member = truth.expected_source as string;
     const want = expected(truth, member);
     it(`${name}, ${member}: plain start, every key of the whole log, equal hash, a write`, async () => {
@@ -129,7 +130,10 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     });
   }
 
-  for (const { name, truth } of sources.filter((source) => OTHER_WAYS.includes(source.name))) {
+  for (const { name, truth } of sampled(
+    sources.filter((source) => OTHER_WAYS.includes(source.name)),
+    2,
+  )) {
     const member = truth.expected_source as string;
     const want = expected(truth, member);
     it(`${name}, ${member}: the same around the db, with a new cluster id`, async () => {
@@ -148,7 +152,10 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     });
   }
 
-  for (const { name, truth } of sources.filter((source) => /quorum-loss|acked-beyond/.test(source.name))) {
+  for (const { name, truth } of sampled(
+    sources.filter((source) => /quorum-loss|acked-beyond/.test(source.name)),
+    2,
+  )) {
     const member = truth.expected_source as string;
     it(`${name}, ${member}: the same without what is not known committed`, async () => {
       const { report } = etcdReader.read(unpackMember(name, member), { depth: 'log' });

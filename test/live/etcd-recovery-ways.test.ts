@@ -9,7 +9,8 @@ import { RECOVER_CASES, unpackRecoverCase } from '../engine/products/etcd/recove
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { base64, etcdctl, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { sampled } from '../helpers/scope.ts';
+import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
@@ -59,7 +60,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
   const servers: LoneEtcd[] = [];
 
   before(function () {
-    if (etcdBinariesMissing() !== null) this.skip();
+    skipWithout(this, etcdBinariesMissing());
   });
   afterEach(async () => {
     for (const server of servers.splice(0)) await server.stop();
@@ -141,7 +142,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
     return { draft, result };
   }
 
-  for (const minor of ['3.3', '3.4', '3.5', '3.6'] as const) {
+  for (const minor of sampled(['3.3', '3.4', '3.5', '3.6'] as const, 2)) {
     describe(`etcd ${minor}`, () => {
       let directory: string;
       let kept: Kept;

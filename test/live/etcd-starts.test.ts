@@ -7,7 +7,7 @@ import { etcd36, etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../he
 import { FAULTS } from '../helpers/etcd-faults.ts';
 import { loneNetworkMissing, startAlone } from '../helpers/etcd-start.ts';
 import { copyOf, READ_CASES, readCase } from '../helpers/read-cases.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 
 interface Subject {
   name: string;
@@ -62,7 +62,7 @@ describe('live: etcd comes up where the reader says so, and says what the reader
 
   before(function () {
     const missing = etcdBinariesMissing() ?? loneNetworkMissing();
-    if (missing !== null) skipSaying(this, missing);
+    if (missing !== null) skipWithout(this, missing);
   });
   afterEach(() => {
     if (directory !== null) fs.rmSync(path.dirname(directory), { recursive: true, force: true });

@@ -5,7 +5,7 @@ import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { cli, until } from '../helpers/lab.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 
 for (const product of ['nomad', 'vault'] as const)
   describe(`live: a voter of ${product} that has just frozen`, function () {
@@ -14,7 +14,7 @@ for (const product of ['nomad', 'vault'] as const)
 
     before(async function () {
       const found = hashicorpBinary(product);
-      if ('missing' in found) return skipSaying(this, found.missing);
+      if ('missing' in found) return skipWithout(this, found.missing);
       ensureBuilt();
       servers = await HashicorpServers.start(product, found.binary, null, 0, 'tls', { isQuick: true });
     });

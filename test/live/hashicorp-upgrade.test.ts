@@ -7,7 +7,7 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
 import { cli } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const PRODUCTS: readonly HashicorpProduct[] = ['consul', 'nomad', 'vault'];
@@ -66,8 +66,8 @@ describe('live: a rolling upgrade between versions', function () {
     });
     const work: Promise<void>[] = [];
     for (const { product, old, recent } of pairs) {
-      if ('missing' in old) return skipSaying(this, old.missing);
-      if ('missing' in recent) return skipSaying(this, recent.missing);
+      if ('missing' in old) return skipWithout(this, old.missing);
+      if ('missing' in recent) return skipWithout(this, recent.missing);
       work.push(upgrade(product, old.binary, recent.binary));
     }
     ensureBuilt();

@@ -12,6 +12,7 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { NativeTrio } from '../helpers/native-trio.ts';
+import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 
 const ALL = [0, 1, 2];
@@ -115,7 +116,7 @@ describe('live: the disks of a healthy cluster, young and after a rolling restar
     }
   });
 
-  for (const product of ['consul', 'nomad', 'vault'] as const) {
+  for (const product of sampled(['consul', 'nomad', 'vault'] as const, 2)) {
     it(product, async function () {
       const found = hashicorpBinary(product);
       if ('missing' in found) return skipWithout(this, found.missing);
@@ -165,7 +166,7 @@ describe('live: the disks of a healthy cluster, young and after a rolling restar
       }),
     ));
 
-  for (const machine of ['kv', 'jobs', 'config', 'registry']) {
+  for (const machine of sampled(['kv', 'jobs', 'config', 'registry'], 1)) {
     it(`the embedded engine with ${machine}: one member stopped before the newest record was deleted`, () =>
       withEmbedded(machine, async (trio, client) => {
         await change(client, machine, 'older', 'create');

@@ -6,7 +6,7 @@ import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { ControlPlane, kubernetesMissing } from '../helpers/kubernetes.ts';
-import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 
 describe('live: Kubernetes on an etcd cluster that loses two of three members', function () {
   this.timeout(480_000);
@@ -16,7 +16,7 @@ describe('live: Kubernetes on an etcd cluster that loses two of three members', 
   before(function () {
     skipWithout(this, etcdBinariesMissing());
     const missing = kubernetesMissing();
-    if (missing !== null) skipSaying(this, missing);
+    if (missing !== null) skipWithout(this, missing);
     ensureBuilt();
   });
 

@@ -9,6 +9,7 @@ import type { FenceReport } from '../../src/engine/workflows/recover/apply/fence
 import { ensureBuilt, type Envelope, ROOT, runJson, type RunOptions } from '../helpers/cli.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
+import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const NOBODY = 65_534;
@@ -103,7 +104,7 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     assert.deepEqual(run<{ files: string[] }>('node', 'rekey', '--config', file).data.files, []);
   });
 
-  for (const isMountPoint of [true, false])
+  for (const isMountPoint of sampled([true, false], 1))
     it(`as the owner of ${isMountPoint ? 'a mount point' : 'a directory'} in a directory of root`, async function () {
       plant();
       execFileSync('chown', ['-R', `${NOBODY}:${NOBODY}`, dataDir, path.join(root, 'home')]);

@@ -13,7 +13,7 @@ import { ClusterCertificates } from '../helpers/cluster-certificates.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl, LoneEtcd } from '../helpers/etcd-server.ts';
 import { hashicorpBinary, type HashicorpProduct } from '../helpers/hashicorp-servers.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const ASK = { timeoutMs: 20_000 };
@@ -39,7 +39,7 @@ describe('live: credentials with the least rights', function () {
   }
   function find(context: Mocha.Context, product: HashicorpProduct): void {
     const found = hashicorpBinary(product);
-    if ('missing' in found) return skipSaying(context, found.missing);
+    if ('missing' in found) return skipWithout(context, found.missing);
     binary = found.binary;
   }
   function start(...words: string[]): void {
@@ -260,7 +260,7 @@ describe('live: credentials with the least rights', function () {
     const binaries = etcdBinaries('3.5');
     before(async function () {
       const missing = etcdBinariesMissing();
-      if (missing !== null) return skipSaying(this, missing);
+      if (missing !== null) return skipWithout(this, missing);
       server = await LoneEtcd.start(path.join(root, 'etcd'), { name: 'n1', binaries, flags: ['--enable-v2'] });
     });
     after(() => server?.stop());

@@ -15,7 +15,7 @@ import {
   sourceAt,
 } from '../engine/products/hashicorp/recover/recover-directory.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 
 describe('live: a log in raft-wal, written by a real Vault', function () {
   this.timeout(180_000);
@@ -27,7 +27,7 @@ describe('live: a log in raft-wal, written by a real Vault', function () {
 
   it('is opened again after a configuration entry was appended, and has every write', async function () {
     const found = hashicorpBinary('vault');
-    if ('missing' in found) return skipSaying(this, found.missing);
+    if ('missing' in found) return skipWithout(this, found.missing);
     const [client, peer, moved] = (await freePorts(3)) as [number, number, number];
     let token = '';
     const call = async (route: string, body?: object) => {

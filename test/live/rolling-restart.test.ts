@@ -10,7 +10,7 @@ import { etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 
@@ -83,7 +83,7 @@ describe('live: a rolling restart', function () {
     }
   });
 
-  it('of etcd: --time-limit ends the whole run, and --timeout does not', async function () {
+  itWhenLong('of etcd: --time-limit ends the whole run, and --timeout does not', async function () {
     skipWithout(this, etcdBinariesMissing());
     const trio = await EtcdTrio.start('3.5');
     const agent = await RestartAgent.start(async (name) => {
@@ -109,7 +109,7 @@ describe('live: a rolling restart', function () {
 
   itWhenLong('of Consul, with access control on, and of a server that had left', async function () {
     const found = hashicorpBinary('consul');
-    if ('missing' in found) return skipSaying(this, found.missing);
+    if ('missing' in found) return skipWithout(this, found.missing);
     const token = crypto.randomUUID();
     const servers = await HashicorpServers.start('consul', found.binary, token);
     const at = (name: string): number => Number(/^s(\d)$/.exec(name)?.[1]) - 1;

@@ -8,7 +8,7 @@ import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashi
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: runbooks of Consul, killed in every step and resumed', function () {
@@ -20,8 +20,8 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
   let agent: RestartAgent | undefined;
   before(function () {
     const [recent, old] = [hashicorpBinary('consul'), olderBinary('consul')];
-    if ('missing' in recent) return skipSaying(this, recent.missing);
-    if ('missing' in old) return skipSaying(this, old.missing);
+    if ('missing' in recent) return skipWithout(this, recent.missing);
+    if ('missing' in old) return skipWithout(this, old.missing);
     [binary, older] = [recent.binary, old.binary];
     process.env['CONSUL_BINARY'] = binary; // for the rehearsal
     ensureBuilt();

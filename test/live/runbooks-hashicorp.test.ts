@@ -8,7 +8,7 @@ import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashi
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 for (const product of ['nomad', 'vault'] as const)
@@ -20,8 +20,8 @@ for (const product of ['nomad', 'vault'] as const)
     let [binary, older] = ['', ''];
     before(function () {
       const [old, recent] = [olderBinary(product), hashicorpBinary(product)];
-      if ('missing' in old) return skipSaying(this, old.missing);
-      if ('missing' in recent) return skipSaying(this, recent.missing);
+      if ('missing' in old) return skipWithout(this, old.missing);
+      if ('missing' in recent) return skipWithout(this, recent.missing);
       [binary, older] = [recent.binary, old.binary];
       ensureBuilt();
     });

@@ -6,7 +6,7 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { cli } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { skipSaying } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe("live: a drill on the operator's own Nomad and Vault", function () {
@@ -52,7 +52,7 @@ describe("live: a drill on the operator's own Nomad and Vault", function () {
     const work: Promise<void>[] = [];
     for (const product of ['nomad', 'vault'] as const) {
       const found = hashicorpBinary(product);
-      if ('missing' in found) return skipSaying(this, found.missing);
+      if ('missing' in found) return skipWithout(this, found.missing);
       ensureBuilt();
       work.push(drill(product, found.binary));
     }

@@ -14,7 +14,7 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, type HashicorpProduct } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
-import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('live: two clusters that look alike', function () {
@@ -41,7 +41,7 @@ describe('live: two clusters that look alike', function () {
   ): Promise<[LoneServer, LoneServer]> {
     const found = hashicorpBinary(product);
     if ('missing' in found) {
-      skipSaying(test, found.missing);
+      skipWithout(test, found.missing);
       throw new Error(found.missing);
     }
     const start = async (at: number): Promise<LoneServer> => {

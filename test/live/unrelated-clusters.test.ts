@@ -110,7 +110,7 @@ describe('live: the data of unrelated clusters that have the same ids', function
 
   it('of Vault, with the same node id', async function () {
     const found = hashicorpBinary('vault');
-    if ('missing' in found) return skipSaying(this, found.missing);
+    if ('missing' in found) return skipWithout(this, found.missing);
     const run = async (name: string): Promise<string> => {
       const { server, directory } = await startLone('vault', found.binary, members.path(name));
       await server.stop();

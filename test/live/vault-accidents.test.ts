@@ -9,6 +9,7 @@ import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
+import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { zeroPage } from '../helpers/vault-disks.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -165,7 +166,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     assert.match(runCli(['inspect', 'fsck', directory]).stdout, /^OK +0 errors, 0 warnings/);
   });
 
-  for (const [name, happen] of Object.entries(ACCIDENTS)) {
+  for (const [name, happen] of sampled(Object.entries(ACCIDENTS), 2)) {
     it(`rebuilds vault.db when ${name}`, async () => {
       const directory = copy(at('base'), 'm');
       happen(path.join(directory, 'vault.db'));

@@ -9,7 +9,7 @@ import { skipWithout } from '../../helpers/skip-without.ts';
 import { EtcdApi } from './etcd-api.ts';
 import { EtcdWorkload, readEtcdState } from './etcd-workload.ts';
 
-const [FIRST = 1, LAST = FIRST] = (process.env['RAFT_INSPECTOR_REPLAY_SEEDS'] ?? '1-3').split('-').map(Number);
+const [FIRST = 1, LAST = FIRST] = (process.env['RAFT_INSPECTOR_REPLAY_SEEDS'] ?? '1-2').split('-').map(Number);
 const FLAGS = ['--bcrypt-cost=4', '--strict-reconfig-check=false', '--snapshot-count=40'];
 
 describe('live: a replay of random workloads on etcd', function () {

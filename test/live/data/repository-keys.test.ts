@@ -9,6 +9,7 @@ import { BIN, ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { base64 } from '../../helpers/etcd-server.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
+import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { NativeTrio } from '../../helpers/native-trio.ts';
@@ -108,7 +109,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { ...expected, other: 'x' });
   });
 
-  it('reads only the snapshots that it needs, and does without a damaged one', async () => {
+  itWhenLong('reads only the snapshots that it needs, and does without a damaged one', async () => {
     await start('3.5');
     await follow();
     await save();
@@ -125,7 +126,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', 'app/b': 'good', other: 'x' });
   });
 
-  it('finds the last good value when a failed write follows it after a later snapshot', async () => {
+  itWhenLong('finds the last good value when a failed write follows it after a later snapshot', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');
@@ -151,7 +152,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', 'app/b': 'good', 'app/c': 'good', other: 'x' });
   });
 
-  it('confirms values from before and after an upgrade, each with its own version of etcd', async () => {
+  itWhenLong('confirms values from before and after an upgrade, each with its own version of etcd', async () => {
     await start('3.4');
     await follow();
     await writeAndDelete('app/old');
@@ -172,7 +173,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/old': 'good', 'app/new': 'good', other: 'x' });
   });
 
-  it('takes a value from the next snapshot when no server can confirm it', async () => {
+  itWhenLong('takes a value from the next snapshot when no server can confirm it', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');
@@ -182,7 +183,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', other: 'x' });
   });
 
-  it('says that it has not read an earlier timeline, and reads it when asked', async () => {
+  itWhenLong('says that it has not read an earlier timeline, and reads it when asked', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');

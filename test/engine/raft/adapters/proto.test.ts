@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../../../helpers/cli.ts';
+import { skipWithout } from '../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const BUF = path.join(ROOT, 'node_modules/@bufbuild/buf/bin/buf');
@@ -23,7 +24,7 @@ describe('the protocol as a schema', () => {
 
   before(function () {
     // A development tool with a binary per platform.
-    if (!fs.existsSync(BUF) || node(BUF, '--version').status !== 0) this.skip();
+    skipWithout(this, fs.existsSync(BUF) && node(BUF, '--version').status === 0 ? null : 'buf cannot be run');
     scratch = temporaryDirectory('raft-inspector-proto-');
   });
 

@@ -10,7 +10,7 @@ import { comparePairs } from '../../../../src/engine/workflows/recover/pick/dive
 import { examine, pick } from '../../../../src/engine/workflows/recover/pick/pick.ts';
 import { corpusCases, truthOf, unpackMember } from '../../../helpers/corpus.ts';
 import type { Truth } from '../../../helpers/corpus.ts';
-import { sampledCases } from '../../../helpers/scope.ts';
+import { dividedCases } from '../../../helpers/scope.ts';
 
 interface Case {
   truth: Truth;
@@ -34,7 +34,7 @@ const picked = corpusCases().filter((name) => truthOf(name).members !== undefine
 
 describe('picking from the captured clusters', function () {
   this.timeout(30_000);
-  for (const name of sampledCases(picked, 20)) {
+  for (const name of dividedCases(picked, 20)) {
     it(`${name}: source and divergence as the servers' own tools say`, async () => {
       const { truth, evidences, readings } = await survey(name);
       const pairs = comparePairs(evidences, (evidence) => readings.get(evidence));

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { PRODUCTS } from '../../../../src/engine/products/index.ts';
 import { GENERAL_HOST_ADVICE, retireSteps } from '../../../../src/engine/model/old-members.ts';
 import { ROOT } from '../../../helpers/cli.ts';
-import { skipSaying } from '../../../helpers/skip-without.ts';
+import { skipWithout } from '../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 /** What a member of each product keeps in its data directory, and what else may be there and has to stay. */
@@ -59,7 +59,7 @@ describe('the steps on the host of a former member', () => {
     const mount = 'mount -t tmpfs none "$1"';
     const inNamespace = (script: string) =>
       spawnSync('unshare', ['-m', 'sh', '-ec', script, '-', directory], { encoding: 'utf8' });
-    if (inNamespace(mount).status !== 0) skipSaying(this, 'this user may not mount a file system');
+    if (inNamespace(mount).status !== 0) skipWithout(this, 'this user may not mount a file system');
     const ran = inNamespace(
       `${mount}; mkdir "$1/member"; echo keys > "$1/member/db"; ${commandFor('etcd')}; ls -A "$1"`,
     );

@@ -5,10 +5,10 @@ import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { decodeEtcdEntry } from '../../../../../src/engine/products/etcd/disk/requests.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { corpusCases, truthOf, unpackMember, type Truth } from '../../../../helpers/corpus.ts';
-import { sampledCases } from '../../../../helpers/scope.ts';
+import { dividedCases } from '../../../../helpers/scope.ts';
 
 const cases = corpusCases().filter((name) => name.startsWith('etcd/'));
-const members = sampledCases(cases, 12).flatMap((name) =>
+const members = dividedCases(cases, 12).flatMap((name) =>
   Object.entries<Truth>(truthOf(name).members ?? {}).map(([member, truth]) => ({ name, member, truth })),
 );
 

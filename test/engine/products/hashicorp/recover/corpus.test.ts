@@ -9,7 +9,7 @@ import { corpusCases } from '../../../../helpers/corpus.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { apply, copyCase, planFor, recoverableCases, serverIdsOf } from './plan-and-apply.ts';
 import { commandsOf, failed, removeAll } from './recover-directory.ts';
-import { sampled } from '../../../../helpers/scope.ts';
+import { divided } from '../../../../helpers/scope.ts';
 
 /** Names, sizes and bytes; times are not kept by an undo in every place. */
 function contentOf(directory: string): string[] {
@@ -22,7 +22,7 @@ describe('every recoverable case of the corpus: plan, apply, read back, undo', f
   this.timeout(60_000);
   afterEach(removeAll);
 
-  for (const { name, sources, members } of sampled(recoverableCases(corpusCases()), 6)) {
+  for (const { name, sources, members } of divided(recoverableCases(corpusCases()), 6)) {
     const isWal = name.includes('/wal-');
     it(`${name}${isWal ? ' (checked by our reader only)' : ''}`, async () => {
       const copy = copyCase(name);

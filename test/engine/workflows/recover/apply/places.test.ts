@@ -12,7 +12,7 @@ import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake, previewApply } from '../../../../helpers/fake-recovery.ts';
 import type { Context } from 'mocha';
-import { skipSaying } from '../../../../helpers/skip-without.ts';
+import { skipWithout } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
@@ -152,7 +152,7 @@ describe('where recover apply writes', () => {
 
   /** Mounts something for the time of `work`, which only root can. */
   async function mounted(test: Context, words: string[], place: string, work: () => Promise<void>): Promise<void> {
-    if (spawnSync('mount', words).status !== 0) return skipSaying(test, 'nothing can be mounted here');
+    if (spawnSync('mount', words).status !== 0) return skipWithout(test, 'nothing can be mounted here');
     try {
       await work();
     } finally {

@@ -1,0 +1,80 @@
+// Which script runs which test file. test/scopes.test.ts checks that no file is left out, and that every pattern matches a file.
+import fs from 'node:fs';
+import path from 'node:path';
+
+const root = path.resolve(import.meta.dirname, '..');
+
+/** A pattern for test files. `folder` ends with a slash, and `names` are the files in it, without `.test.ts`. */
+const named = (folder, ...names) => names.map((name) => new RegExp(`^test/${folder}${name}\\.test\\.ts$`));
+
+/** CI leaves these out. Each has a smaller relative that CI runs. */
+export const LONG = [
+  // The campaigns of the embedded engine.
+  /^test\/sim\/long\//,
+  /^test\/lab\/long\/(?!recovery\.|kill-loop\.)/,
+  /^test\/engine\/raft\/storage\/long\//,
+  // Its state machines and its operation, on real processes.
+  ...named('live/native-', 'config', 'election', 'jobs', 'lineages', 'names', 'other-machine', 'registry'),
+  ...named('live/native-', 'service-data', 'sessions'),
+  ...named('live/', 'bench', 'registry-beside-consul'),
+  // Sequences and drills that take minutes each.
+  ...named('live/', 'kubernetes-recovery', 'runbooks-etcd'),
+  ...named('live/data/', 'drill', 'sequences'),
+  /^test\/hosts\/campaigns\//,
+];
+
+/** Real servers, the bed of hosts, crash suites, installs, and whatever else takes more than about ten seconds. */
+export const SLOW = [
+  /^test\/(accidents|live|crash|install|hosts|scenarios)\//,
+  /\/long\//,
+  /^test\/engine\/live\/servers\//,
+  ...named('engine/workflows/rehearsal/', 'circumstances', 'rehearse-etcd', 'start-consul'),
+  ...named('commands/', 'encrypted-members', 'not-permitted', 'pick-replay', 'recover-verify'),
+  ...named('cli/', 'commands-end'),
+  ...named('engine/workflows/recover/apply/', 'on-host'),
+  ...named('repository/', 'model'),
+  // The embedded engine on real sockets and processes.
+  /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,
+  ...named('engine/products/embedded/recover/', 'salvage'),
+];
+
+/** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
+export const LONGEST = [
+  /^test\/accidents\//,
+  /^test\/hosts\/(commands|kubeadm|recover-products|recover-run)\./,
+  /^test\/golden\/screens\./,
+  /^test\/scenarios\//,
+  /^test\/live\/(hashicorp-upgrade|healthy-disks|snapshot-rehearse|data\/products)\./,
+];
+
+const matches = (patterns, file) => patterns.some((pattern) => pattern.test(file));
+const mentions = (file, pattern) => pattern.test(fs.readFileSync(path.join(root, file), 'utf8'));
+
+/** `npm test` runs some of its cases, and `npm run test:slow` the others. */
+const isDivided = (file) => mentions(file, /import \{[^}]*\bdivided(Cases)?\b[^}]*\} from '[./]*helpers\/scope\.ts'/);
+
+const SCOPES = {
+  quick: (file) => !matches(LONG, file) && !matches(SLOW, file),
+  slow: (file) => !matches(LONG, file) && (matches(SLOW, file) || isDivided(file)),
+  hosts: (file) => file.startsWith('test/hosts/'),
+};
+
+export function allTestFiles() {
+  return fs
+    .readdirSync(path.join(root, 'test'), { recursive: true })
+    .map((name) => `test/${name.replaceAll(path.sep, '/')}`)
+    .filter((name) => name.endsWith('.test.ts'))
+    .sort();
+}
+
+/** The files of `quick`, `slow` or `hosts`, in the order in which they should start. */
+export function filesOf(scope) {
+  return allTestFiles()
+    .filter(SCOPES[scope])
+    .sort((a, b) => matches(LONGEST, b) - matches(LONGEST, a));
+}
+
+/** Whether CI leaves out the file or some of its cases. */
+export function hasLongCases(file) {
+  return matches(LONG, file) || mentions(file, /helpers\/(scope|it-when-long)\.ts|RAFT_INSPECTOR_(LONG|CRASH)\b/);
+}
