@@ -68,8 +68,10 @@ function startLine({ serverStarts, state, log }: MemberReport): CheckLine {
     const problem = 'there is no db, and the log does not begin with entry 1';
     return checkLine(name, log.firstIndex === 1, 'there is no db: the whole log is applied again', problem);
   }
-  const ok = serverStarts === true;
-  return checkLine(name, ok, `snapshot, log and db ${ok ? 'fit' : 'do not fit'} each other`);
+  // Damage fails the other checks, so what remains unknown here depends on the release of etcd.
+  if (serverStarts == null)
+    return { name, ok: null, detail: 'nothing speaks against it, but only a rehearsal can tell for this release' };
+  return checkLine(name, serverStarts, `snapshot, log and db ${serverStarts ? 'fit' : 'do not fit'} each other`);
 }
 
 /** Checks that the indexes are consecutive, that terms never fall, and that the log ends where it was planned. */

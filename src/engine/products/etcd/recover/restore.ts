@@ -232,7 +232,7 @@ function checkRestored(
   const revision = `revision ${state?.revision ?? 'unknown'}`;
   const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
   return [
-    checkLine('health', isSound && member.serverStarts === true, health),
+    checkLine('health', isSound && member.serverStarts !== false, health),
     checkLine('member', hasNewIds, `member ${memberId} of cluster ${clusterId}`),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
     checkLine('position', isAtSnapshot, `at entry ${lastEntry.term}/${lastEntry.index}`),
