@@ -166,12 +166,10 @@ async function findSite(dataDir: string, store: StoreName | null, world: LocalWo
   return { ...findWorkArea(dataDir, { mainFile, scope: (await memberScope(root, store)) ?? undefined }, world), ops };
 }
 
-async function examineForFence(request: FenceRequest, world: LocalWorld) {
-  const { dataDir, plan: given, lift } = request;
-  const { ops } = world;
-  const first = await findSite(dataDir, null, world);
-  const facts = ops.facts(first.dataDir);
-  const earlier = findMoved(first);
+/** Checks the data directory, and returns the data of an earlier fence that still stands for it. */
+function findFencedData({ dataDir, lift }: FenceRequest, site: Site): Moved | null {
+  const facts = site.ops.facts(site.dataDir);
+  const earlier = findMoved(site);
   if (facts === null && earlier === null)
     throw new UsageError(`${dataDir} does not exist`, 'Name the data directory of the member that must not come back');
   if (facts !== null && facts.kind !== 'directory')
@@ -179,43 +177,72 @@ async function examineForFence(request: FenceRequest, world: LocalWorld) {
   if (lift && earlier?.isReused === true)
     throw new RefusedError(
       'not-empty',
-      `${first.dataDir} holds new data, and the fenced data in ${earlier.to} would replace it`,
+      `${site.dataDir} holds new data, and the fenced data in ${earlier.to} would replace it`,
       'Nothing was changed. Stop the server and move the new data to another directory, then lift the fence',
     );
-  const moved = earlier?.isReused === false ? earlier : null;
-  const identity = await world.identify(moved?.to ?? first.dataDir);
+  return earlier?.isReused === false ? earlier : null;
+}
+
+/** @throws {UsageError} If there is no Raft data, and no earlier fence. */
+async function identifyData(dataDir: string, site: Site, moved: Moved | null, world: LocalWorld) {
+  const identity = await world.identify(moved?.to ?? site.dataDir);
   if (identity === null && moved === null) {
     const { detectReader } = await loadReaders();
-    readPermitted(() => detectReader(first.dataDir)); // says so when only the rights are missing
+    readPermitted(() => detectReader(site.dataDir)); // says so when only the rights are missing
     const hint = `Name the data directory of the member. Known formats: ${commandText('inspect stores')}`;
     throw new UsageError(`${dataDir}: holds no Raft data`, hint);
   }
   const { store = null, clusterId = null, memberId = null } = identity ?? {};
+  return { store, clusterId, memberId };
+}
+
+async function examineForFence(request: FenceRequest, world: LocalWorld) {
+  const { dataDir, plan: given, lift } = request;
+  const first = await findSite(dataDir, null, world);
+  const moved = findFencedData(request, first);
+  const { store, clusterId, memberId } = await identifyData(dataDir, first, moved, world);
   const site = moved === null ? await findSite(dataDir, store, world) : first;
   const isSource = given?.dataDir != null && path.resolve(given.dataDir) === site.dataDir;
   const fenced = { dataDir: site.dataDir, isSource, store, clusterId, member: memberId };
   const plan = planForFence(request, fenced);
-  const recovery = store === null ? null : storeNamed(store).recovery;
-  const usesFile = moved === null && recovery?.honorsFenceFile === true;
+  const report = describeFence({ site, moved, plan, lift }, fenced);
+  if (report.state === 'preview') await checkFenceable({ site, moved, plan, lift }, fenced, world);
+  return { report, plan, site, moved, mainFile: moved === null ? site.mainFile : moved.mainFile };
+}
+
+/** A fence that is to be set or lifted. */
+interface FenceChange {
+  readonly site: Site;
+  readonly moved: Moved | null;
+  readonly plan: RecoveryPlan | null;
+  readonly lift: boolean;
+}
+
+/** Chooses the kind and the place of the fence, and says whether anything is left to do. */
+function describeFence({ site, moved, plan, lift }: FenceChange, { store, member, clusterId }: Fenced): FenceReport {
+  const { ops } = site;
+  const usesFile = moved === null && store !== null && storeNamed(store).recovery?.honorsFenceFile === true;
   const file = path.join(site.dataDir, FENCE_FILE);
   const isFenced = moved !== null || (usesFile && ops.facts(file) !== null);
-  const isDue = lift === isFenced || (moved?.unfinished ?? null) !== null;
+  const isDue = lift === isFenced || (moved !== null && moved.unfinished !== null);
   const name = site.canBeRenamed ? `${site.dataDir}.fenced` : path.join(site.work, 'fenced');
-  const report: FenceReport = {
+  return {
     state: isDue ? 'preview' : lift ? 'not-fenced' : 'already-fenced',
     dataDir: site.dataDir,
     how: usesFile ? 'file' : 'rename',
     fence: usesFile ? file : (moved?.to ?? freeName(`${name}${plan === null ? '' : `-${shortPlanId(plan)}`}`, ops)),
-    member: memberId,
+    member,
     clusterId,
     planId: plan?.planId ?? null,
   };
-  if (isDue) {
-    if (!lift && moved === null && memberId === null) await recovery?.checkFence(site.dataDir);
-    if (plan !== null && !lift) refuseSurvivor(plan, fenced);
-    for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) checkNotInUse(place, world);
-  }
-  return { report, plan, site, moved, mainFile: moved === null ? site.mainFile : moved.mainFile };
+}
+
+/** @throws {RefusedError} If the data must not be fenced, or a process uses it. */
+async function checkFenceable({ site, moved, plan, lift }: FenceChange, at: Fenced, world: LocalWorld): Promise<void> {
+  if (!lift && moved === null && at.member === null && at.store !== null)
+    await storeNamed(at.store).recovery?.checkFence(site.dataDir);
+  if (plan !== null && !lift) refuseSurvivor(plan, at);
+  for (const place of [site.dataDir, ...(moved === null ? [] : [moved.to])]) checkNotInUse(place, world);
 }
 
 function isOtherCluster({ cluster, newClusterId }: RecoveryPlan, clusterId: string | null): boolean {

@@ -116,6 +116,26 @@ export interface SpaceEstimate extends Readonly<Pick<ApplyReport, 'neededBytes' 
  * @param begun Null if such files should not be looked for.
  */
 export function estimateSpace(job: RecoveryJob, begun: PlanProgress | null): readonly SpaceEstimate[] {
+  const { dataDir, ops, options } = job;
+  const { into, backupDir } = options;
+  const { copies, built, needs } = estimateBytes(job, begun);
+  const target = path.resolve(into ?? dataDir);
+  // An empty directory that takes the result may be a filesystem of its own.
+  const places = into === undefined ? [] : [path.dirname(target), target];
+  const isOwn = places.length > 0 && places.every((place) => ops.facts(place)?.kind === 'directory');
+  const home = isOwn ? target : path.dirname(into === undefined ? job.work : target);
+  const there = into === undefined && backupDir !== undefined ? existing(realPlace(backupDir), ops) : home;
+  const rooms = new Map<number | undefined, SpaceEstimate>();
+  for (const [place, bytes] of [[home, built], [there, copies], ...needs] as const) {
+    const device = ops.facts(place)?.device;
+    const room = rooms.get(device) ?? { directory: place, neededBytes: SPARE_BYTES, freeBytes: ops.freeBytes(place) };
+    rooms.set(device, { ...room, neededBytes: room.neededBytes + bytes });
+  }
+  return [...rooms.values()];
+}
+
+/** The bytes that the backup's copies and the result take, and those that other mount points have to take in. */
+function estimateBytes(job: RecoveryJob, begun: PlanProgress | null) {
   const { plan, dataDir, ops, options } = job;
   const { into, backupDir } = options;
   const allocated = (file: string): number => ops.facts(path.join(dataDir, file))?.allocatedBytes ?? 0;
@@ -138,19 +158,7 @@ export function estimateSpace(job: RecoveryJob, begun: PlanProgress | null): rea
     copies = Math.max(0, copies - leftIn(kept, job));
     if (into === undefined) built = Math.max(0, built - leftIn(job.staging, job));
   }
-  const target = path.resolve(into ?? dataDir);
-  // An empty directory that takes the result may be a filesystem of its own.
-  const places = into === undefined ? [] : [path.dirname(target), target];
-  const isOwn = places.length > 0 && places.every((place) => ops.facts(place)?.kind === 'directory');
-  const home = isOwn ? target : path.dirname(into === undefined ? job.work : target);
-  const there = into === undefined && backupDir !== undefined ? existing(realPlace(backupDir), ops) : home;
-  const rooms = new Map<number | undefined, SpaceEstimate>();
-  for (const [place, bytes] of [[home, built], [there, copies], ...needs] as const) {
-    const device = ops.facts(place)?.device;
-    const room = rooms.get(device) ?? { directory: place, neededBytes: SPARE_BYTES, freeBytes: ops.freeBytes(place) };
-    rooms.set(device, { ...room, neededBytes: room.neededBytes + bytes });
-  }
-  return [...rooms.values()];
+  return { copies, built, needs };
 }
 
 /** The bytes used by the files in a directory, not counting hard links to the data. */

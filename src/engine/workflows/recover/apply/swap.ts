@@ -35,21 +35,8 @@ export interface FileSwap {
  */
 export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void> {
   const { dataDir, ops } = job;
-  const isMain = (change: { readonly path: string }): boolean => change.path === swap.mainFile;
-  const ordered = swap.changes.filter((change) => !isMain(change));
-  if (swap.mainFile !== null) ordered.push(swap.changes.find(isMain) ?? { path: swap.mainFile, kind: 'replace' });
-  const changes = await Promise.all(
-    ordered.map(async (change) => ({ ...change, state: await fileState(job, change.path, swap) })),
-  );
-  const unexpected = changes.filter((change) => change.state === 'other').map((change) => change.path);
-  if (unexpected.length > 0)
-    throw movedOnError(
-      job,
-      `${unexpected.join(', ')}: neither the original nor the result of the plan`,
-      'Nothing more was changed. Find out what wrote to the directory',
-      unexpected,
-    );
-  const main = changes.find(isMain);
+  const changes = await examineChanges(job, swap);
+  const main = changes.find((change) => change.path === swap.mainFile);
   const isDue = changes.some((change) => change.state === 'before');
   // The main file is blocked and put back even if its content stays the same.
   if (isDue && main?.state === 'after') {
@@ -74,6 +61,31 @@ export async function swapFiles(job: RecoveryJob, swap: FileSwap): Promise<void>
     // An interrupted run may have renamed or removed the file without syncing the directory.
     if (ops.facts(path.dirname(live)) !== null) syncPath(ops, path.dirname(live));
   }
+  removeEmptied(job, swap, changes);
+}
+
+/** Puts the changes in the order of the swap, and finds out which of them are done. */
+async function examineChanges(job: RecoveryJob, swap: FileSwap) {
+  const isMain = (change: { readonly path: string }): boolean => change.path === swap.mainFile;
+  const ordered = swap.changes.filter((change) => !isMain(change));
+  if (swap.mainFile !== null) ordered.push(swap.changes.find(isMain) ?? { path: swap.mainFile, kind: 'replace' });
+  const changes = await Promise.all(
+    ordered.map(async (change) => ({ ...change, state: await fileState(job, change.path, swap) })),
+  );
+  const unexpected = changes.filter((change) => change.state === 'other').map((change) => change.path);
+  if (unexpected.length > 0)
+    throw movedOnError(
+      job,
+      `${unexpected.join(', ')}: neither the original nor the result of the plan`,
+      'Nothing more was changed. Find out what wrote to the directory',
+      unexpected,
+    );
+  return changes;
+}
+
+/** Removes the directories that the changes have left empty. */
+function removeEmptied(job: RecoveryJob, swap: FileSwap, changes: FileSwap['changes']): void {
+  const { dataDir, ops } = job;
   const left = swap.after.map((file) => file.path);
   for (const below of emptiedBy(changes, left)) {
     const directory = path.join(dataDir, below);

@@ -27,29 +27,8 @@ export function adviceFor(
     );
   const nameless = labels(outcome.surveys.filter(isNameless));
   if (nameless.length > 0) advice.push(...askForIds(nameless, source));
-  const readable = outcome.unread.filter((member) => !member.dead).map((member) => member.name);
-  if (loss.verdict !== 'none' && nameless.length > 0)
-    advice.push("Read the dead members' disks too, even those of machines that will not boot");
-  else if (loss.verdict !== 'none' && readable.length > 0) {
-    const needed = outcome.proof.weakest ? outcome.proof.weakest.quorum - outcome.proof.weakest.counted : 1;
-    const count =
-      needed <= 1 ? `one more, of ${showList(readable, 'or')}` : `${needed} more, of ${readable.join(', ')}`;
-    advice.push(
-      `Read the dead members' disks too, even those of machines that will not boot: ` +
-        `${count}, would prove what was committed`,
-    );
-  }
-  if (
-    loss.verdict === 'unknown' &&
-    facts.seenCommit === undefined &&
-    facts.seenRevision === undefined &&
-    (facts.acked ?? []).length === 0
-  ) {
-    const revision = storeNamed(source.evidence.report.store).traits.hasRevisions ? '--seen-revision <n>, ' : '';
-    advice.push(
-      `Give the last position that clients or monitoring saw: ${revision}--seen-commit <n> or --acked <term:index>`,
-    );
-  }
+  if (loss.verdict !== 'none') advice.push(...askForDisks(outcome, nameless.length > 0));
+  if (loss.verdict === 'unknown') advice.push(...askForPosition(source, facts));
   if (outcome.proof.attestable && facts.noMembershipChange !== true) {
     advice.push('If you know that no membership change was started, say so: --attest no-membership-change');
   }
@@ -59,6 +38,26 @@ export function adviceFor(
       advice.push(`${member.label} does not count: ${whyNot}`);
   }
   return advice;
+}
+
+/** Says which further disks would prove what was committed. */
+function askForDisks({ unread, proof }: Pick<PickOutcome, 'unread' | 'proof'>, hasNameless: boolean): string[] {
+  const readMore = "Read the dead members' disks too, even those of machines that will not boot";
+  if (hasNameless) return [readMore];
+  const readable = unread.filter((member) => !member.dead).map((member) => member.name);
+  if (readable.length === 0) return [];
+  const needed = proof.weakest ? proof.weakest.quorum - proof.weakest.counted : 1;
+  const count = needed <= 1 ? `one more, of ${showList(readable, 'or')}` : `${needed} more, of ${readable.join(', ')}`;
+  return [`${readMore}: ${count}, would prove what was committed`];
+}
+
+/** Asks for the last position that was seen, unless the operator has given one. */
+function askForPosition(source: Survey, facts: OperatorFacts): string[] {
+  if (facts.seenCommit !== undefined || facts.seenRevision !== undefined || (facts.acked ?? []).length > 0) return [];
+  const revision = storeNamed(source.evidence.report.store).traits.hasRevisions ? '--seen-revision <n>, ' : '';
+  return [
+    `Give the last position that clients or monitoring saw: ${revision}--seen-commit <n> or --acked <term:index>`,
+  ];
 }
 
 /** Whether a member has raised the alarm that the members' data differs. */

@@ -37,10 +37,7 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
   const usable = judged.filter(({ disqualified }) => disqualified === null);
   const [newest] = usable;
   const areMixed = servers.length === 0 && usable.some((other) => newest && areStrangers(newest.report, other.report));
-  // If members could be the source and contradict each other, the operator has to settle that first.
-  const isUndecided =
-    member === undefined &&
-    ((outcome.clusters.length > 1 && outcome.isMixed) || outcome.ranking.order.some(isCandidate));
+  const isUndecided = member === undefined && isContested(outcome);
   const isComplete = report.nothingToRecover !== undefined || report.loss.verdict === 'none';
   const isBetter = ({ report, replay }: Backup): boolean =>
     member === undefined ||
@@ -82,15 +79,25 @@ export function withBackups(outcome: PickOutcome, backups: readonly Backup[], fa
     source: chosen.label,
     decidedBy: usable.length > 1 || member ? 'last-index' : 'only-candidate',
     loss: lossOf(chosen, outcome.ranking.floor.index, facts),
-    advice: chosen.replay
-      ? ['Name every member that still has a log, even a damaged one: it may hold later entries', ...obstacles]
-      : [
-          ...obstacles,
-          'Read the disks of the members too, even those of machines that will not boot: ' +
-            'they usually hold more than a backup',
-          ...(member === undefined && surveys.length > 0 ? report.advice : []),
-        ],
+    advice: adviceForBackup(chosen, obstacles, member === undefined && surveys.length > 0 ? report.advice : []),
   };
+}
+
+/** @param aboutMembers The advice for members of which none can be the source. */
+function adviceForBackup(chosen: Backup, obstacles: readonly string[], aboutMembers: readonly string[]): string[] {
+  if (chosen.replay)
+    return ['Name every member that still has a log, even a damaged one: it may hold later entries', ...obstacles];
+  return [
+    ...obstacles,
+    'Read the disks of the members too, even those of machines that will not boot: ' +
+      'they usually hold more than a backup',
+    ...aboutMembers,
+  ];
+}
+
+/** If members could be the source and contradict each other, the operator has to settle that first. */
+function isContested({ clusters, isMixed, ranking }: PickOutcome): boolean {
+  return (clusters.length > 1 && isMixed) || ranking.order.some(isCandidate);
 }
 
 function isCandidate({ disqualified }: { disqualified: string | null }): boolean {

@@ -39,14 +39,9 @@ export function judgeKinship(a: Evidence, b: Evidence, stretches: readonly Stret
   const isFromStart = stretches[0]?.from === start;
   // A store with generations begins a new one at a forced recovery, so one generation has only one history.
   const hasGenerations = a.report.generation != null;
-  let [equals, differences] = [0, 0];
-  for (const isEqual of matches) {
-    if (isEqual) equals += 1;
-    else differences += 1;
-    if (differences === 0 && (isFromStart || hasGenerations)) return 'shown';
-    if (equals - differences > EQUAL_BY_CHANCE) return 'shown';
-  }
-  if (equals > 0 && equals >= differences) return 'shown';
+  const weighed = weighMatches(matches, isFromStart || hasGenerations);
+  if (weighed.isShown) return 'shown';
+  let { differences } = weighed;
   // Entries of different terms are normal as long as one of them may be uncommitted.
   for (const { from, to, aTerm, bTerm } of stretches)
     if (aTerm !== bTerm) differences += Math.max(0, Math.min(to, committed) - from + 1);
@@ -60,6 +55,21 @@ export function judgeKinship(a: Evidence, b: Evidence, stretches: readonly Stret
     [a, b].every(({ log }) => log.firstCommand !== undefined || (log.tail?.first ?? Infinity) <= start);
   // A single entry that differs may be corrupt.
   return isFromStart && isStartCompared && differences > 1 ? 'refuted' : 'open';
+}
+
+/**
+ * Counts equal and different entries, and stops as soon as they show one history.
+ * @param trustsFirst Whether it is enough that the first entries are equal.
+ */
+function weighMatches(matches: Iterable<boolean>, trustsFirst: boolean): { isShown: boolean; differences: number } {
+  let [equals, differences] = [0, 0];
+  for (const isEqual of matches) {
+    if (isEqual) equals += 1;
+    else differences += 1;
+    if ((differences === 0 && trustsFirst) || equals - differences > EQUAL_BY_CHANCE)
+      return { isShown: true, differences };
+  }
+  return { isShown: equals > 0 && equals >= differences, differences };
 }
 
 /** Yields whether the logs are equal, for each entry that would differ between two clusters. */

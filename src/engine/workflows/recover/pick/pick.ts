@@ -62,20 +62,11 @@ export function examine(
   const pairs = allPairs.filter((pair) => lineage.isSplitByLogs || isInOneCluster(pair, lineage.clusters));
 
   const inCluster = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
-  const seen = seenBy(facts);
   const isMixed = lineage.conflict !== null;
-  const states: StateComparison = isMixed ? { findings: [], unclear: null, outvoted: null } : compareStates(inCluster);
-  const votes = isMixed ? [] : voteFindings(inCluster.map(({ evidence }) => evidence.report));
-  // Two leaders in one term must have been elected by two separate clusters, and no proof covers both.
-  states.unclear ??= votes.find(({ rule }) => rule === 'two-leaders-in-term')?.message ?? null;
-  findings.push(...states.findings, ...votes);
-  if (!isMixed) discountRestored(inCluster);
-  if (!isMixed) findings.push(...compareKeyrings(inCluster));
+  const { states, findings: ofStates } = isMixed ? notCompared() : compareMembers(inCluster);
+  findings.push(...ofStates);
   noteForcedAlone(inCluster);
-  const members = inCluster.map((survey) => survey.member);
-  const usual = isMixed ? rankEachCluster(members, lineage.clusters, seen) : rankMembers(members, seen);
-  const resort = isMixed ? null : chooseLastResort(inCluster, usual, pairs, facts);
-  const ranking = resort === null ? usual : rankResort(usual, resort);
+  const { ranking, resort } = rankSurveys(inCluster, isMixed ? lineage.clusters : null, pairs, facts);
   const source = surveys.find((survey) => survey.member === ranking.source);
   if (source) discountUnrelated(inCluster, source, pairs);
   const proof = source ? proveFrom(source, inCluster, { ranking, states }, facts) : NO_PROOF;
@@ -92,13 +83,8 @@ export function examine(
   findings.push(...groups.flatMap((group) => memberFindings(group, pairs)));
 
   const shown = refused === null ? source : undefined;
-  const showKey = options.showKey ?? ((key: string) => key);
-  const question = shown && { source: shown, inCluster, ranking, proof, facts, running, unread, showKey };
-  const loss = !question
-    ? lossWithoutSource(refused, ranking)
-    : resort
-      ? assessResortLoss(resort, question)
-      : assessLoss(question);
+  const question = shown && { source: shown, inCluster, ranking, proof, facts, running, unread };
+  const loss = question ? lossWithSource(question, resort, options) : lossWithoutSource(refused, ranking);
   if (shown) findings.push(...lossFindings(shown, loss, facts), ...uncheckedStateFindings(shown, inCluster));
   findings.push(...factFindings(inCluster, shown, facts));
   const outcome: Omit<PickOutcome, 'report'> = {
@@ -116,27 +102,78 @@ export function examine(
     histories,
     resort,
   };
-  const present =
-    shown &&
-    resort === null &&
-    loss.verdict !== 'certain' &&
-    states.unclear === null &&
-    (proof.leftBehind ?? []).length === 0
-      ? presentQuorum(inCluster, shown)
-      : null;
-  const report: PickReport = {
+  return { ...outcome, report: buildReport(outcome, { source: shown, inCluster, loss, running }, facts) };
+}
+
+interface MemberComparison {
+  readonly states: StateComparison;
+  readonly findings: readonly Finding[];
+}
+
+/** Members of different clusters are not compared. */
+function notCompared(): MemberComparison {
+  return { states: { findings: [], unclear: null, outvoted: null }, findings: [] };
+}
+
+/** Compares the states, votes and keyrings of the members of one cluster, and marks those that cannot count. */
+function compareMembers(inCluster: readonly Survey[]): MemberComparison {
+  const states = compareStates(inCluster);
+  const votes = voteFindings(inCluster.map(({ evidence }) => evidence.report));
+  // Two leaders in one term must have been elected by two separate clusters, and no proof covers both.
+  states.unclear ??= votes.find(({ rule }) => rule === 'two-leaders-in-term')?.message ?? null;
+  discountRestored(inCluster);
+  return { states, findings: [...states.findings, ...votes, ...compareKeyrings(inCluster)] };
+}
+
+/** @param clusters Set if the members are of several clusters, which are then ranked each by itself. */
+function rankSurveys(
+  inCluster: readonly Survey[],
+  clusters: PickOutcome['clusters'] | null,
+  pairs: readonly PairComparison[],
+  facts: OperatorFacts,
+): Pick<PickOutcome, 'ranking' | 'resort'> {
+  const members = inCluster.map((survey) => survey.member);
+  if (clusters !== null) return { ranking: rankEachCluster(members, clusters, seenBy(facts)), resort: null };
+  const usual = rankMembers(members, seenBy(facts));
+  const resort = chooseLastResort(inCluster, usual, pairs, facts);
+  return { ranking: resort === null ? usual : rankResort(usual, resort), resort };
+}
+
+function lossWithSource(
+  given: Omit<Parameters<typeof assessLoss>[0], 'showKey'>,
+  resort: PickOutcome['resort'],
+  { showKey = (key) => key }: PickOptions,
+): LossReport {
+  const question = { ...given, showKey };
+  return resort ? assessResortLoss(resort, question) : assessLoss(question);
+}
+
+interface Choice {
+  readonly source: Survey | undefined;
+  readonly inCluster: readonly Survey[];
+  readonly loss: LossReport;
+  /** The labels of the members that still run. */
+  readonly running: readonly string[];
+}
+
+function buildReport(outcome: Omit<PickOutcome, 'report'>, choice: Choice, facts: OperatorFacts): PickReport {
+  const { ranking, proof, pairs, states, histories, resort } = outcome;
+  const { source, inCluster, loss, running } = choice;
+  const isUndisputed =
+    resort === null && loss.verdict !== 'certain' && states.unclear === null && (proof.leftBehind ?? []).length === 0;
+  const present = source && isUndisputed ? presentQuorum(inCluster, source) : null;
+  return {
     ranking: rankingRows(outcome),
-    source: shown?.member.label ?? null,
+    source: source?.member.label ?? null,
     decidedBy: ranking.decidedBy,
     quorum: summariseQuorum(proof, facts),
     loss,
     preliminary: running.length > 0,
-    advice: adviceFor(outcome, shown, { loss, present }, facts),
+    advice: adviceFor(outcome, source, { loss, present }, facts),
     divergence: listDivergences(pairs),
     ...(present === null ? {} : { nothingToRecover: present }),
     ...(histories.length === 0 ? {} : { histories }),
   };
-  return { ...outcome, report };
 }
 
 /** Lists where each pair of logs diverges. */

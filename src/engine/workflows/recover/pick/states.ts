@@ -108,28 +108,30 @@ function isAtSamePoint(a: MemberReport, b: MemberReport): boolean {
 export function stateDifference(a: MemberReport, b: MemberReport): string | null {
   const [first, second] = (a.appliedIndex ?? 0) <= (b.appliedIndex ?? 0) ? [a, b] : [b, a];
   const [low, high] = [first.state?.revision ?? null, second.state?.revision ?? null];
-  if (first.appliedIndex === second.appliedIndex && low !== high && low !== null && high !== null)
-    return (
-      `both applied entry ${first.appliedIndex}, but are at revisions ` +
-      `${a.state?.revision} and ${b.state?.revision}: one of them is corrupt`
-    );
-  const areCounters = low !== null && high !== null && storeNamed(a.store).traits.hasRevisions;
-  if (areCounters && high < low)
-    return (
-      `do not share one history: ${first.label} is at revision ${low} after entry ` +
-      `${first.appliedIndex}, ${second.label} at ${high} after ${second.appliedIndex}`
-    );
-  // Each entry adds at most one revision, so a database that grew by more did not come from that log.
-  const applied = (second.appliedIndex ?? 0) - (first.appliedIndex ?? 0);
-  if (areCounters && high - low > applied)
-    return (
-      `do not share one history: ${second.label} is ${high - low} revisions further, ` +
-      `and applied ${counted(applied, 'entry', 'entries')} more`
-    );
-  const [mine, theirs] = [a.state?.hash ?? null, b.state?.hash ?? null];
-  if (mine === null || theirs === null || mine === theirs || !isAtSamePoint(a, b)) return null;
+  if (low !== null && high !== null) {
+    if (first.appliedIndex === second.appliedIndex && low !== high)
+      return (
+        `both applied entry ${first.appliedIndex}, but are at revisions ` + `${low} and ${high}: one of them is corrupt`
+      );
+    const growth = storeNamed(a.store).traits.hasRevisions ? impossibleGrowth(first, second, low, high) : null;
+    if (growth !== null) return `do not share one history: ${growth}`;
+  }
+  if (!isStateComparable(a, b) || a.state?.hash === b.state?.hash) return null;
   return (
     `hold different data at ` +
     `${high === null ? `entry ${first.appliedIndex}` : `revision ${high}`}: one of them is corrupt`
   );
+}
+
+/** Says why no log leads from the revision `low` of the first member to the revision `high` of the second. */
+function impossibleGrowth(first: MemberReport, second: MemberReport, low: number, high: number): string | null {
+  if (high < low)
+    return (
+      `${first.label} is at revision ${low} after entry ` +
+      `${first.appliedIndex}, ${second.label} at ${high} after ${second.appliedIndex}`
+    );
+  // Each entry adds at most one revision, so a database that grew by more did not come from that log.
+  const applied = (second.appliedIndex ?? 0) - (first.appliedIndex ?? 0);
+  if (high - low <= applied) return null;
+  return `${second.label} is ${high - low} revisions further, and applied ${counted(applied, 'entry', 'entries')} more`;
 }

@@ -82,6 +82,19 @@ function buildPhases(events: readonly RunEvent[], since: Clock): DrillTimeline['
 
 /** The record does not say who led, so every member that serves is shown as a voter. */
 function buildSpans(run: RunReport, row: HostRow, since: Clock, toMs: number): DrillTimeline['lanes'][number]['spans'] {
+  const changes = listStateChanges(run, row, since);
+  const spans: DrillTimeline['lanes'][number]['spans'] = [];
+  for (const [at, { state, fromMs }] of changes.entries()) {
+    const until = changes[at + 1]?.fromMs ?? toMs;
+    const last = spans.at(-1);
+    if (last?.state === state) last.toMs = until;
+    else if (until > fromMs || at === changes.length - 1) spans.push({ state, fromMs, toMs: until });
+  }
+  return spans;
+}
+
+/** The moments at which the state of a host's member changes, beginning with its state before the run. */
+function listStateChanges(run: RunReport, row: HostRow, since: Clock): { state: LaneState; fromMs: number }[] {
   const changes: { state: LaneState; fromMs: number }[] = [
     { state: row.action === 'keep' ? 'voter' : 'down', fromMs: 0 },
   ];
@@ -95,12 +108,5 @@ function buildSpans(run: RunReport, row: HostRow, since: Clock, toMs: number): D
     if (isRebuilding || isUp || (step === 'stop' && status === 'done'))
       changes.push({ state: isUp ? 'voter' : 'down', fromMs: since(endedAt ?? startedAt) });
   }
-  const spans: DrillTimeline['lanes'][number]['spans'] = [];
-  for (const [at, { state, fromMs }] of changes.entries()) {
-    const until = changes[at + 1]?.fromMs ?? toMs;
-    const last = spans.at(-1);
-    if (last?.state === state) last.toMs = until;
-    else if (until > fromMs || at === changes.length - 1) spans.push({ state, fromMs, toMs: until });
-  }
-  return spans;
+  return changes;
 }
