@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import crypto from 'node:crypto';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -163,6 +163,31 @@ describe('the data on a host', function () {
         real.run(options?.output === undefined ? script : 'cat /dev/zero', args, options);
       await assert.rejects(mirror(dataOn(dataDir, { host: { ...real, run: flooding } })), /more than was asked for/);
     });
+  });
+
+  it('refuses a directory of 100,000 files without reading all of it', async () => {
+    fs.mkdirSync(path.join(dataDir, 'many'));
+    execFileSync('sh', ['-c', 'seq 100000 | xargs touch'], { cwd: path.join(dataDir, 'many') });
+    const programs = writeFiles(at('programs'), { calls: '' });
+    const counting = `#!/bin/sh\necho $# >>'${programs}/calls'\nPATH=\${PATH#*:} exec stat "$@"\n`;
+    fs.writeFileSync(path.join(programs, 'stat'), counting, { mode: 0o755 });
+    const host = localHost('db-1', { PATH: `${programs}:${process.env['PATH']}` });
+    await assert.rejects(measureData(dataOn(dataDir, { host })), { rule: 'too-many-files' });
+    const sizes = fs.readFileSync(path.join(programs, 'calls'), 'utf8').trim().split('\n').map(Number);
+    assert.ok(sizes.length < 120 && Math.max(...sizes) < 300, `${sizes.length} calls of stat`);
+  });
+
+  it('compresses in both directions if that is preferred', async () => {
+    const text = 'a value that repeats itself '.repeat(100_000);
+    writeFiles(dataDir, { 'member/snap/db': text });
+    writeFiles(result, { 'member/snap/db': text.toUpperCase() });
+    const meter = metered(localHost());
+    const data = dataOn(dataDir, { host: meter.host, prefersCompression: true });
+    assert.deepEqual(await mirror(data), readFiles(dataDir));
+    await installData(data, 'a', result);
+    assert.deepEqual(readFiles(dataDir), readFiles(result));
+    const { sent, fetched } = meter.take();
+    assert.ok(sent + fetched < text.length / 10, `${sent} and ${fetched}`);
   });
 
   it('sets the files aside once, and brings the same files back', async () => {

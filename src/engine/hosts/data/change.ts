@@ -4,11 +4,12 @@ import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import { START_BLOCKER } from '../../system/start-blocker.ts';
 import type { FileProgress } from '../../system/tree.ts';
 import { inUseError, scriptError } from './call.ts';
 import type { ChangeNote, HostDirectory, HostEntry, HostJournal, Listing } from './listing.ts';
-import { PIECE_BYTES, STAGE, SWAP } from './scripts.ts';
+import { pack, packingOf } from './read-ranges.ts';
 import { type HostData, isMainFile, isWithin, LOG_PLACE, parentOf } from './shape.ts';
 
 type Access = Pick<HostEntry, 'owner' | 'mode'>;
@@ -42,6 +43,8 @@ export interface StagedChange {
   swap(): Promise<void>;
 }
 
+/** New content is sent in pieces of this size. */
+const PIECE_BYTES = 1 << 16;
 /** Room for the journal and for directories. */
 const SPARE_BYTES = 256 * 1024;
 
@@ -90,8 +93,10 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
   // A directory that is new, or an empty disk that was just mounted, belongs to root.
   const isUnowned = listing.files.length === 0 && (rootOf(listing)?.owner ?? '0:').startsWith('0:');
   const owner = isUnowned ? (listing.owner ?? '') : '';
-  const args = [data.dataDir, owner, change.journal, attempt, `./${keep}`, hasher.program];
-  const result = await data.host.run(STAGE, args, { input: orders(listing, change, steps) });
+  const args = [data.dataDir, owner, change.journal, attempt, `./${keep}`, hasher.program, packingOf(listing)];
+  const result = await data.host.run(shellScript('hosts/data/shell/stage.sh'), args, {
+    input: pack(listing, orders(listing, change, steps)),
+  });
   if (result.code !== 0) throw scriptError(data, result, 'stage');
   return { note, swap: () => runSwap(data, change.journal, attempt, 'end') };
 }
@@ -105,7 +110,7 @@ export function continueSwap({ data }: Listing, journal: string, until: 'end' | 
 }
 
 async function runSwap(data: HostData, journal: string, attempt: string, until: 'end' | 'clear'): Promise<void> {
-  const result = await data.host.run(SWAP, [data.dataDir, journal, attempt, until]);
+  const result = await data.host.run(shellScript('hosts/data/shell/swap.sh'), [data.dataDir, journal, attempt, until]);
   if (result.code !== 0) throw scriptError(data, result, 'swap');
 }
 
@@ -188,7 +193,7 @@ function livePath({ walDir }: HostData, file: string): string {
   return file === '' ? '.' : `./${file}`;
 }
 
-/** The steps that `SWAP` reads. It takes them kind by kind, and those of one kind in this order. */
+/** The steps that swap.sh reads. It takes them kind by kind, and those of one kind in this order. */
 function swapSteps(
   listing: Listing,
   change: Change,
@@ -250,7 +255,7 @@ function swapSteps(
 
 const line = (...fields: (string | number)[]): Buffer => Buffer.from(`${fields.join('\t')}\n`);
 
-/** The input of `STAGE`. */
+/** The input of stage.sh. */
 async function* orders(listing: Listing, change: Change, steps: readonly string[][]): AsyncGenerator<Buffer> {
   const sent = change.files.filter((file) => 'local' in file);
   const total = sent.reduce((sum, file) => sum + fs.statSync(file.local).size, 0);
@@ -258,7 +263,7 @@ async function* orders(listing: Listing, change: Change, steps: readonly string[
   for (const [at, file] of change.files.entries()) {
     if (!('local' in file)) continue;
     const live = livePath(listing.data, file.path);
-    yield file.basis === null ? line('file', at) : line('file', at, live);
+    yield line('file', at, file.basis === null ? '-' : live, PIECE_BYTES);
     const hash = crypto.createHash(listing.hasher.algorithm);
     let size = 0;
     yield* patches(file.local, file.basis, (content) => {

@@ -3,8 +3,8 @@ import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { tryParseJson } from '../../model/is-record.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import { type HostUser, refusalOf, scriptError } from './call.ts';
-import { LIST } from './scripts.ts';
 import { type HostData, isKeyFile, isMainFile, isWithin, LOG_PLACE, placeName, STORE_DIRECTORIES } from './shape.ts';
 
 /** A file or directory on a host. */
@@ -68,6 +68,8 @@ export interface Listing {
   /** The server's user as `uid:gid`, if it is known. */
   readonly owner: string | null;
   readonly hasher: Hasher;
+  /** Whether files are compressed on their way to and from the host. */
+  readonly isCompressed: boolean;
 }
 
 /** A program on the host, and the same algorithm here. */
@@ -107,7 +109,7 @@ export async function listData(given: HostData): Promise<Listing> {
   const linkable = `/${STORE_DIRECTORIES.join('/')}/`;
   const args = [dataDir, walDir ?? '', LOG_PLACE, only?.join('\n') ?? '', linkable, owner ?? ''];
   for (let attempt = 1; ; attempt += 1) {
-    const result = await host.run(LIST, args, { maxBytes: MAX_LISTING_BYTES });
+    const result = await host.run(shellScript('hosts/data/shell/list.sh'), args, { maxBytes: MAX_LISTING_BYTES });
     if (result.code === 0) return parseListing(data, result.stdout);
     // A running server may remove a file just as it is listed.
     if (refusalOf(result)[0] !== 'changing' || attempt === 3) throw scriptError(data, result, 'read');
@@ -163,6 +165,7 @@ function parseListing(data: HostData, text: string): Listing {
     freeBytes: product(all('room')[0]),
     owner: owner === null ? null : `${owner[1]}:${owner[2] ?? owner[1]}`,
     hasher: all('hasher').length > 0 && crypto.getHashes().includes(BLAKE2.algorithm) ? BLAKE2 : SHA256,
+    isCompressed: data.prefersCompression === true && all('gzip').length > 0,
   };
 }
 

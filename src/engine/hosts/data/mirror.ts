@@ -1,7 +1,6 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { Writable } from 'node:stream';
 import { z } from 'zod';
 import { RefusedError, UnreadableError } from '../../errors.ts';
 import { tryParseJson } from '../../model/is-record.ts';
@@ -10,10 +9,11 @@ import { copyFile } from '../../system/copy.ts';
 import { readSmallFile, removeTree, replaceDurably, syncPath } from '../../system/durable.ts';
 import { REAL_FILES as ops } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import { type FileProgress, listFiles, listTree } from '../../system/tree.ts';
 import { scriptError } from './call.ts';
 import { type HostEntry, listData, type Listing } from './listing.ts';
-import { BLOCK_BYTES, HASH_BLOCKS, READ_BLOCKS } from './scripts.ts';
+import { readRanges } from './read-ranges.ts';
 import { type HostData, isMainFile, isSpareFile } from './shape.ts';
 
 /** What is stored beside a copy, in `<copy>.json`. */
@@ -26,6 +26,8 @@ const recordSchema = z.object({
 });
 
 const MAX_RECORD_BYTES = 16 * 1024 ** 2;
+/** Files are compared and fetched in blocks of this size. */
+const BLOCK_BYTES = 1 << 20;
 const SPAN_BYTES = 8 * BLOCK_BYTES;
 const ZEROS = Buffer.alloc(SPAN_BYTES);
 
@@ -184,7 +186,7 @@ async function fetchFiles(
   for (const block of differing.filter(isZero)) writeBlock(copy, block, ZEROS.subarray(0, block.bytes));
   const changing = new Set<HostEntry>();
   let done = 0;
-  await readBlocks(listing, wanted, (block, content) => {
+  await readRanges(listing, BLOCK_BYTES, wanted, (block, content) => {
     if (block.digest !== null && digest(content) !== block.digest) changing.add(block.file);
     writeBlock(copy, block, content);
     progress?.((done += block.bytes), total, block.file.path);
@@ -216,7 +218,11 @@ function digester({ hasher }: Listing): Digest {
 async function hashOnHost({ data, hasher }: Listing, parts: readonly Block[]): Promise<string[]> {
   const lines = parts.map(({ file, index, bytes }) => `${index}\t${Math.ceil(bytes / BLOCK_BYTES)}\t${file.source}\n`);
   const options = { input: [Buffer.from(lines.join(''))], maxBytes: 140 * (parts.length + 1) };
-  const result = await data.host.run(HASH_BLOCKS, [hasher.program], options);
+  const result = await data.host.run(
+    shellScript('hosts/data/shell/hash-blocks.sh'),
+    [hasher.program, String(BLOCK_BYTES)],
+    options,
+  );
   const digests = result.stdout.match(/^[0-9a-f]{64,128}(?= )/gm) ?? [];
   if (result.code !== 0 || digests.length !== parts.length) throw scriptError(data, result, 'read');
   return digests;
@@ -266,53 +272,4 @@ function writeBlock(copy: string, { file, index }: Block, content: Buffer): void
   } finally {
     fs.closeSync(fd);
   }
-}
-
-/** Fetches blocks in one call, and holds one of them in memory at a time. */
-async function readBlocks(
-  { data }: Listing,
-  blocks: readonly Wanted[],
-  take: (block: Wanted, content: Buffer) => void,
-): Promise<void> {
-  if (blocks.length === 0) return;
-  const ranges: { file: HostEntry; first: number; count: number; bytes: number }[] = [];
-  for (const { file, index, bytes } of blocks) {
-    const last = ranges.at(-1);
-    if (last?.file === file && last.first + last.count === index) {
-      last.count += 1;
-      last.bytes += bytes;
-    } else ranges.push({ file, first: index, count: 1, bytes });
-  }
-  const input = ranges.map(({ file, first, count, bytes }) =>
-    Buffer.from(`${first}\t${count}\t${bytes}\t${file.source}\n`),
-  );
-  const buffer = Buffer.allocUnsafe(BLOCK_BYTES);
-  let [next, filled] = [0, 0];
-  const receive = (chunk: Buffer): void => {
-    for (let at = 0; at < chunk.length;) {
-      const block = blocks[next];
-      if (block === undefined)
-        throw new UnreadableError(`${data.host.target}:${data.dataDir}`, 'the host sent more than was asked for');
-      const copied = chunk.copy(buffer, filled, at, Math.min(chunk.length, at + block.bytes - filled));
-      [at, filled] = [at + copied, filled + copied];
-      if (filled < block.bytes) return;
-      take(block, buffer.subarray(0, filled));
-      [next, filled] = [next + 1, 0];
-    }
-  };
-  const failed = new AbortController();
-  const output = new Writable({
-    write(chunk: Buffer, _encoding, done) {
-      try {
-        if (!failed.signal.aborted) receive(chunk);
-      } catch (error) {
-        failed.abort(error);
-      }
-      done();
-    },
-  });
-  const result = await data.host
-    .run(READ_BLOCKS, [], { input, output, signal: failed.signal })
-    .finally(() => failed.signal.throwIfAborted());
-  if (result.code !== 0 || next < blocks.length) throw scriptError(data, result, 'read');
 }
