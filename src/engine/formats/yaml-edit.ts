@@ -26,34 +26,73 @@ interface Entry extends Span {
   readonly value: YamlNode;
 }
 
-/** Sets the value at a path, and creates the mappings on the way. Null removes it. */
+/**
+ * Sets the value at a path, and creates the mappings on the way. Null removes it. Of a repeated key the last one is set,
+ * because it wins, and all are removed.
+ */
 export function editYaml(text: string, path: Path, value: FileValue | null): string {
   let holder = parse(text);
-  if (holder.kind === 'scalar') return value === null ? text : `${text}${blockLines(path, value, '').join('\n')}\n`;
+  if (value === null) return removeAll(text, holder, path);
+  if (holder.kind === 'scalar')
+    return `${text}${/(?:^|\n)$/.test(text) ? '' : '\n'}${blockLines(path, value, '').join('\n')}\n`;
   for (const [depth, key] of path.entries()) {
-    // In JSON that is converted from HCL, a block is a list of one mapping.
-    if (holder.kind === 'sequence' && typeof key === 'string') holder = holder.entries[0]?.value ?? holder;
-    const entry = holder.entries.find((each) => each.key === String(key));
-    if (entry === undefined) return value === null ? text : addEntry(text, holder, path.slice(depth), value);
+    holder = blocksOf(holder, key)[0] ?? holder;
+    const entry = findEntry(holder, key);
+    if (entry === undefined) return addEntry(text, holder, path.slice(depth), value);
     const rest = path.slice(depth + 1);
-    if (rest.length > 0 && entry.value.kind !== 'scalar') holder = entry.value;
-    else if (value === null) return rest.length > 0 ? text : removeEntry(text, holder, entry);
-    else {
-      const isQuoted = isJson(text) || (entry.value.kind === 'scalar' && entry.value.isDelimited);
-      const written = flowText(rest, value, isQuoted, holder.isDelimited);
-      const isOnItsLine =
-        entry.value.end > entry.value.start && !text.slice(entry.keyEnd, entry.value.start).includes('\n');
-      if (holder.kind === 'sequence' || isOnItsLine) return splice(text, entry.value, written);
-      return splice(text, { start: entry.keyEnd, end: entry.end }, `: ${written}`);
-    }
+    if (rest.length === 0 || entry.value.kind === 'scalar') return setEntry(text, holder, entry, rest, value);
+    holder = entry.value;
   }
   return text;
+}
+
+/** In JSON that is converted from HCL, a block is a list of mappings. */
+function blocksOf(node: YamlNode, key: string | number): YamlNode[] {
+  return node.kind === 'sequence' && typeof key === 'string' ? node.entries.map(({ value }) => value) : [node];
+}
+
+function findEntry(holder: YamlNode | undefined, key: string | number): Entry | undefined {
+  return holder?.entries.findLast((each) => each.key === String(key));
+}
+
+function setEntry(text: string, holder: YamlNode, entry: Entry, rest: Path, value: FileValue): string {
+  const isQuoted = isJson(text) || (entry.value.kind === 'scalar' && entry.value.isDelimited);
+  const written = literalBlock(text, entry.value, value) ?? flowText(rest, value, isQuoted, holder.isDelimited);
+  const isOnItsLine =
+    entry.value.end > entry.value.start && !text.slice(entry.keyEnd, entry.value.start).includes('\n');
+  if (holder.kind === 'sequence' || isOnItsLine) return splice(text, entry.value, written);
+  return splice(text, { start: entry.keyEnd, end: entry.end }, `: ${written}`);
+}
+
+/** Keeps a script that is written below `|` in that form. Returns null for any other value. */
+function literalBlock(text: string, node: YamlNode, value: FileValue): string | null {
+  const [, header, lineBreak, indent] =
+    /^(\|-?[ \t]*(?:#.*)?)(\r?\n)( +)\S/.exec(text.slice(node.start, node.end)) ?? [];
+  if (header === undefined || typeof value !== 'string' || !/^\S/.test(value)) return null;
+  if (header.startsWith('|-') === value.endsWith('\n')) return null;
+  const lines = value.trimEnd().split('\n');
+  return [header, ...lines.map((line) => (line === '' ? '' : `${indent}${line}`))].join(lineBreak);
+}
+
+function removeAll(text: string, root: YamlNode, path: Path): string {
+  const find = (node: YamlNode, [key = '', ...rest]: Path): [YamlNode, Entry][] =>
+    blocksOf(node, key).flatMap((holder) =>
+      holder.entries
+        .filter((entry) => entry.key === String(key))
+        .flatMap((entry): [YamlNode, Entry][] => (rest.length === 0 ? [[holder, entry]] : find(entry.value, rest))),
+    );
+  let edited = text;
+  for (let left = find(root, path).length; left > 0; left -= 1) {
+    const found = find(parse(edited), path).at(-1);
+    if (found !== undefined) edited = removeEntry(edited, ...found);
+  }
+  return edited;
 }
 
 /** Inserts an item into the sequence at a path, after the item with this index. */
 export function insertYamlItem(text: string, path: Path, after: number, item: string): string {
   let holder: YamlNode | undefined = parse(text);
-  for (const key of path) holder = holder?.entries.find((each) => each.key === String(key))?.value;
+  for (const key of path) holder = findEntry(holder, key)?.value;
   const previous = holder?.entries[after];
   if (holder === undefined || previous === undefined) return text;
   const isQuoted = isJson(text) || previous.value.isDelimited;
@@ -145,53 +184,51 @@ function parse(text: string): YamlNode {
   return inText(value);
 }
 
+type YamlEvent = ReturnType<typeof parseEvents>[number];
+type ReadNode = YamlNode & { readonly text: string };
+
+/** @param from The end of what comes before the node. */
+function readLeaf(text: string, event: YamlEvent | undefined, from: number): ReadNode {
+  const leaf = { kind: 'scalar', isDelimited: false, entries: [], text: '' } as const;
+  if (event?.type === EVENT_ID.ALIAS) return { ...leaf, start: event.anchorStart - 1, end: event.anchorEnd };
+  if (event?.type !== EVENT_ID.SCALAR || event.valueStart < 0) {
+    const end = from + (/^[ \t]*:/.exec(text.slice(from))?.[0].length ?? 0);
+    return { ...leaf, start: end, end };
+  }
+  const { valueStart, valueEnd, style } = event;
+  const scalar = { ...leaf, text: getScalarValue(text, event), isDelimited: style === SCALAR_STYLE.DOUBLE_QUOTED };
+  if (style === SCALAR_STYLE.PLAIN) return { ...scalar, start: valueStart, end: valueEnd };
+  if (style === SCALAR_STYLE.SINGLE_QUOTED || scalar.isDelimited)
+    return { ...scalar, start: valueStart - 1, end: valueEnd + 1 };
+  const header = from + text.slice(from, valueStart).search(/[|>][^\n]*\n$/);
+  return { ...scalar, start: header, end: text.slice(0, valueEnd).trimEnd().length };
+}
+
 function parseNodes(text: string): YamlNode {
   const events = parseEvents(text, {});
   let at = 1;
-  /** @param from The end of what comes before the node. */
-  const readNode = (from: number): YamlNode & { readonly text: string } => {
+  const readEntry = (isInMapping: boolean, index: number, from: number): Entry => {
+    const key = isInMapping ? readNode(from) : null;
+    const value = readNode(key?.end ?? from);
+    const { start } = key ?? value;
+    return { key: key?.text ?? String(index), start, keyEnd: key?.end ?? 0, end: value.end, value };
+  };
+  const readNode = (from: number): ReadNode => {
     const event = events[at];
     at += 1;
-    const leaf = { kind: 'scalar', isDelimited: false, entries: [], text: '' } as const;
-    if (event?.type === EVENT_ID.ALIAS) return { ...leaf, start: event.anchorStart - 1, end: event.anchorEnd };
-    if (event?.type === EVENT_ID.SCALAR && event.valueStart >= 0) {
-      const { valueStart, valueEnd, style } = event;
-      const scalar = { ...leaf, text: getScalarValue(text, event), isDelimited: style === SCALAR_STYLE.DOUBLE_QUOTED };
-      if (style === SCALAR_STYLE.PLAIN) return { ...scalar, start: valueStart, end: valueEnd };
-      if (style === SCALAR_STYLE.SINGLE_QUOTED || scalar.isDelimited)
-        return { ...scalar, start: valueStart - 1, end: valueEnd + 1 };
-      const header = from + text.slice(from, valueStart).search(/[|>][^\n]*\n$/);
-      return { ...scalar, start: header, end: text.slice(0, valueEnd).trimEnd().length };
-    }
-    if (event?.type !== EVENT_ID.MAPPING && event?.type !== EVENT_ID.SEQUENCE) {
-      const end = from + (/^[ \t]*:/.exec(text.slice(from))?.[0].length ?? 0);
-      return { ...leaf, start: end, end };
-    }
+    if (event?.type !== EVENT_ID.MAPPING && event?.type !== EVENT_ID.SEQUENCE) return readLeaf(text, event, from);
+    const kind = event.type === EVENT_ID.MAPPING ? 'mapping' : 'sequence';
     const entries: Entry[] = [];
     let end = event.start;
     while (at < events.length && events[at]?.type !== EVENT_ID.POP) {
-      const key = event.type === EVENT_ID.MAPPING ? readNode(end) : null;
-      const value = readNode(key?.end ?? end);
-      ({ end } = value);
-      entries.push({
-        key: key?.text ?? String(entries.length),
-        start: (key ?? value).start,
-        keyEnd: key?.end ?? 0,
-        end,
-        value,
-      });
+      const entry = readEntry(kind === 'mapping', entries.length, end);
+      entries.push(entry);
+      ({ end } = entry);
     }
     at += 1;
     const isDelimited = event.style === COLLECTION_STYLE.FLOW;
     if (isDelimited) end += /^(?:#[^\n]*\n|[^#\]}])*[\]}]/.exec(text.slice(end))?.[0].length ?? 0;
-    return {
-      kind: event.type === EVENT_ID.MAPPING ? 'mapping' : 'sequence',
-      isDelimited,
-      entries,
-      start: event.start,
-      end,
-      text: '',
-    };
+    return { kind, isDelimited, entries, start: event.start, end, text: '' };
   };
   return readNode(0);
 }

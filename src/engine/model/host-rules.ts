@@ -26,7 +26,7 @@ export interface HostRules {
   readonly settingNames: Readonly<Partial<Record<SettingRole, readonly string[]>>>;
   /** Flags without a value that are kept, as `true` or `false`. */
   readonly switches: readonly string[];
-  /** Settings with several values, which are kept separated by commas. Their flags can be repeated. */
+  /** Settings with several values, which are kept as `joinItems` writes them. Their flags can be repeated. */
   readonly lists: readonly string[];
   /** Adds the settings in the nested blocks of a configuration file to those from its top level. */
   addNestedSettings(settings: Settings, document: ConfigurationDocument): void;
@@ -182,4 +182,13 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
 /** Returns the value of the first of `names` that is set and not empty. */
 export function firstSetting(settings: ReadonlyMap<string, string>, ...names: readonly string[]): string | null {
   return names.map((name) => settings.get(name) ?? '').find((value) => value !== '') ?? null;
+}
+
+/** Writes a list as the value of a setting. A backslash keeps a comma inside an item from ending it. */
+export function joinItems(items: readonly string[]): string {
+  return items.map((item) => item.replaceAll(/[\\,]/g, '\\$&')).join(',');
+}
+
+export function splitItems(value: string | null | undefined): string[] {
+  return (value?.match(/(?:\\.|[^,])+/gs) ?? []).map((item) => item.replaceAll(/\\(.)/gs, '$1'));
 }

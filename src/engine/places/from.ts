@@ -3,7 +3,7 @@ import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import { withoutCredentials } from '../model/secrets.ts';
 import { readPermitted } from '../system/permission.ts';
-import { firstSetting, type Grammar, type Settings } from '../model/host-rules.ts';
+import { firstSetting, type Grammar, joinItems, type Settings, splitItems } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
 import {
   addSettings,
@@ -13,7 +13,7 @@ import {
   parseDocument,
   readSettingsFiles,
 } from './from/documents.ts';
-import { readScriptEnvironment } from './from/environment.ts';
+import { guessRules, readEnvironment } from './from/environment.ts';
 import { LOCAL_FILES, type ServerFiles } from './from/files.ts';
 import {
   findSetting,
@@ -173,9 +173,10 @@ export async function readSettings(
     return { ...read, origin: { ...read.origin, unit }, ...(user === undefined ? {} : { user }) };
   }
   if (isEnvironment(text)) {
-    const environment = readScriptEnvironment(text, files);
+    const source = { file, rules: guessRules(files.readWithMark(file), files) };
+    const environment = readEnvironment(source, files);
     const words = [...environment.values()].filter((value) => value.startsWith('-')).flatMap(splitWords);
-    const launch = { ...parseCommand(words), file, environment, environmentFiles: [file], missing: [], locate };
+    const launch = { ...parseCommand(words), file, environment, environmentFiles: [source], missing: [], locate };
     return fromLaunch({ ...launch, hasWorkingDirectory: false, isContained: false }, 'environment', files);
   }
   const document = await parseDocument(text, file, grammar);
@@ -188,8 +189,8 @@ export async function readSettings(
 
 /** Whether the first line that is not a comment is `NAME=value`, as in /etc/default/etcd. */
 function isEnvironment(text: string): boolean {
-  const line = text.split(/[\r\n]+/, 1000).find((text) => !/^\s*(?:[#;]|$)/.test(text));
-  return /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=/.test(line ?? '');
+  const line = text.split(/[\r\n]+/, 1000).find((text) => !/^\s*(?:[#;]|set -a\s*$|$)/.test(text));
+  return /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*[ \t]*=/.test(line ?? '');
 }
 
 const CONFIG_FLAGS: readonly string[] = ['config', 'config-dir', 'config-file'];
@@ -271,11 +272,9 @@ async function mergeFilesAndFlags(
   completed(settings, configurations.join(', '));
   refuseMissing(launch, flags);
   const lists = LISTS.filter((name) => flags.has(name)).map((name): [string, string] => {
-    const inFiles = launch.program?.appendsLists === false ? [] : splitList(settings.get(name) ?? null);
-    return [
-      name,
-      [...inFiles, ...launch.flags.filter((flag) => flag.name === name).map(({ value }) => value)].join(','),
-    ];
+    const inFiles = launch.program?.appendsLists === false ? [] : splitItems(settings.get(name));
+    const inFlags = launch.flags.filter((flag) => flag.name === name).map(({ value }) => value);
+    return [name, joinItems([...inFiles, ...inFlags])];
   });
   for (const [name, value] of [...flags, ...switchSettings(launch), ...lists]) settings.set(name, value);
   return { settings, configurations };

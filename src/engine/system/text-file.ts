@@ -25,6 +25,12 @@ export function readTextFile(file: string, maxBytes: number, shown = file): stri
   return decodeText(readBounded(file, maxBytes, shown), shown);
 }
 
+/** The same, but a byte order mark is kept, for a file whose program does not skip it. */
+export function readTextFileWithMark(file: string, maxBytes: number): string {
+  const bytes = readBounded(file, maxBytes, file);
+  return (bytes.toString('utf8', 0, 3) === '\ufeff' ? '\ufeff' : '') + decodeText(bytes, file);
+}
+
 /** @throws {UnreadableError} If the bytes are not UTF-8. The message names the likely encoding. */
 function decodeText(bytes: Buffer, shown: string): string {
   const [first, second] = bytes;

@@ -1,7 +1,8 @@
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { isRecord } from '../../model/is-record.ts';
-import { type Launch, NAME_IT, parseCommand, refuseUnresolved, substitute, unresolved, expandShell } from './launch.ts';
+import { type Launch, NAME_IT, parseCommand, refuseUnresolved, substitute, unresolved } from './launch.ts';
+import { expandShell, findServerScript } from './shell-command.ts';
 
 const MAX_ITEMS = 1000;
 
@@ -42,13 +43,15 @@ export function readPodLaunch(
       const below = scalarText(mount['subPath']) ?? '';
       const outside = mount['subPathExpr'] === undefined ? (volumes.get(name) ?? null) : null;
       return {
-        inside: scalarText(mount['mountPath']) ?? '/',
+        inside: path.posix.resolve('/', scalarText(mount['mountPath']) ?? '/'),
         outside: outside === null ? null : path.join(outside, below),
         name,
       };
     });
     const from = scalarText(container['workingDir']) ?? '/';
-    const command = parseCommand([scalarText(container['image']) ?? '', ...expandShell(words, environment)]);
+    // Without a command, the image shows which program runs.
+    const image = findServerScript(words) === null ? [scalarText(container['image']) ?? ''] : [];
+    const command = parseCommand([...image, ...expandShell(words, environment)]);
     return {
       file,
       ...command,
@@ -86,9 +89,10 @@ function onHost(inside: string, mounts: readonly Mount[], file: string): string 
 
 /** Returns the innermost mount that contains a path. */
 function findMount<T extends Pick<Mount, 'inside'>>(mounts: readonly T[], inside: string): T | undefined {
+  const normal = (name: string): string => path.posix.join('/', name, '/');
   return mounts
-    .filter((mount) => inside === mount.inside || inside.startsWith(`${mount.inside.replace(/\/$/, '')}/`))
-    .sort((a, b) => b.inside.length - a.inside.length)[0];
+    .filter((mount) => normal(inside).startsWith(normal(mount.inside)))
+    .sort((a, b) => normal(b.inside).length - normal(a.inside).length)[0];
 }
 
 function readVariables(container: Record<string, unknown>): Map<string, string> {
@@ -155,7 +159,7 @@ export function parseContainerRun(words: readonly string[]): ContainerRun | null
     onHost(inside, file) {
       const mount = findMount(mounts, inside);
       if (mount !== undefined && path.isAbsolute(mount.outside))
-        return path.join(mount.outside, path.relative(mount.inside, inside));
+        return path.join(mount.outside, path.relative(mount.inside, path.posix.resolve('/', inside)));
       throw new UsageError(
         `${file}: ${inside} is in the ` +
           `container${mount === undefined ? '' : `, in the volume ${mount.outside}`}, not in a directory that the file names`,

@@ -1,5 +1,6 @@
 import { singleQuoted } from '../../model/shell-quote.ts';
 import { parseCommand, splitWords, toKey } from './launch.ts';
+import { findServerScript, type ServerScript } from './shell-command.ts';
 
 /** A new value for a flag, or null to remove it. */
 export interface FlagEdit {
@@ -26,16 +27,31 @@ const END_OF_ARGUMENTS = /^(?:;|&&?|\|\|?|\d?>.*|<.*)$/;
 
 /** Works out how to change a flag among the words of a command, or in the shell script that one of them is. */
 export function editWords(words: readonly string[], edit: FlagEdit): WordEdit[] {
-  const namesProgram = (text: string): boolean => parseCommand(splitWords(text)).program !== null;
-  const script = words.findIndex(
-    (word, at) => /^-[a-z]*c$/.test(words[at - 1] ?? '') && /\s/.test(word) && namesProgram(word),
+  const script = findServerScript(words);
+  return script === null ? editPlainWords(words, edit) : editScript(script, words, edit);
+}
+
+function editScript(script: ServerScript, words: readonly string[], edit: FlagEdit): WordEdit[] {
+  const first = script.at + 2;
+  const passed = script.passesArguments ? editPlainWords(words.slice(first), { ...edit, adds: false }, 0) : [];
+  const own = editPlainWords(
+    script.words.map(({ value }) => value),
+    { ...edit, adds: edit.adds && passed.length === 0 },
   );
-  if (script >= 0) {
-    const word = editCommandText(words[script] ?? '', edit, shellWord);
-    return word === words[script] ? [] : [{ at: script, word, isAdded: false }];
-  }
+  const word = spliceWords(script.text, script.words, own, shellWord);
+  return [
+    ...(word === script.text ? [] : [{ at: script.at, word, isAdded: false }]),
+    ...passed.map((each) => ({ ...each, at: each.at + first })),
+  ];
+}
+
+/** @param start The index of the first argument. */
+function editPlainWords(
+  words: readonly string[],
+  edit: FlagEdit,
+  start = parseCommand(words).start.length,
+): WordEdit[] {
   const { name, value, variable } = edit;
-  const start = parseCommand(words).start.length;
   const ending = words.findIndex((word, at) => at >= start && END_OF_ARGUMENTS.test(word));
   const end = ending < 0 ? words.length : ending;
   const edits: WordEdit[] = [];
@@ -67,9 +83,18 @@ export function editWords(words: readonly string[], edit: FlagEdit): WordEdit[] 
 export function editCommandText(text: string, edit: FlagEdit, quote: (word: string) => string): string {
   const all = [...text.matchAll(/(?:\\[^\n]|"(?:\\.|[^"\\])*"|'[^']*'|[^\s\\"';])+|;/gs)];
   const words = all.map(([raw]) => splitWords(raw)[0] ?? '');
-  return editWords(words, edit).reduceRight((edited, { at, word, isAdded }) => {
-    const start = all[at]?.index ?? 0;
-    const end = start + (all[at]?.[0].length ?? 0);
+  const places = all.map((match) => ({ start: match.index, end: match.index + match[0].length }));
+  return spliceWords(text, places, editWords(words, edit), quote);
+}
+
+function spliceWords(
+  text: string,
+  places: readonly { readonly start: number; readonly end: number }[],
+  edits: readonly WordEdit[],
+  quote: (word: string) => string,
+): string {
+  return edits.reduceRight((edited, { at, word, isAdded }) => {
+    const { start, end } = places[at] ?? { start: 0, end: 0 };
     if (word === null)
       return (
         edited.slice(0, start).replace(/(?:[ \t]|\\\r?\n)+$/, '') +

@@ -10,12 +10,23 @@ interface Item {
   readonly isBlock: boolean;
 }
 
-/** Sets an attribute wherever the text has it, or else adds it. Null turns it into a comment. */
+/**
+ * Sets an attribute wherever the text has it, or else adds it. Null turns it into a comment. A list gets the items that
+ * it lacks, and keeps its own items and comments as they are written.
+ */
 export function editHcl(text: string, path: readonly string[], value: FileValue | null): string {
-  const items = listItems(tokenize(text));
+  const tokens = tokenize(text);
+  const items = listItems(tokens);
   const isAbove = (item: Item): boolean => item.path.every((name, at) => name === path[at]);
   const found = items.filter((item) => item.path.length === path.length && isAbove(item));
   if (value === null) return found.reduceRight(removeItem, text);
+  const last = found.at(-1);
+  if (typeof value === 'object' && last !== undefined && text[last.valueStart] === '[')
+    return extendList(
+      text,
+      tokens.filter(({ start }) => start >= last.valueStart && start < last.end),
+      value,
+    );
   if (found.length > 0)
     return found.reduceRight(
       (edited, item) => edited.slice(0, item.valueStart) + hclValue(value) + edited.slice(item.end),
@@ -31,6 +42,20 @@ export function editHcl(text: string, path: readonly string[], value: FileValue 
   const indent = /[ \t]*/.exec(text.slice(text.lastIndexOf('\n', block.start) + 1))?.[0] ?? '';
   const lines = hclLines(path.slice(block.path.length), value, `${indent}  `);
   return [text.slice(0, block.end - 1).trimEnd(), ...lines, indent + text.slice(block.end - 1)].join(lineBreak);
+}
+
+/** @param tokens Those of the list, with its brackets. */
+function extendList(text: string, tokens: readonly Token[], wanted: readonly string[]): string {
+  const added = wanted.filter((item) => !tokens.some(({ kind, value }) => kind !== 'mark' && value === item));
+  const [previous, closing] = tokens.slice(-2);
+  if (added.length === 0 || previous === undefined || closing === undefined) return text;
+  const comma = previous.kind === 'text' || previous.kind === 'word' ? ',' : '';
+  const [head, gap] = [text.slice(0, previous.end) + comma, text.slice(previous.end, closing.start)];
+  const tail = text.slice(closing.start);
+  const [, lineBreak, indent] = /(\r?\n)([ \t]*)$/.exec(gap) ?? [];
+  if (lineBreak === undefined)
+    return `${head}${tokens.length > 2 ? ' ' : ''}${added.map(hclValue).join(', ')}${gap}${tail}`;
+  return head + gap + added.map((item) => `  ${hclValue(item)},${lineBreak}${indent}`).join('') + tail;
 }
 
 /** Writes an attribute inside its blocks. */

@@ -1,114 +1,154 @@
 import type { ServerFiles } from './files.ts';
-import { substitute, unresolved } from './launch.ts';
+import type { EnvironmentFile, EnvironmentRules } from './launch.ts';
+import { expandTemplate } from './shell-command.ts';
+import { assignmentsOf, scanShell } from './shell-words.ts';
 
-/** One `NAME=value` of an environment file, with its place in the text. `end` is before the line break. */
+/** One `NAME=value` of an environment file, with its place in the text. */
 export interface Assignment {
   readonly name: string;
-  /** The value as systemd reads it. */
+  /** The value without its quotes. Variables in it are not expanded. */
   readonly value: string;
+  /** The same as `ShellWord.template`. */
+  readonly template: string;
+  /** Before any `export`. */
   readonly start: number;
   readonly valueStart: number;
   readonly end: number;
-  /** What a shell takes for a comment after the value. */
-  readonly comment: string;
-  /** The value as a shell reads it, with each dollar sign that is only text doubled. */
-  readonly template: string;
+  readonly isExported: boolean;
+}
+
+export function listAssignments(text: string, rules: EnvironmentRules): Assignment[] {
+  return rules === 'shell' ? listShellAssignments(text) : listSystemdAssignments(text, rules);
+}
+
+/** Returns the variables of an environment file as they are written. */
+export function parseEnvironmentFile(text: string, rules: EnvironmentRules = 'systemd'): Map<string, string> {
+  return new Map(listAssignments(text, rules).map(({ name, value }) => [name, value]));
+}
+
+/** A byte order mark hides the first line from systemd and from a shell. */
+export function environmentText({ file, rules }: EnvironmentFile, files: ServerFiles): string {
+  return rules === 'lenient' ? files.read(file) : files.readWithMark(file);
 }
 
 /**
- * Parses the `NAME=value` lines of an environment file. Quotes group parts of a value, and a backslash continues a
- * line. `#` and `;` begin a comment only at the start of a line. A leading `export` is ignored.
- * @see man 5 systemd.exec, EnvironmentFile=
+ * Returns the variables that a file sets. For a shell they may refer to earlier variables and to the host's name. No
+ * command in the file is run.
  */
-export function parseEnvironmentFile(text: string): Map<string, string> {
-  return new Map(listAssignments(text).map(({ name, value }) => [name, value]));
-}
-
-/**
- * Reads an environment file that no unit names. On a host, a script reads it with a shell then, so it may have comments
- * after values, and refer to earlier variables and to the host's name. No command in it is run.
- */
-export function readScriptEnvironment(text: string, files: ServerFiles): Map<string, string> {
-  if (files.mayBeCopies) return parseEnvironmentFile(text);
-  const name = files.hostName();
+export function readEnvironment(
+  source: EnvironmentFile,
+  files: ServerFiles,
+  earlier: ReadonlyMap<string, string> = new Map(),
+): Map<string, string> {
+  const text = environmentText(source, files);
+  if (source.rules !== 'shell') return parseEnvironmentFile(text, source.rules);
+  const name = files.mayBeCopies ? undefined : files.hostName();
   const known = new Map(
-    Object.entries({ HOSTNAME: name, hostname: name, 'uname -n': name, 'hostname -s': name.split('.')[0] }),
+    Object.entries({ HOSTNAME: name, hostname: name, 'uname -n': name, 'hostname -s': name?.split('.')[0] }),
   );
   const variables = new Map<string, string>();
-  for (const assignment of listAssignments(text)) {
-    const value = substitute(
-      assignment.template,
-      /\$\$|\$\{(\w+)(?::?-([^}]*))?\}|\$(\w+)|\$\(([^)]*)\)|`([^`]*)`/g,
-      (all, ...groups) => {
-        const [long, fallback, short, command, quoted] = groups;
-        const reference = long ?? short ?? command ?? quoted;
-        return reference === undefined
-          ? '$'
-          : (variables.get(reference) ?? known.get(reference) ?? fallback ?? unresolved(all));
-      },
-    );
-    variables.set(assignment.name, value);
-  }
+  const lookUp = (reference: string): string | undefined =>
+    variables.get(reference) ?? earlier.get(reference) ?? known.get(reference);
+  for (const assignment of listShellAssignments(text))
+    variables.set(assignment.name, expandTemplate(assignment.template, lookUp));
   return variables;
 }
 
-export function listAssignments(written: string): Assignment[] {
-  // For systemd, a carriage return alone ends a line too.
-  const text = written.replaceAll(/\r(?!\n)/g, '\n');
+/**
+ * Chooses the rules for a file that no unit names. On a host, a script reads it with a shell then. A copy may come from
+ * a unit as well, and is taken for a shell's only if it has `export`. Neither holds if a shell could not read the file.
+ */
+export function guessRules(text: string, { mayBeCopies }: Pick<ServerFiles, 'mayBeCopies'>): EnvironmentRules {
+  const forShell = listShellAssignments(text);
+  if (mayBeCopies && !forShell.some(({ isExported }) => isExported)) return 'lenient';
+  const starts = new Set(forShell.map(({ valueStart }) => valueStart));
+  const isInside = (at: number): boolean => forShell.some(({ start, end }) => start < at && at < end);
+  const isMissed = ({ valueStart, start }: Assignment): boolean => !starts.has(valueStart) && !isInside(start);
+  const hasStrayQuote = forShell.some(({ valueStart, end }) =>
+    /^[^"'\\$\n]+'[^']*\n/.test(text.slice(valueStart, end)),
+  );
+  const isForShell =
+    scanShell(text).isComplete &&
+    !hasStrayQuote &&
+    !/\r(?!\n)|^\ufeff|^;/m.test(text) &&
+    !listSystemdAssignments(text, 'lenient').some(isMissed);
+  return isForShell ? 'shell' : 'lenient';
+}
+
+const LIBRARY_DIRECTORIES = ['lib', 'lib64', 'lib/x86_64-linux-gnu', 'lib/aarch64-linux-gnu'];
+
+/** Chooses the rules of the systemd that is installed below `root`. Its version is looked up only if it matters. */
+export function systemdRules(file: string, root: string | null, files: ServerFiles): EnvironmentRules {
+  if (!/^[ \t]*[#;].*\\$/m.test(files.read(file))) return 'systemd';
+  const names = LIBRARY_DIRECTORIES.flatMap((directory) => files.list(`${root ?? ''}/usr/${directory}/systemd`));
+  const versions = names.map((name) => Number(/^libsystemd-shared-(\d+)/.exec(name)?.[1] ?? 0));
+  return versions.some((version) => version >= 254) ? 'systemd-254' : 'systemd';
+}
+
+function listShellAssignments(text: string): Assignment[] {
+  return scanShell(text).commands.flatMap((command) => {
+    const isExported = command[0]?.value === 'export';
+    const words = assignmentsOf(command, text) ?? [];
+    return words.map(({ value, template, start, end }): Assignment => {
+      const length = value.indexOf('=') + 1;
+      return {
+        name: value.slice(0, length - 1),
+        value: value.slice(length),
+        template: template.slice(length),
+        start: isExported && command.length === 2 ? (command[0]?.start ?? start) : start,
+        valueStart: start + length,
+        end,
+        isExported,
+      };
+    });
+  });
+}
+
+/**
+ * `#` and `;` begin a comment only at the start of a line. Blanks around the name and the value do not count, and a
+ * name that is not valid, such as `export NAME`, is ignored.
+ * @see man 5 systemd.exec, EnvironmentFile=
+ */
+function listSystemdAssignments(text: string, rules: EnvironmentRules): Assignment[] {
+  const comment = rules === 'systemd' ? String.raw`[#;](?:\\[^]|[^\r\n])*` : String.raw`[#;][^\r\n]*`;
+  const next = new RegExp(String.raw`[ \t\r\n]+|${comment}|([^\r\n][^=\r\n]*)(=[ \t]*)?`, 'y');
   const assignments: Assignment[] = [];
-  const line = /[ \t]*(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=|[^\n]*\n?/gy;
   for (let start = 0; start < text.length;) {
-    line.lastIndex = start;
-    const name = line.exec(text)?.[1];
-    const valueStart = line.lastIndex;
-    if (name === undefined) start = valueStart;
-    else {
-      const parsed = parseValue(text, valueStart);
-      assignments.push({ name, start, valueStart, ...parsed });
-      start = parsed.end;
-    }
+    next.lastIndex = start;
+    const [, key = '', equals] = next.exec(text) ?? [];
+    const valueStart = next.lastIndex;
+    const { value, end } = equals === undefined ? { value: '', end: valueStart } : parseValue(text, valueStart);
+    const [, exported, name] = /^(export[ \t]+)?([A-Za-z_]\w*)[ \t]*$/.exec(key) ?? [];
+    const isExported = exported !== undefined;
+    if (equals !== undefined && name !== undefined && (!isExported || rules === 'lenient'))
+      assignments.push({
+        name,
+        value,
+        template: value.replaceAll(/[$`]/g, '$$$&'),
+        start,
+        valueStart,
+        end,
+        isExported,
+      });
+    start = end;
   }
   return assignments;
 }
 
-function parseValue(text: string, from: number): Pick<Assignment, 'value' | 'end' | 'comment' | 'template'> {
-  const parts: { text: string; isLiteral: boolean }[] = [];
-  let keep = 0; // Trailing blanks count only within quotes.
-  let comment: { at: number; keep: number } | null = null;
-  let quote: string | null = null;
-  let at = from;
-  const add = (part: string, isLiteral: boolean): void => void (keep = parts.push({ text: part, isLiteral }));
-  for (; at < text.length; at += 1) {
-    const character = text[at] ?? '';
-    if (character === '\\' && quote !== "'") {
-      at += 1;
-      const next = text[at] ?? '';
-      if (next === '\r' && text[at + 1] === '\n') at += 1;
-      else if (next !== '\n') add(quote === '"' && !'"\\$`'.includes(next) ? `\\${next}` : next, true);
-      keep = parts.length;
-    } else if (quote !== null) {
-      if (character === quote) quote = null;
-      else add(character, quote === "'");
-    } else if (character === '\n') break;
-    else if ((character === '"' || character === "'") && comment === null) {
-      quote = character;
-      keep = parts.length;
-    } else if (/\s/.test(character)) {
-      if (parts.length > 0) parts.push({ text: character, isLiteral: true });
-    } else {
-      if (character === '#' && /[ \t]/.test(text[at - 1] ?? '')) comment ??= { at, keep };
-      add(character, false);
-    }
+/** Quotes count only at the beginning of a value and directly after other quotes. One that is not closed takes the rest. */
+function parseValue(text: string, from: number): { value: string; end: number } {
+  const quoted = /(?:'([^']*)'?|"((?:\\[^]?|[^"\\])*)"?)[ \t]*/y;
+  let [value, at] = ['', from];
+  quoted.lastIndex = at;
+  for (let match = quoted.exec(text); match !== null; match = quoted.exec(text)) {
+    value += match[1] ?? (match[2] ?? '').replaceAll(/\\(["\\`$])|\\\n|\\$|(\\[^])/g, '$1$2');
+    at = quoted.lastIndex;
   }
-  const end = Math.min(text[at - 1] === '\r' ? at - 1 : at, text.length);
-  const forShell = parts.slice(0, comment?.keep ?? keep);
-  return {
-    value: parts
-      .slice(0, keep)
-      .map((part) => part.text)
-      .join(''),
-    end,
-    comment: comment === null ? '' : text.slice(comment.at, end),
-    template: forShell.map((part) => (part.isLiteral && part.text === '$' ? '$$' : part.text)).join(''),
-  };
+  const plain = /(?:\\[^]?|[^\\\r\n])*/y;
+  plain.lastIndex = at;
+  const rest = plain.exec(text)?.[0] ?? '';
+  const unescaped = rest.replaceAll(/\\[\r\n]|\\([^]?)|([ \t]+)/g, (all, escaped = '', blanks, offset: number) =>
+    blanks === undefined || offset + all.length === rest.length ? (escaped as string) : all,
+  );
+  return { value: value + unescaped, end: at + rest.length };
 }

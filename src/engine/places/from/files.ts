@@ -4,7 +4,7 @@ import path from 'node:path';
 import { isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readPermitted } from '../../system/permission.ts';
-import { readTextFile } from '../../system/text-file.ts';
+import { readTextFile, readTextFileWithMark } from '../../system/text-file.ts';
 
 export const MAX_CONFIGURATION_BYTES = 1024 ** 2;
 
@@ -16,6 +16,8 @@ export interface ServerFiles {
   kind(file: string): 'file' | 'directory' | 'other' | null;
   /** @throws {UnreadableError} */
   read(file: string): string;
+  /** The same, but a byte order mark is kept. */
+  readWithMark(file: string): string;
   /** The sorted names in a directory, or none if it is missing. */
   list(directory: string): string[];
   realPath(file: string): string;
@@ -33,6 +35,7 @@ export const LOCAL_FILES: ServerFiles = {
   mayBeCopies: true,
   kind: (file) => (isFile(file) ? 'file' : isDirectory(file) ? 'directory' : exists(file) ? 'other' : null),
   read: (file) => readPermitted(() => readTextFile(file, MAX_CONFIGURATION_BYTES)),
+  readWithMark: (file) => readPermitted(() => readTextFileWithMark(file, MAX_CONFIGURATION_BYTES)),
   list: (directory) => listDirectory(directory),
   realPath: (file) => orElse(() => fs.realpathSync(file), file),
   foreignRoot(file) {

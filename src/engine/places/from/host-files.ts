@@ -2,35 +2,12 @@ import path from 'node:path';
 import { UnreadableError, UsageError } from '../../errors.ts';
 import type { Host } from '../../hosts/host.ts';
 import { runTask, splitRecords } from '../../hosts/task.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import { MAX_CONFIGURATION_BYTES, type ServerFiles } from './files.ts';
 
 /** Each round follows the references of the files from the round before. */
 const MAX_ROUNDS = 12;
 const MAX_BYTES = 64 * 1024 ** 2;
-
-// A directory comes with its drop-ins and configuration files, which saves a round trip.
-const FETCH = String.raw`
-limit=$1; shift
-printf '%s\0' "$(uname -n)" "$(uname -r)" '' ''
-describe() {
-  if [ -d "$1" ]; then
-    printf '%s\0' "$1" directory "$1"
-    for entry in "$1"/*; do [ -e "$entry" ] || [ -h "$entry" ] || continue; name=${'$'}{entry##*/}; printf '%s/' "$name"; done
-  elif [ -f "$1" ] && [ ! -r "$1" ]; then printf '%s\0' "$1" denied "$1"
-  elif [ -f "$1" ]; then
-    real=$1; [ ! -h "$1" ] || real=$(readlink -f -- "$1")
-    printf '%s\0' "$1" file "$real"
-    head -c "$limit" <"$1" | base64
-  elif [ -e "$1" ] || [ -h "$1" ]; then printf '%s\0' "$1" other "$1"
-  else printf '%s\0' "$1" missing "$1"
-  fi
-  printf '\0'
-}
-for place; do
-  describe "$place"
-  case $place in *.d | *.d/) ;; *) continue ;; esac
-  for file in "$place"/*.conf "$place"/*.hcl "$place"/*.json; do [ ! -f "$file" ] || describe "$file"; done
-done`;
 
 interface Entry {
   readonly kind: string;
@@ -73,7 +50,8 @@ export class HostFiles implements ServerFiles {
   /** Fetches files ahead of their use. */
   async fetch(places: readonly string[]): Promise<void> {
     const args = [String(MAX_CONFIGURATION_BYTES + 1), ...new Set(places.map((place) => path.resolve('/', place)))];
-    const output = await runTask(this.host, 'read the configuration', FETCH, args, { maxBytes: MAX_BYTES });
+    const script = shellScript('places/from/shell/fetch-files.sh');
+    const output = await runTask(this.host, 'read the configuration', script, args, { maxBytes: MAX_BYTES });
     const [uname = [], ...records] = splitRecords(output, 4);
     this.#uname = uname;
     for (const [place = '', kind = '', realPath = '', content = ''] of records)
@@ -100,9 +78,11 @@ export class HostFiles implements ServerFiles {
   }
 
   read(file: string): string {
-    return this.readBytes(file)
-      .toString('utf8')
-      .replace(/^\ufeff/, '');
+    return this.readWithMark(file).replace(/^\ufeff/, '');
+  }
+
+  readWithMark(file: string): string {
+    return this.readBytes(file).toString('utf8');
   }
 
   list(directory: string): string[] {

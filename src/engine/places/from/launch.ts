@@ -5,6 +5,20 @@ import { firstSetting, type ServerCommand, type ServerProgram, type SettingRole 
 import { FAMILIES } from '../../products/index.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
 
+/**
+ * The rules by which an environment file is read.
+ * - `systemd`: those of `EnvironmentFile=`. Before version 254, a backslash continues a comment too.
+ * - `shell`: those of a shell that sources the file.
+ * - `lenient`: those of systemd, but `export` is accepted. They are for a file whose reader is not known.
+ */
+export type EnvironmentRules = 'systemd' | 'systemd-254' | 'shell' | 'lenient';
+
+/** An environment file, and how the program that starts the server reads it. */
+export interface EnvironmentFile {
+  readonly file: string;
+  readonly rules: EnvironmentRules;
+}
+
 export const HOST_RULES = FAMILIES.flatMap(({ host }) => host ?? []);
 export const SERVER_PROFILES = HOST_RULES.flatMap(({ servers }) => servers);
 export const PROGRAMS = SERVER_PROFILES.flatMap(({ programs }) => programs);
@@ -27,7 +41,7 @@ export interface Launch extends ServerCommand {
   /** The words up to and including the program. Empty if the command line names no known program. */
   readonly start: readonly string[];
   /** The files from which the environment was read. A later one wins. */
-  readonly environmentFiles: readonly string[];
+  readonly environmentFiles: readonly EnvironmentFile[];
   /** Whether the server runs in a container. */
   readonly isContained: boolean;
   /** Required environment files that do not exist. */
@@ -141,7 +155,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Splits a line into words as systemd does, which is close enough to a shell. Quotes group words, and a backslash
+ * Splits a line into words as systemd does. Quotes group words, and a backslash
  * escapes the next character or stands for a control character.
  * @see man 5 systemd.service, COMMAND LINES; man 7 systemd.syntax, QUOTING
  */
@@ -180,21 +194,6 @@ function decodeEscape(line: string, at: number): [string, number] {
   }
   const character = line[at] ?? '';
   return [ESCAPES[character] ?? character, 1];
-}
-
-/** Splits any shell script (`sh -c '...'`) among the words too, and expands its variables as the shell would. */
-export function expandShell(words: readonly string[], environment: ReadonlyMap<string, string>): string[] {
-  return words.flatMap((word, at) =>
-    /^-[a-z]*c$/.test(words[at - 1] ?? '') || word.includes('\n')
-      ? splitWords(word).map((splitWord) =>
-          substitute(
-            splitWord,
-            /\$(?:\{(\w+)\}|(\w+))/g,
-            (all, long, short) => environment.get(long ?? short ?? '') ?? unresolved(all),
-          ),
-        )
-      : [word],
-  );
 }
 
 /**

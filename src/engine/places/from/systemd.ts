@@ -2,9 +2,10 @@ import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { readPermitted } from '../../system/permission.ts';
 import { parseContainerRun } from './containers.ts';
-import { parseEnvironmentFile } from './environment.ts';
+import { readEnvironment, systemdRules } from './environment.ts';
 import type { ServerFiles } from './files.ts';
 import {
+  type EnvironmentFile,
   type Launch,
   NAME_IT,
   parseAssignments,
@@ -12,9 +13,9 @@ import {
   refuseUnresolved,
   substitute,
   splitWords,
-  expandShell,
   unresolved,
 } from './launch.ts';
+import { expandShell, findServerScript } from './shell-command.ts';
 import { orElse } from '../../system/or-else.ts';
 
 const MAX_WORDS = 10_000;
@@ -28,12 +29,20 @@ export function readUnitLaunch(unit: UnitFile): Launch {
   const expand = (text: string): string => expandSpecifiers(text, unit);
   const environment = new Map(parseAssignments(unit.values('Environment').flatMap(splitWords).map(expand)));
   const missing: string[] = [];
-  const environmentFiles = unit
+  const load = (source: EnvironmentFile): EnvironmentFile => {
+    for (const [key, value] of readEnvironment(source, unit.files, environment)) environment.set(key, value);
+    return source;
+  };
+  const named = unit
     .values('EnvironmentFile')
-    .flatMap((named) => findEnvironmentFiles(missing, unit, named));
-  for (const file of environmentFiles)
-    for (const [key, value] of parseEnvironmentFile(unit.files.read(file))) environment.set(key, value);
+    .flatMap((name) => findEnvironmentFiles(missing, unit, name))
+    .map((file) => load({ file, rules: systemdRules(file, unit.root, unit.files) }));
   const commands = unit.values('ExecStart').flatMap((line) => splitCommands(line, expand, environment));
+  const sourced = commands
+    .flatMap((words) => findServerScript(words)?.sourced ?? [])
+    .map((name) => underRoot(unit.root, name))
+    .filter((file) => readPermitted(() => unit.files.kind(file)) === 'file')
+    .map((file) => load({ file, rules: 'shell' }));
   const launches = commands.map((words) => parseCommand(expandShell(words, environment)));
   const known =
     launches.find((launch) => launch.program !== null) ??
@@ -52,7 +61,7 @@ export function readUnitLaunch(unit: UnitFile): Launch {
         ? missing
         : [],
     hasWorkingDirectory: inContainer === null,
-    environmentFiles,
+    environmentFiles: [...named, ...sourced],
     isContained: inContainer !== null,
     locate(name) {
       const outside = inContainer === null ? name : inContainer.onHost(name, unit.file);

@@ -1,4 +1,11 @@
-import { type FileSetting, type FileValue, type Settings, typedValue } from '../../model/host-rules.ts';
+import {
+  type FileSetting,
+  type FileValue,
+  joinItems,
+  type Settings,
+  splitItems,
+  typedValue,
+} from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 
 const RETRY_JOIN = 'retry-join';
@@ -10,7 +17,7 @@ const HAS_OLDER_JOIN = 'server.has-older-join';
 export function addJoinList(settings: Settings, content: Readonly<Record<string, unknown>>): void {
   const server = block(content['server']);
   const list = block(server['server_join'])['retry_join'] ?? server['retry_join'] ?? content['retry_join'];
-  if (Array.isArray(list)) settings.set(RETRY_JOIN, list.filter((item) => typeof item === 'string').join(','));
+  if (list != null) settings.set(RETRY_JOIN, joinItems([list].flat().filter((item) => typeof item === 'string')));
   if (OLDER_JOIN_KEYS.some((key) => key in server)) settings.set(HAS_OLDER_JOIN, 'true');
 }
 
@@ -43,5 +50,5 @@ export function vaultSetting(name: string, value: string | null, settings: Reado
 function fileValue(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileValue | null {
   if (name !== RETRY_JOIN || value === null) return /name$|-id$/.test(name) ? value : typedValue(value);
   // A list in a later file may replace the earlier ones, so it repeats them.
-  return [...new Set(`${settings.get(name) ?? ''},${value}`.split(','))].filter((item) => item !== '');
+  return [...new Set([...splitItems(settings.get(name)), ...splitItems(value)])];
 }

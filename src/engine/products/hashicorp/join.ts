@@ -9,7 +9,7 @@ import {
   type SealRules,
   type ServerDescription,
 } from '../../live/join-rules.ts';
-import { firstSetting } from '../../model/host-rules.ts';
+import { firstSetting, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
 import { joinAddress, splitAddress } from '../../system/route.ts';
@@ -92,7 +92,7 @@ function gossipRules(gossip: Gossip): JoinRules {
       const isNeeded = await mayFoundCluster(server);
       const precautions = new Map(isNeeded ? [] : noBootstrap);
       // A server that leaves when it is stopped forgets the others, so the settings must name one that lives.
-      const named = (server.settings.get('retry-join') ?? '').split(',').map((entry) => hostOf(entry.trim()));
+      const named = splitItems(server.settings.get('retry-join')).map((entry) => hostOf(entry.trim()));
       const isNamed = (member: (typeof members)[number]): boolean =>
         named.includes(hostOf(member.address)) || named.includes(member.name);
       if (!members.some(isNamed)) precautions.set('retry-join', members.map((member) => member.address).join(','));

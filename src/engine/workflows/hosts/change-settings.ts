@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CheckFailedError } from '../../errors.ts';
 import { restoreSettingsFiles, writeSettingsFile } from '../../hosts/settings-files.ts';
-import type { FileSetting } from '../../model/host-rules.ts';
+import { type FileSetting, splitItems } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import type { TracedSettings } from '../../places/from.ts';
 import { parseDocument } from '../../places/from/documents.ts';
@@ -96,12 +96,12 @@ const BY_SCRIPT = 'it comes from the command that starts the server';
 
 /** A list that flags give is extended by more flags. */
 async function addListFlags(editing: Editing): Promise<void> {
-  const present = editing.read.settings.get(editing.name)?.split(',') ?? [];
-  const [item] = (editing.value ?? '').split(',').filter((each) => !present.includes(each));
+  const present = splitItems(editing.read.settings.get(editing.name));
+  const [item] = splitItems(editing.value).filter((each) => !present.includes(each));
   if (item === undefined) return;
   await addSetting({ ...editing, value: item, isRepeated: true });
   const read = await editing.reread();
-  if (read.settings.get(editing.name)?.split(',').includes(item) === true) await addListFlags({ ...editing, read });
+  if (splitItems(read.settings.get(editing.name)).includes(item)) await addListFlags({ ...editing, read });
 }
 
 async function holds(
@@ -121,7 +121,7 @@ async function holds(
   }
   const now = settings.get(name) || null;
   if (!Array.isArray(setting.value)) return now === value;
-  return (value ?? '').split(',').every((item) => now?.split(',').includes(item));
+  return splitItems(value).every((item) => splitItems(now).includes(item));
 }
 
 /** Returns another setting that an edit has changed, as it would if a variable were used twice. */

@@ -22,7 +22,96 @@ interface Shape {
   readonly after: Readonly<Record<string, string>>;
 }
 
+const withScript = (script: string, rest = ''): string =>
+  KUBEADM_MANIFEST.replace(
+    / {4}- etcd\n[^]*- --name=cp-1\n/,
+    () => `    - sh\n    - -ec\n    - |\n${script.replaceAll(/^/gm, '      ')}\n${rest}`,
+  );
+const UNIT = '[Service]\nEnvironmentFile=@/etcd\nExecStart=/usr/bin/etcd\n';
+const SELECTOR = String.raw`"provider=k8s label_selector=\"app=consul,component=server\""`;
+
 const SHAPES: readonly Shape[] = [
+  {
+    is: "a unit's environment file with spaces, a byte order mark, and lines that systemd ignores",
+    files: {
+      'etcd.service': UNIT,
+      etcd: '\ufeffETCD_INITIAL_CLUSTER_STATE=new\nETCD_DATA_DIR = @/data\nETCD_INITIAL_CLUSTER = a=b\nexport ETCD_X=3\n',
+    },
+    changes: JOIN,
+    after: {
+      etcd: `\ufeffETCD_INITIAL_CLUSTER_STATE=new\nETCD_DATA_DIR = @/data\nETCD_INITIAL_CLUSTER = ${CLUSTER}\nexport ETCD_X=3\nETCD_INITIAL_CLUSTER_STATE=existing\n`,
+    },
+  },
+  {
+    is: 'a file that the shell of a unit sources',
+    files: {
+      'etcd.service': `[Service]\nExecStart=/bin/sh -c '. @/etcd; exec /usr/bin/etcd $ETCD_OPTS'\n`,
+      etcd: 'export ETCD_OPTS="--data-dir @/data --initial-cluster a=b"\n',
+    },
+    changes: JOIN,
+    after: {
+      etcd: `export ETCD_OPTS="--data-dir @/data --initial-cluster=${CLUSTER} --initial-cluster-state=existing"\n`,
+    },
+  },
+  {
+    is: 'repeated keys',
+    files: {
+      'etcd.yml':
+        'data-dir: @/data\nforce-new-cluster: true\ninitial-cluster: a=b\ninitial-cluster-state: new\nforce-new-cluster: true\ninitial-cluster-state: new\n',
+    },
+    changes: JOIN,
+    after: {
+      'etcd.yml': `data-dir: @/data\n# force-new-cluster: true\ninitial-cluster: ${CLUSTER}\ninitial-cluster-state: new\n# force-new-cluster: true\ninitial-cluster-state: existing\n`,
+    },
+  },
+  {
+    is: 'a script with comments and other commands in a manifest',
+    files: {
+      'etcd.yaml': withScript(
+        "# don't touch\nmkdir -p /var/log/etcd\netcd --version\netcd --name $(hostname -s) \\\n  --force-new-cluster \\\n  --data-dir=@/inside # --initial-cluster=a=b\necho -n ended",
+      ),
+    },
+    changes: JOIN,
+    after: {
+      'etcd.yaml': withScript(
+        `# don't touch\nmkdir -p /var/log/etcd\netcd --version\netcd --name $(hostname -s) \\\n  --data-dir=@/inside --initial-cluster=${CLUSTER} --initial-cluster-state=existing # --initial-cluster=a=b\necho -n ended`,
+      ),
+    },
+  },
+  {
+    is: 'a script that exports a setting and passes its arguments on',
+    files: {
+      'etcd.yaml': withScript(
+        'export ETCD_INITIAL_CLUSTER_STATE=new\nexec etcd --data-dir=@/inside "$@"',
+        '    - sh\n    - --initial-cluster=a=b\n',
+      ),
+    },
+    changes: JOIN,
+    after: {
+      'etcd.yaml': withScript(
+        'export ETCD_INITIAL_CLUSTER_STATE=existing\nexec etcd --data-dir=@/inside "$@"',
+        `    - sh\n    - --initial-cluster=${CLUSTER}\n`,
+      ),
+    },
+  },
+  {
+    is: 'a list with a comma in an item, and comments',
+    files: { 'consul.hcl': `server = true\ndata_dir = "@/data"\nretry_join = [\n  # All\n  ${SELECTOR} # pods\n]\n` },
+    changes: REJOIN,
+    after: {
+      'consul.hcl': `server = true\ndata_dir = "@/data"\nretry_join = [\n  # All\n  ${SELECTOR}, # pods\n  "192.0.2.1",\n  "192.0.2.2",\n]\n`,
+    },
+  },
+  {
+    is: 'a list with a comma in an item, in JSON with a repeated block',
+    files: {
+      'nomad.json': `{"data_dir": "@/data", "server": {"enabled": true, "bootstrap_expect": 3}, "server": {"server_join": {"retry_join": [${SELECTOR}]}}}`,
+    },
+    changes: REJOIN,
+    after: {
+      'nomad.json': `{"data_dir": "@/data", "server": {"enabled": true}, "server": {"server_join": {"retry_join": [${SELECTOR}, "192.0.2.1", "192.0.2.2"]}}}`,
+    },
+  },
   {
     is: 'an environment file',
     files: {

@@ -43,6 +43,13 @@ const SHAPES: readonly Shape[] = [
     service: 'static-pod',
   },
   {
+    is: 'a manifest whose mount path ends with a slash',
+    files: { 'manifests/etcd.yaml': KUBEADM_MANIFEST.replace('mountPath: @/inside', 'mountPath: @/./inside/') },
+    product: 'etcd',
+    name: 'cp-1',
+    service: 'static-pod',
+  },
+  {
     is: 'a manifest that is parked',
     files: { 'manifests.parked/etcd.yaml': KUBEADM_MANIFEST },
     from: 'manifests/etcd.yaml',

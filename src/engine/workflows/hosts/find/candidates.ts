@@ -106,7 +106,7 @@ export function usesFile({ source, read: { origin } }: Candidate, file: string, 
   const used = [
     ...('file' in source ? [source.file, currentPlace(source.file, files)] : []),
     ...(origin.unit?.dropIns ?? []),
-    ...(origin.launch?.environmentFiles ?? []),
+    ...(origin.launch?.environmentFiles ?? []).map((source) => source.file),
     ...origin.configurations.flatMap((place) => [place, path.dirname(place), ...listSettingsFiles(place, files)]),
   ];
   if (origin.unit?.name === path.basename(file)) return true;

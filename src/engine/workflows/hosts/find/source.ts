@@ -5,9 +5,9 @@ import type { HostProcess } from '../../../hosts/processes.ts';
 import { MAKE_STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { fromLaunch, readSettings, type TracedSettings } from '../../../places/from.ts';
-import { readScriptEnvironment } from '../../../places/from/environment.ts';
+import { guessRules, readEnvironment } from '../../../places/from/environment.ts';
 import type { ServerFiles } from '../../../places/from/files.ts';
-import { processLaunch, resolved } from '../../../places/from/launch.ts';
+import { type EnvironmentFile, processLaunch, resolved } from '../../../places/from/launch.ts';
 import { orElse } from '../../../system/or-else.ts';
 import type { ServerKind } from './kinds.ts';
 
@@ -39,18 +39,22 @@ const NOTE_LIFE_MS = 14 * 24 * 3600 * 1000;
 export async function readSource(source: SettingsSource, files: ServerFiles): Promise<TracedSettings> {
   if ('file' in source) return readSettings(currentPlace(source.file, files), files);
   const { words, variables, environmentFile, workingDirectory } = source.command;
-  const environmentFiles = environmentFile === null ? [] : [environmentFile];
+  const environmentFiles = environmentFile === null ? [] : [unnamedFile(environmentFile, files)];
   const environment = new Map([
     ...Object.entries(variables),
-    ...environmentFiles.flatMap((file) => [...knownVariables(files.read(file), files)]),
+    ...environmentFiles.flatMap((file) => [...knownVariables(file, files)]),
   ]);
   const launch = processLaunch({ pid: 0, words, environment, workingDirectory, isContained: false });
   return fromLaunch({ ...launch, file: `the command line of ${words[0]}`, environmentFiles }, 'process', files);
 }
 
+function unnamedFile(file: string, files: ServerFiles): EnvironmentFile {
+  return { file, rules: guessRules(files.readWithMark(file), files) };
+}
+
 /** The process knows the values that only a shell could work out. */
-function knownVariables(text: string, files: ServerFiles): Map<string, string> {
-  return new Map([...readScriptEnvironment(text, files)].filter(([, value]) => resolved(value) !== null));
+function knownVariables(source: EnvironmentFile, files: ServerFiles): Map<string, string> {
+  return new Map([...readEnvironment(source, files)].filter(([, value]) => resolved(value) !== null));
 }
 
 /** The manifest of a stopped static pod is parked outside the kubelet's directory. */
@@ -72,10 +76,7 @@ export function startedCommand(
   const isSetting = (name: string): boolean => prefix !== null && name.startsWith(prefix);
   const variablesIn = (file: string | null): Map<string, string> =>
     file !== null && files.kind(file) === 'file'
-      ? knownVariables(
-          orElse(() => files.read(file), ''),
-          files,
-        )
+      ? orElse(() => knownVariables(unnamedFile(file, files), files), new Map<string, string>())
       : new Map<string, string>();
   const agrees = (file: string): boolean => {
     const written = variablesIn(file);

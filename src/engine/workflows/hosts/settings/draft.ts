@@ -3,8 +3,7 @@ import path from 'node:path';
 import type { FileChange } from '../../../hosts/settings-files.ts';
 import type { ServerFiles } from '../../../places/from/files.ts';
 import type { HostFiles } from '../../../places/from/host-files.ts';
-
-const BYTE_ORDER_MARK = Buffer.from('\ufeff');
+import type { EnvironmentFile, EnvironmentRules } from '../../../places/from/launch.ts';
 
 /** The files of a host as they would be after some edits, so that the parsers can check the edits before they are made. */
 export class Draft implements ServerFiles {
@@ -13,19 +12,44 @@ export class Draft implements ServerFiles {
 
   constructor(private readonly files: HostFiles) {}
 
-  /** @param like The file whose mode and owner a new file gets. */
+  /**
+   * A byte order mark is kept, and `change` does not see it.
+   * @param like The file whose mode and owner a new file gets.
+   */
   edit(file: string, change: (text: string) => string, like: string | null = null): void {
-    const before = this.kind(file) === null ? '' : this.read(file);
+    const keepingMark = (text: string): string =>
+      text.startsWith('\ufeff') ? `\ufeff${change(text.slice(1))}` : change(text);
+    this.#replace(file, keepingMark, like);
+  }
+
+  /** `change` gets the text as the program that reads the file sees it. */
+  editEnvironment({ file, rules }: EnvironmentFile, change: (text: string, rules: EnvironmentRules) => string): void {
+    if (rules === 'lenient') this.edit(file, (text) => change(text, rules));
+    else this.#replace(file, (text) => change(text, rules), null);
+  }
+
+  #replace(file: string, change: (text: string) => string, like: string | null): void {
+    const before = this.kind(file) === null ? '' : this.readWithMark(file);
     const text = change(before);
     if (text !== before) this.#edited.set(path.resolve(file), { text, like });
+  }
+
+  /** Returns a draft with the same edits, on which more can be tried. */
+  copy(): Draft {
+    const copy = new Draft(this.files);
+    for (const [file, edit] of this.#edited) copy.#edited.set(file, edit);
+    return copy;
+  }
+
+  /** The files that differ from those of an earlier draft. */
+  editedSince(earlier: Draft): string[] {
+    return [...this.#edited].flatMap(([file, { text }]) => (earlier.#edited.get(file)?.text === text ? [] : [file]));
   }
 
   changes(): FileChange[] {
     return [...this.#edited].map(([file, { text, like }]) => {
       const before = this.files.kind(file) === null ? null : this.files.readBytes(file);
-      const mark = before?.subarray(0, 3).equals(BYTE_ORDER_MARK) === true ? [BYTE_ORDER_MARK] : [];
-      const after = Buffer.concat([...mark, Buffer.from(text, before === null || isUtf8(before) ? 'utf8' : 'latin1')]);
-      return { file, before, after, like };
+      return { file, before, after: Buffer.from(text, before === null || isUtf8(before) ? 'utf8' : 'latin1'), like };
     });
   }
 
@@ -33,12 +57,16 @@ export class Draft implements ServerFiles {
     return this.#edited.has(path.resolve(file)) ? 'file' : this.files.kind(file);
   }
 
-  /** Bytes that are not UTF-8, as in an old comment, are read as Latin-1, which writes them back unchanged. */
   read(file: string): string {
+    return this.readWithMark(file).replace(/^\ufeff/, '');
+  }
+
+  /** Bytes that are not UTF-8, as in an old comment, are read as Latin-1, which writes them back unchanged. */
+  readWithMark(file: string): string {
     const edited = this.#edited.get(path.resolve(file));
     if (edited !== undefined) return edited.text;
     const bytes = this.files.readBytes(file);
-    return isUtf8(bytes) ? this.files.read(file) : bytes.toString('latin1');
+    return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1');
   }
 
   list(directory: string): string[] {

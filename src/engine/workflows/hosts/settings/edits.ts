@@ -8,8 +8,9 @@ import { listSettingsFiles, parseDocument } from '../../../places/from/documents
 import { editCommandText, editWords, type FlagEdit, shellWord, unitWord } from '../../../places/from/edit-command.ts';
 import { editArguments, editVariable } from '../../../places/from/edit-environment.ts';
 import { editHcl } from '../../../places/from/edit-hcl.ts';
-import { parseEnvironmentFile } from '../../../places/from/environment.ts';
-import { parseAssignments, parseCommand, splitWords } from '../../../places/from/launch.ts';
+import { readEnvironment } from '../../../places/from/environment.ts';
+import { type EnvironmentFile, parseAssignments, parseCommand, splitWords } from '../../../places/from/launch.ts';
+import { findServerScript } from '../../../places/from/shell-command.ts';
 import { LOAD_PATH, type UnitFile } from '../../../places/from/systemd.ts';
 import type { ServerKind } from '../find/kinds.ts';
 import type { Draft } from './draft.ts';
@@ -39,8 +40,8 @@ export async function changeVariable(editing: Editing): Promise<void> {
   const { launch, unit, form } = read.origin;
   const variable = variableFor(kind, name);
   if (variable === null || !launch?.environment.get(variable)) return;
-  const holders = launch.environmentFiles.filter((file) => parseEnvironmentFile(draft.read(file)).has(variable));
-  for (const file of holders) draft.edit(file, (text) => editVariable(text, variable, value));
+  const holders = launch.environmentFiles.filter((file) => readEnvironment(file, draft).has(variable));
+  for (const file of holders) draft.editEnvironment(file, (text, rules) => editVariable(text, rules, variable, value));
   // An environment file overrides the unit's own variables, unless the variable is gone from the file.
   if (unit !== null && unitVariables(unit).get(variable) && (holders.length === 0 || value === null))
     setUnitVariable(draft, unit, variable, value ?? '');
@@ -57,7 +58,8 @@ export async function changeFlag(editing: Editing): Promise<void> {
   if (launch === null) return;
   const edit = flagEdit(editing, false);
   for (const variable of argumentVariables(read)) {
-    for (const file of launch.environmentFiles) draft.edit(file, (text) => editArguments(text, variable, edit));
+    for (const file of launch.environmentFiles)
+      draft.editEnvironment(file, (text, rules) => editArguments(text, rules, variable, edit));
     const own = unit === null ? undefined : unitVariables(unit).get(variable);
     const edited = own === undefined ? own : editCommandText(own, edit, shellWord);
     if (unit !== null && edited !== undefined && edited !== own) setUnitVariable(draft, unit, variable, edited, true);
@@ -71,17 +73,17 @@ export async function addSetting(editing: Editing): Promise<void> {
   const { launch, unit, form } = read.origin;
   if (launch === null || value === null) return;
   const variable = variableFor(kind, name);
-  const variablesIn = (file: string): string[] => [...parseEnvironmentFile(draft.read(file)).keys()];
-  const hasSettings = (file: string): boolean =>
+  const variablesIn = (file: EnvironmentFile): string[] => [...readEnvironment(file, draft).keys()];
+  const hasSettings = (file: EnvironmentFile): boolean =>
     variablesIn(file).some((each) => each.startsWith(kind.program.variablePrefix ?? '='));
   const holder = argumentVariables(read).find((each) => launch.environment.get(each));
   const withArguments = launch.environmentFiles.findLast((file) => variablesIn(file).includes(holder ?? ''));
   const withVariables = launch.environmentFiles.findLast(hasSettings);
   // A script may hand only the arguments to the server, so these come first. A container gets no variable by itself.
   if (holder !== undefined && withArguments !== undefined)
-    draft.edit(withArguments, (text) => editArguments(text, holder, flagEdit(editing, true)));
+    draft.editEnvironment(withArguments, (text, rules) => editArguments(text, rules, holder, flagEdit(editing, true)));
   else if (variable !== null && withVariables !== undefined && !launch.isContained)
-    draft.edit(withVariables, (text) => editVariable(text, variable, value));
+    draft.editEnvironment(withVariables, (text, rules) => editVariable(text, rules, variable, value));
   else if (variable !== null && unit !== null && !launch.isContained && launch.flags.length === 0)
     setUnitVariable(draft, unit, variable, value);
   else if (form === 'unit' || form === 'manifest') await editCommand(editing, flagEdit(editing, true));
@@ -147,7 +149,8 @@ async function editCommand({ draft, read }: Editing, edit: FlagEdit): Promise<vo
     const before = unit.values('ExecStart');
     const after = before.map((line) => {
       const [, prefix = '', command = ''] = /^([-@:+!|]*)(.*)$/s.exec(line) ?? [];
-      const isServer = parseCommand(splitWords(command).flatMap(splitWords)).program !== null;
+      const words = splitWords(command);
+      const isServer = parseCommand(words).program !== null || findServerScript(words) !== null;
       return isServer ? prefix + editCommandText(command, escaped, unitWord) : line;
     });
     if (after.every((line, at) => line === before[at])) return;
@@ -183,8 +186,9 @@ async function findContainer(
 ): Promise<{ at: (string | number)[]; container: Record<string, unknown> }> {
   const pod = await parseDocument(draft.read(file), file, 'yaml');
   const containers = asList(isRecord(pod) && isRecord(pod['spec']) ? pod['spec']['containers'] : []).filter(isRecord);
-  const runsServer = ({ command, image }: Record<string, unknown>): boolean =>
-    parseCommand([String(image), ...asList(command).map(String)]).program !== null;
+  const runsServer = ({ command, args, image }: Record<string, unknown>): boolean =>
+    parseCommand([String(image), ...asList(command).map(String)]).program !== null ||
+    findServerScript([...asList(command), ...asList(args)].map(String)) !== null;
   const index = Math.max(0, containers.findIndex(runsServer));
   return { at: ['spec', 'containers', index], container: containers[index] ?? {} };
 }

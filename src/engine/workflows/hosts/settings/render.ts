@@ -20,7 +20,7 @@ export function settingsForm(
   const hasVariables = program.variablePrefix !== null && launch?.flags.length === 0;
   return {
     form: hasVariables ? 'environment' : 'flags',
-    file: launch?.environmentFiles.at(-1) ?? launch?.file ?? null,
+    file: launch?.environmentFiles.at(-1)?.file ?? launch?.file ?? null,
   };
 }
 
