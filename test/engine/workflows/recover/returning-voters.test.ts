@@ -28,9 +28,9 @@ describe('the advice on old voters that are unaccounted for', () => {
   it('blocks addresses and names', () => {
     const lines = commands(advise(['10.0.0.1:8201', 'https://[fd00::2]:8201', 'vault-3.example.org:8201']));
     assert.equal(lines.length, 3);
-    assert.match(lines[0]!, /blackhole 10\.0\.0\.1\b/);
-    assert.match(lines[1]!, /blackhole fd00::2\b/);
-    assert.match(lines[2]!, /^getent ahosts vault-3\.example\.org /);
+    assert.match(lines[0]!, /^sudo ip rule add .* to 10\.0\.0\.1$/);
+    assert.match(lines[1]!, /^sudo ip -6 rule add .* to fd00::2$/);
+    assert.match(lines[2]!, /getent ahostsv4 vault-3\.example\.org /);
   });
 
   it('never blocks a member of the new cluster, loopback, or what is not an address', () => {

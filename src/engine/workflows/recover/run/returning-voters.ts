@@ -4,6 +4,9 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Product } from '../../../products/product.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 
+/** The priority of the routing rules that block old voters. It is ahead of the usual ones, and identifies them. */
+export const BLOCK_PRIORITY = 7;
+
 /** A voter of the old cluster that the run has neither stopped nor kept. */
 export interface UnaccountedVoter {
   readonly id: string;
@@ -44,7 +47,7 @@ export function describeReturningVoters(facts: ReturningVotersFacts): string[] {
 
 /** Whether an element of `describeReturningVoters` is a command. */
 export function isBlockCommand(line: string): boolean {
-  return /^(?:sudo ip route|getent ahosts) /.test(line);
+  return line.startsWith('sudo ip ');
 }
 
 function showVoter({ id, name, addresses }: UnaccountedVoter): string {
@@ -68,20 +71,27 @@ function describeBlock({ voters, members = [] }: ReturningVotersFacts): string[]
   return [
     `Unless you are sure that no old voter can start, run this on ${where} as soon as the recovery has ended:`,
     ...targets.map(blockCommand),
-    'This blocks all traffic to those addresses until the host reboots. To lift it, put "del" in place of "replace".',
+    ...(targets.every((host) => net.isIP(host) !== 0)
+      ? []
+      : ['Check first that no name leads to a new member by now.']),
+    'This blocks all traffic to those machines, also that of other programs, and lasts until the host reboots. ' +
+      'Before you add such a machine again, stop its server and lift its block with "del" in place of "add".',
     ...unblocked,
   ];
 }
 
+/** A routing rule needs only iproute2, is independent of the host's firewall, and replaces none of its routes. */
 function blockCommand(host: string): string {
-  if (net.isIP(host) !== 0) return `sudo ip route replace blackhole ${shellQuote(host)}`;
-  return `getent ahosts ${shellQuote(host)} | while read -r ip _; do sudo ip route replace blackhole "$ip"; done`;
+  const rule = `rule add priority ${BLOCK_PRIORITY} unreachable to`;
+  if (net.isIP(host) !== 0) return `sudo ip ${net.isIPv6(host) ? '-6 ' : ''}${rule} ${host}`;
+  return `sudo ip ${rule} "$(getent ahostsv4 ${shellQuote(host)} | head -n 1 | cut -d ' ' -f 1)"`;
 }
 
 /** The IP address or the name in a peer address. Null if it has neither, since addresses come from a server's data. */
-function hostPart(address: string): string | null {
+export function hostPart(address: string): string | null {
   const match = /^(?:[a-z]+:\/\/)?(?:\[([\da-f:.]+)\]|([a-z\d][\w.-]*))(?::\d+)?\/?$/i.exec(address);
-  return (match?.[1] ?? match?.[2])?.toLowerCase() ?? null;
+  const [, ipv6, other = null] = match ?? [];
+  return (ipv6 !== undefined && net.isIPv6(ipv6) ? ipv6 : other)?.toLowerCase() ?? null;
 }
 
 function isLocal(host: string): boolean {
