@@ -249,6 +249,19 @@ describe('progress', () => {
     bar.clear();
     assert.match(bar.said.join(''), /\r\u001b\[K$/);
   });
+  it('prints no line for short pieces of work, however long the command has run', () => {
+    let time = 0;
+    const said: string[] = [];
+    const display = createProgressDisplay({ terminal: false, now: () => time, write: (text) => said.push(text) });
+    for (time = 15_000; time < 60_000; time += 12_000)
+      for (const done of [36, 5000, 40_000]) display.report(done, 40_000, 'node-id');
+    assert.deepEqual(said, []);
+    for (const done of [1, 2, 3]) {
+      display.report(done, 4, 'raft.db');
+      time += 6000;
+    }
+    assert.match(said.join(''), /^ {3}75% .*raft\.db.*\n$/, 'a slow transfer is still shown');
+  });
   it('says a line every ten seconds off it', () => {
     const log = record(false);
     for (let ms = 0; ms <= 30_000; ms += 500) log.at(ms);

@@ -57,6 +57,22 @@ const LINE_EVERY_MS = 10_000;
 const BAR_CELLS = 20;
 const FALLBACK_COLUMNS = 80;
 
+/** After a pause of this length, a report that does not continue the last one begins a new piece of work. */
+const PAUSE_MS = 1000;
+
+/** Tells how long the present piece of work has been reporting its progress. */
+class WorkClock {
+  private last = { done: 0, total: 0, at: -Infinity };
+  private beganAt = 0;
+
+  note(done: number, total: number, at: number): number {
+    const continues = total === this.last.total && done > this.last.done;
+    if (!continues && at - this.last.at > PAUSE_MS) this.beganAt = at;
+    this.last = { done, total, at };
+    return at - this.beganAt;
+  }
+}
+
 export interface ProgressOptions {
   /** Shows nothing, still watches the deadline. */
   quiet?: boolean;
@@ -82,9 +98,9 @@ export interface ProgressDisplay {
 }
 
 /**
- * Progress on stderr: on a terminal a bar that appears after a second, otherwise a line every ten seconds. Painting is
- * synchronous, because readers are synchronous and no timer fires while they work. `--timeout` is checked here for the
- * same reason.
+ * Progress on stderr: on a terminal a bar that appears after a second, otherwise a line every ten seconds of one
+ * piece of work. Painting is synchronous, because readers are synchronous and no timer fires while they work.
+ * `--timeout` is checked here for the same reason.
  * @throws {UnreachableError} From `report`, once the time is up.
  */
 export function createProgressDisplay(options: ProgressOptions = {}): ProgressDisplay {
@@ -97,6 +113,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
   let painted = 0;
   let rows: StepRows | null = null;
   let barAt = startedAt;
+  const work = new WorkClock();
 
   function clear(): void {
     if (painted > 0) write(over(painted > 1 ? '\u001b[J' : '\u001b[K'));
@@ -132,6 +149,9 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
         `Allow more time: ${options.timeoutFlag ?? '--timeout'} 10m`,
       );
     }
+    const busyMs = Math.max(work.note(done, total, at), rows?.running === undefined ? 0 : at - barAt);
+    // A line cannot be taken back, so a short piece of work gets none, however long the command has been running.
+    if (!terminal && total > 0 && busyMs < LINE_EVERY_MS) return;
     if (options.quiet || at - paintedAt < (terminal ? REPAINT_MS : LINE_EVERY_MS)) return;
     paintedAt = at;
     const bar = progressBar(done, total, what, at - barAt);
