@@ -12,6 +12,7 @@ import { createStyle } from '../../src/cli/render/style.ts';
 import { jsonValue } from '../../src/cli/flags/kv.ts';
 import { clusterFindings } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
+import { hostsOfMembers, type Surveyed } from '../../src/engine/workflows/doctor/cluster/survey.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
 import { prometheusLines } from '../../src/cli/render/prometheus.ts';
@@ -57,6 +58,24 @@ describe('the screen of member list', () => {
     );
     assert.ok(lines.some((line) => /n3 .*DOWN$/.test(line)));
     assert.equal(lines.at(-1), '  n3  its leader has not heard from it for 4.0 s');
+  });
+
+  it('shows the host, or else the address, of members that are named by random ids', () => {
+    const ids = [1, 2, 3].map((n) => `${n}81f5637-4f0e-4c2d-9a51-0c6d3e7b2a94`);
+    const list = listOf(
+      ids.map((id, at) => member('n1', { id, name: id, isLeader: at === 0, addresses: [`10.77.0.1${at + 1}:8201`] })),
+    );
+    const servers = [3, 1, 2].map((n) => ({
+      host: { name: `vault-${n}` },
+      facts: { name: null },
+      at: `10.77.0.1${n}`,
+    }));
+    const access = { endpoint: ({ at }: { at: string }) => `https://${at}:8200` };
+    const hosts = hostsOfMembers(list, { hosts: { servers, access } as unknown as Surveyed['hosts'] });
+    const screens = [{ hosts }, {}].map((extras) => [...memberListLines(list, 'vault', style(80), extras)]);
+    assert.match(screens[0]?.join('\n') ?? '', /\* {2}181f5637\S+ {2}vault-1 {2}leader/);
+    assert.match(screens[1]?.join('\n') ?? '', /\* {2}181f5637\S+ {2}10\.77\.0\.11:8201 {2}leader/);
+    assert.ok(screens.flat().every((line) => line.length <= 80));
   });
 
   it('has one word for each state, and the exit codes that go with it', () => {

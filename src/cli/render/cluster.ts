@@ -94,6 +94,7 @@ export function changesBetween(before: MemberList, after: MemberList): string[] 
   return changes;
 }
 
+const RANDOM_ID = /^[\da-f-]{32,}$/i;
 const CATCHING_UP_ENTRIES = 100;
 
 /** The health of the cluster, as the first word of the screen. */
@@ -106,9 +107,37 @@ export function clusterHealth(list: MemberList): string {
   return list.unreadEndpoints === undefined ? 'HEALTHY' : 'UNVERIFIED';
 }
 
+export interface MemberExtras {
+  readonly watch?: WatchMemory;
+  /** The names of the hosts, by the ids of their members. */
+  readonly hosts?: ReadonlyMap<string, string>;
+}
+
 /** The screen of `member list`; with `--watch` it also shows each member's recent lag, and events. */
-export function* memberListLines(list: MemberList, kind: string, style: Style, watch?: WatchMemory): Lines {
-  const { members, pendingChange, quorum, failuresTolerated } = list;
+export function* memberListLines(list: MemberList, kind: string, style: Style, shown: MemberExtras = {}): Lines {
+  const { members, pendingChange } = list;
+  const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
+  const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
+  yield* head(style, clusterHealth(list), marginWords(list), context);
+  yield* memberTable(members, style, shown);
+  if (pendingChange !== null)
+    yield `  ${style.caution('NOW')}  a membership change is not committed yet (entry ${pendingChange.index})`;
+  for (const member of shortList(style, members))
+    for (const remark of [member.problem, certificateWarning(member)])
+      if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
+  if (list.unequalStates !== undefined) yield* hang(style, `  ${style.bad('FAIL')}  `, list.unequalStates);
+  for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
+  // If a member is down, its own line already reports this.
+  for (const unread of members.every(({ healthy }) => healthy) ? (list.unreadEndpoints ?? []) : [])
+    yield* hang(style, '  ', `${showUnread(unread)}. ${UNREAD_FIX}`);
+  for (const alarm of list.alarms ?? [])
+    yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
+  for (const event of shown.watch?.events ?? []) yield style.dim(`  ${event}`);
+}
+
+/** The voters, the quorum, and how many members may fail. */
+function marginWords(list: MemberList): string {
+  const { members, quorum, failuresTolerated } = list;
   const unknown = members.filter(({ isUnknown }) => isUnknown === true).length;
   const down = members.filter((member) => !member.healthy).length - unknown;
   const voters = counted(members.filter((member) => member.role === 'voter').length, 'voter');
@@ -122,9 +151,10 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
         ? 'no failure tolerated'
         : `${failuresTolerated} may fail`;
   const margin = `quorum ${quorum}${down > 0 ? `, ${down} down` : ''}, ${tolerance}`;
-  const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
-  const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
-  yield* head(style, clusterHealth(list), `${voters}, ${margin}`, context);
+  return `${voters}, ${margin}`;
+}
+
+function memberTable(members: readonly LiveMember[], style: Style, { watch, hosts }: MemberExtras): string[] {
   const seen = ({ isLeader, lastContactMs }: LiveMember): string | null =>
     isLeader ? 'now' : lastContactMs === null ? null : showDuration(lastContactMs);
   const state = ({ healthy, isUnknown, lag, otherMachine }: LiveMember): string =>
@@ -134,17 +164,21 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
           isUnknown ? 'unknown' : !healthy ? 'DOWN' : (lag ?? 0) > CATCHING_UP_ENTRIES ? 'catching up' : 'ok',
         );
   const isNamed = members.every(({ name }) => name !== '');
-  yield* shortTable(style, members, [
+  // A random id does not tell which machine is meant, so the host or else the address stays on a narrow screen.
+  const isRandom = members.some(({ name, id }) => name === id && RANDOM_ID.test(id));
+  const hasHosts = isRandom && members.every(({ id }) => hosts?.has(id));
+  return shortTable(style, members, [
     { header: '', cell: (row) => (row.isLeader ? style.strong('*') : '') },
     { header: 'NAME', cell: (row) => (row.isLeader ? style.strong(row.name) : row.name) },
     { header: 'ID', cell: (row) => row.id, drop: isNamed ? 2 : 3, when: members.some((row) => row.name !== row.id) },
-    { header: 'ADDRESS', cell: (row) => row.addresses.join(',') || null, drop: 1 },
+    { header: 'HOST', cell: (row) => hosts?.get(row.id), when: hasHosts },
+    { header: 'ADDRESS', cell: (row) => row.addresses.join(',') || null, ...((hasHosts || !isRandom) && { drop: 1 }) },
     { header: 'ROLE', cell: (row) => (row.isLeader ? 'leader' : row.role) },
     { header: 'VERSION', cell: (row) => row.version, drop: isNamed ? 3 : 2 },
-    { header: 'MATCH', cell: (row) => row.matchIndex },
+    { header: 'MATCH', cell: (row) => row.matchIndex, ...(isRandom && { drop: 5 }) },
     { header: 'LAG', cell: (row) => row.lag },
     { header: watch?.header ?? '', cell: (row) => watch?.history.get(row.id), drop: 4, when: watch !== undefined },
-    { header: 'SEEN', cell: seen, align: 'right' },
+    { header: 'SEEN', cell: seen, align: 'right', ...(isRandom && { drop: 4 }) },
     {
       header: 'LAST REJECTION',
       cell: describeRejection,
@@ -153,19 +187,6 @@ export function* memberListLines(list: MemberList, kind: string, style: Style, w
     },
     { header: '', cell: state },
   ]);
-  if (pendingChange !== null)
-    yield `  ${style.caution('NOW')}  a membership change is not committed yet (entry ${pendingChange.index})`;
-  for (const member of shortList(style, members))
-    for (const remark of [member.problem, certificateWarning(member)])
-      if (remark !== null) yield* hang(style, `  ${member.name}  `, remark);
-  if (list.unequalStates !== undefined) yield* hang(style, `  ${style.bad('FAIL')}  `, list.unequalStates);
-  for (const setting of list.unequalSettings ?? []) yield* hang(style, `  ${style.caution('WARN')}  `, setting);
-  // If a member is down, its own line already reports this.
-  for (const unread of down + unknown === 0 ? (list.unreadEndpoints ?? []) : [])
-    yield* hang(style, '  ', `${showUnread(unread)}. ${UNREAD_FIX}`);
-  for (const alarm of list.alarms ?? [])
-    yield* hang(style, `  ${style.bad('ALARM')}  `, `${alarm}: writes are refused`);
-  for (const event of watch?.events ?? []) yield style.dim(`  ${event}`);
 }
 
 /** `at 120 (term 3), 2 s ago`, or `at 120 (ends at 80), 2 s ago`. */

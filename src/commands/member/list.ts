@@ -23,7 +23,12 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { command, type Command, commandText, helpText } from '../../engine/model/command.ts';
 import { sleep } from '../../engine/system/wait.ts';
 import type { Naming } from '../../engine/workflows/doctor/cluster/next-steps.ts';
-import { type EndpointRow, isWorthShowing, lookAt } from '../../engine/workflows/doctor/cluster/survey.ts';
+import {
+  type EndpointRow,
+  hostsOfMembers,
+  isWorthShowing,
+  lookAt,
+} from '../../engine/workflows/doctor/cluster/survey.ts';
 
 /** `endpoints` is present if there is no leader, or the endpoints disagree. */
 type ListData = List & { readonly endpoints?: readonly EndpointRow[] };
@@ -100,7 +105,10 @@ not be read.`;
         screen: (style) =>
           flags.format === 'prom'
             ? prometheusLines(list, cluster.kind, registry)
-            : [...memberListLines(list, cluster.kind, style), ...(isShown ? ['', ...endpointLines(rows, style)] : [])],
+            : [
+                ...memberListLines(list, cluster.kind, style, { hosts: hostsOfMembers(list, opened) }),
+                ...(isShown ? ['', ...endpointLines(rows, style)] : []),
+              ],
       };
     };
     return withCluster(flags, work, { looks: true, showsHosts: true });
@@ -154,7 +162,7 @@ not be read.`;
             const body =
               list === null
                 ? [`${style.bad('ERROR')}  ${error?.message ?? 'no member answered'}`]
-                : memberListLines(list, cluster.kind, style, memory);
+                : memberListLines(list, cluster.kind, style, { watch: memory });
             yield [head, ...body];
           }
         } finally {

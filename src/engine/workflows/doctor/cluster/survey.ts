@@ -113,6 +113,20 @@ function rowOf(member: LiveMember, { members }: MemberList, rows: readonly Endpo
   );
 }
 
+/** The names of the hosts by the ids of their members, as far as names and addresses show it. It asks no server. */
+export function hostsOfMembers(list: MemberList, { hosts }: Pick<Surveyed, 'hosts'>): Map<string, string> {
+  const rows = (hosts?.servers ?? []).map((server): EndpointRow => {
+    const state = endpointState(hosts?.access.endpoint(server) ?? '', { name: server.facts.name });
+    return { ...state, host: server.host.name };
+  });
+  return new Map(
+    list.members.flatMap((member) => {
+      const host = rowOf(member, list, rows)?.host;
+      return host == null ? [] : [[member.id, host] as const];
+    }),
+  );
+}
+
 /** Completes a member list with what the endpoints say about themselves. */
 export function withRows(list: MemberList, rows: readonly EndpointRow[]): MemberList {
   const matched = list.members.map((member) => rowOf(member, list, rows));
