@@ -167,25 +167,9 @@ async function resolveConnection(
   env: NodeJS.ProcessEnv,
   isReadOnly: boolean,
 ): Promise<[ClusterKind, Connection]> {
-  const asked = flags['cluster-kind'];
-  const own = splitCommas(flags.endpoint ?? [env['RAFT_INSPECTOR_ENDPOINTS'] ?? '']);
-  const client = own.length > 0 ? undefined : kindInEnvironment(asked, env);
-  const theirs = client === undefined ? null : clientEnvironment(client, env).endpoints;
-  const named = [...new Set(own.length > 0 ? own : splitCommas([theirs ?? '']))];
-  const likelyKind = asked ?? PREFERRED_KIND;
+  const { endpoints, knownKind } = await resolveEndpoints(flags, env, isReadOnly);
+  const likelyKind = flags['cluster-kind'] ?? PREFERRED_KIND;
   const likely = clientEnvironment(likelyKind, env);
-  if (named.length === 0 && likely.discovery !== null)
-    throw new UsageError(
-      `${productNamed(likelyKind).client.variables.discovery} is set, but this tool does not look up members in the DNS`,
-      'Name them with --endpoint <host:port>',
-    );
-  const endpoints = named.length === 0 && isReadOnly ? await (await loadDetection()).findLocalEndpoints(asked) : named;
-  if (endpoints.length === 0)
-    throw new UsageError(
-      'no cluster given',
-      'Add --endpoint <host:port>, or set RAFT_INSPECTOR_ENDPOINTS; for a practice cluster add --lab <dir>',
-    );
-  const knownKind = asked ?? client;
   for (const endpoint of endpoints) checkEndpoint(endpoint, knownKind);
   const toDetect = (kind: ClusterKind): Connection => buildConnection(kind, endpoints, flags, env, 'detect');
   const withOwnCertificates = (kind: ClusterKind): Connection | null => {
@@ -204,6 +188,28 @@ async function resolveConnection(
   const connection = buildConnection(kind, endpoints, flags, env);
   if (connection.tls === null || (flags.cacert ?? flags.cert) !== undefined) return [kind, connection];
   return [kind, { ...connection, endpoints: await withPlainScheme(kind, connection.endpoints) }];
+}
+
+/** The endpoints come from the flags, else from the environment, else, for a command that only reads, from this host. */
+async function resolveEndpoints(flags: LiveFlagValues, env: NodeJS.ProcessEnv, isReadOnly: boolean) {
+  const asked = flags['cluster-kind'];
+  const own = splitCommas(flags.endpoint ?? [env['RAFT_INSPECTOR_ENDPOINTS'] ?? '']);
+  const client = own.length > 0 ? undefined : kindInEnvironment(asked, env);
+  const theirs = client === undefined ? null : clientEnvironment(client, env).endpoints;
+  const named = [...new Set(own.length > 0 ? own : splitCommas([theirs ?? '']))];
+  const likelyKind = asked ?? PREFERRED_KIND;
+  if (named.length === 0 && clientEnvironment(likelyKind, env).discovery !== null)
+    throw new UsageError(
+      `${productNamed(likelyKind).client.variables.discovery} is set, but this tool does not look up members in the DNS`,
+      'Name them with --endpoint <host:port>',
+    );
+  const endpoints = named.length === 0 && isReadOnly ? await (await loadDetection()).findLocalEndpoints(asked) : named;
+  if (endpoints.length === 0)
+    throw new UsageError(
+      'no cluster given',
+      'Add --endpoint <host:port>, or set RAFT_INSPECTOR_ENDPOINTS; for a practice cluster add --lab <dir>',
+    );
+  return { endpoints, knownKind: asked ?? client };
 }
 
 const loadDetection = () => import('../../engine/workflows/connect/detect.ts');

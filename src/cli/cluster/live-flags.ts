@@ -74,19 +74,29 @@ export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): 
 export function withProfile(flags: LiveFlagValues, profile: Profile | null, env: NodeJS.ProcessEnv): LiveFlagValues {
   if (profile === null) return flags;
   const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
-  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  const usable = kind === undefined ? profile : withoutClientValues(profile, clientEnvironment(kind, env));
   return {
     ...flags,
     'cluster-kind': kind,
     endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
-    region: flags.region ?? (client?.scope.region == null ? profile.region : undefined),
-    cacert: flags.cacert ?? ((client?.cacert ?? client?.caText) == null ? profile.cacert : undefined),
-    cert: flags.cert ?? (client?.cert == null ? profile.cert : undefined),
-    key: flags.key ?? (client?.key == null ? profile.key : undefined),
-    'tls-server-name':
-      flags['tls-server-name'] ?? (client?.serverName == null ? profile['tls-server-name'] : undefined),
-    'token-file':
-      flags['token-file'] ?? ((client?.token ?? client?.tokenFile) == null ? profile['token-file'] : undefined),
+    region: flags.region ?? usable.region,
+    cacert: flags.cacert ?? usable.cacert,
+    cert: flags.cert ?? usable.cert,
+    key: flags.key ?? usable.key,
+    'tls-server-name': flags['tls-server-name'] ?? usable['tls-server-name'],
+    'token-file': flags['token-file'] ?? usable['token-file'],
+  };
+}
+
+/** The values of a profile that the variables of the product's own client do not set. */
+function withoutClientValues(profile: Profile, client: ReturnType<typeof clientEnvironment>) {
+  return {
+    region: client.scope.region == null ? profile.region : undefined,
+    cacert: (client.cacert ?? client.caText) == null ? profile.cacert : undefined,
+    cert: client.cert == null ? profile.cert : undefined,
+    key: client.key == null ? profile.key : undefined,
+    'tls-server-name': client.serverName == null ? profile['tls-server-name'] : undefined,
+    'token-file': (client.token ?? client.tokenFile) == null ? profile['token-file'] : undefined,
   };
 }
 

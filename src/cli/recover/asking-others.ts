@@ -1,6 +1,8 @@
 import path from 'node:path';
 import { InspectorError } from '../../engine/errors.ts';
 import { askOthersWith } from '../../engine/workflows/connect/ask-others.ts';
+import type { ClusterKind } from '../../engine/live/cluster.ts';
+import type { PemTexts } from '../../engine/live/connection.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { type ApplyWorld, REAL_WORLD } from '../../engine/workflows/recover/apply/world.ts';
@@ -46,6 +48,31 @@ export async function askingWorld(
   const kind = findProduct(plan)?.name;
   const client = kind === undefined ? null : clientEnvironment(kind, env);
   const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
+  const tls = readTls(given, known, client);
+  const endpoints = listEndpoints(plan, splitCommas(given.endpoint ?? []), kind, client);
+  const hasTls = Object.values(tls).some((found) => found !== null);
+  const mayBePlain = hasTls && (given.cacert ?? given.cert ?? known?.cacert) == null;
+  const tokenFile = given['token-file'];
+  return {
+    ...REAL_WORLD,
+    askOthers: askOthersWith({
+      tls: hasTls ? tls : null,
+      endpoints: await withSchemes(endpoints, kind, client, mayBePlain),
+      user: client?.user ?? null,
+      token:
+        tokenFile === undefined ? optional(() => readToken(undefined, client), client) : readToken(tokenFile, null),
+      serverName: checkServerName(given['tls-server-name']) ?? client?.serverName ?? null,
+    }),
+  };
+}
+
+type Client = ReturnType<typeof clientEnvironment> | null;
+
+function readTls(
+  given: Values<typeof othersFlags>,
+  known: Partial<Record<'cacert' | 'cert' | 'key', string | null>> | null | undefined,
+  client: Client,
+): PemTexts {
   const pem = (name: 'cert' | 'key'): string | null =>
     given[name] === undefined
       ? (optional(readPem, known?.[name]) ?? optional(readPem, client?.[name]))
@@ -54,33 +81,29 @@ export async function askingWorld(
     given.cacert === undefined
       ? (optional(readAuthority, known?.cacert) ?? optional(authorityOf, client))
       : readAuthority(given.cacert);
-  const tls = { ca, certificate: pem('cert'), key: pem('key') };
-  const typed = splitCommas(given.endpoint ?? []);
+  return { ca, certificate: pem('cert'), key: pem('key') };
+}
+
+function listEndpoints(
+  plan: RecoveryPlan,
+  typed: readonly string[],
+  kind: ClusterKind | undefined,
+  client: Client,
+): string[] {
   for (const endpoint of typed) checkEndpoint(endpoint, kind);
-  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])].map(
-    withoutCredentials,
-  );
-  const endpoints = [...new Set([...typed, ...others])];
-  const hasTls = Object.values(tls).some((found) => found !== null);
-  const mayBePlain = hasTls && kind !== undefined && (given.cacert ?? given.cert ?? known?.cacert) == null;
-  const reached =
-    client?.wantsTls === true
-      ? endpoints.map(withTls)
-      : mayBePlain
-        ? await withPlainScheme(kind, endpoints)
-        : endpoints;
-  const tokenFile = given['token-file'];
-  return {
-    ...REAL_WORLD,
-    askOthers: askOthersWith({
-      tls: hasTls ? tls : null,
-      endpoints: reached,
-      user: client?.user ?? null,
-      token:
-        tokenFile === undefined ? optional(() => readToken(undefined, client), client) : readToken(tokenFile, null),
-      serverName: checkServerName(given['tls-server-name']) ?? client?.serverName ?? null,
-    }),
-  };
+  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])];
+  return [...new Set([...typed, ...others.map(withoutCredentials)])];
+}
+
+/** @param mayBePlain Whether certificates were only found, so that the servers may not use TLS at all. */
+async function withSchemes(
+  endpoints: string[],
+  kind: ClusterKind | undefined,
+  client: Client,
+  mayBePlain: boolean,
+): Promise<readonly string[]> {
+  if (client?.wantsTls === true) return endpoints.map(withTls);
+  return mayBePlain && kind !== undefined ? withPlainScheme(kind, endpoints) : endpoints;
 }
 
 /** A practice cluster keeps the certificates of its clients beside its members. */

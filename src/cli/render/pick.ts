@@ -127,11 +127,26 @@ const UNREAD = { mark: '-', reason: '', disk: undefined, lastEntry: undefined, c
 /** `recover pick`: verdict first, then the ranking, the bars, and with `--explain` the reasoning. */
 export function* pickScreen(screen: PickScreen, style: Style): Lines {
   const { outcome, explain } = screen;
-  const { report, surveys, findings, refused, clusters, isMixed } = outcome;
-  const { loss, advice, nothingToRecover: present } = report;
+  const { report, surveys } = outcome;
   const source = surveys.find((survey) => survey.member.label === report.source);
   if (source === undefined && report.backups !== undefined && (report.source !== null || surveys.length === 0))
     return yield* backupScreen(outcome, style);
+  yield* verdictLines(screen, source, style);
+  if (report.ranking.length > 1 || source === undefined) yield* rankingLines(outcome, style);
+  yield* pickBars(outcome, explain ? 'all' : 'source', style);
+  const list: Paragraph[] = [
+    ...inputRemarks(outcome, source, style),
+    ...sourceRemarks(screen, source, style),
+    ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
+    ['Advice', source && !explain ? null : report.advice],
+  ];
+  yield* paragraphs(style, list, LABEL_WIDTH);
+}
+
+/** The first lines: the source, the loss, and the cluster. */
+function* verdictLines(screen: PickScreen, source: Survey | undefined, style: Style): Lines {
+  const { report, surveys, clusters, isMixed } = screen.outcome;
+  const { loss, nothingToRecover: present } = report;
   const isCertain = loss.verdict === 'certain';
   // A requested width also applies to a pipe.
   const fitted = { ...style, terminal: true };
@@ -146,33 +161,44 @@ export function* pickScreen(screen: PickScreen, style: Style): Lines {
     voters > 0 ? [`${counted(voters, 'voter')}, quorum ${quorum}`] : isMixed ? [`${clusters.length} clusters`] : [],
   );
   yield* head(fitted, source ? `SOURCE ${report.source}` : 'NO SOURCE', words ?? '', context);
-  if (report.ranking.length > 1 || source === undefined) yield* rankingLines(outcome, style);
-  yield* pickBars(outcome, explain ? 'all' : 'source', style);
+}
+
+/** What is wrong or doubtful about the members that were read, and about the operator's statements. */
+function inputRemarks(
+  { report, findings, refused }: PickOutcome,
+  source: Survey | undefined,
+  style: Style,
+): Paragraph[] {
   const facts = findings.filter((finding) => FACT_RULES.some((rule) => rule === finding.rule));
-  const isLive = report.preliminary && present === undefined;
+  const isLive = source !== undefined && report.preliminary && report.nothingToRecover === undefined;
   const live = isLive ? 'preliminary: one of these members is running. Stop it and run this command again' : null;
-  const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
-  const fault = source && !explain && present === undefined ? describeStartFault(source) : null;
   const unread = findings
     .filter(({ rule }) => rule === 'state-not-read' || rule === UNREACHED)
     .map(({ message }) => message);
   const identities = findings.filter(({ rule }) => IDENTITY_RULES.has(rule));
-  const cautions = findings.filter(({ rule }) => CAUTION_RULES.has(rule));
-  const salvage = outcome.resort?.salvage;
-  const list: Paragraph[] = [
+  return [
     ['Refused', source ? null : (refused ?? ''), style.bad],
     ['You said', facts.map(({ message, fix }) => (fix === null ? message : `${message}. ${fix}`)), style.caution],
-    ['Running', source ? live : null, style.caution],
+    ['Running', live, style.caution],
     ['Unread', unread, style.caution],
     ['Identity', identities.map(({ message, fix }) => `${message}. ${fix}`), style.caution],
+  ];
+}
+
+/** What a recovery from the source means. */
+function sourceRemarks({ outcome, explain }: PickScreen, source: Survey | undefined, style: Style): Paragraph[] {
+  const { loss, nothingToRecover: present } = outcome.report;
+  const isCertain = loss.verdict === 'certain';
+  const meaning = source !== undefined && (isCertain || !explain) ? loss.statement : null;
+  const fault = source && !explain && present === undefined ? describeStartFault(source) : null;
+  const cautions = outcome.findings.filter(({ rule }) => CAUTION_RULES.has(rule));
+  const salvage = outcome.resort?.salvage;
+  return [
     ['Meaning', meaning, isCertain ? style.bad : undefined],
     ['Start', fault && `it cannot start unchanged: ${fault}`, style.caution],
     ['Caution', cautions.map(({ message, fix }) => `${message}. ${fix}`), style.caution],
     ['Rebuilt', source && salvage ? `from ${salvageWords(salvage)}, as the last resort` : null],
-    ...(source && explain ? [...reasoning(screen, source), ...drops(screen, source)] : []),
-    ['Advice', source && !explain ? null : advice],
   ];
-  yield* paragraphs(style, list, LABEL_WIDTH);
 }
 
 /** The screen for a source that is a snapshot file, or for snapshot files alone. */
@@ -246,13 +272,6 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
   const { loss, quorum } = outcome.report;
   const { label } = member;
   const { doubt } = evidence;
-  const { provenBy } = outcome.ranking.floor;
-  const by = provenBy.includes(label)
-    ? `${label} itself recorded them as committed`
-    : `${provenBy.join(', ') || 'you'} proved that they are committed`;
-  const revisions = doubt?.from === loss.safeTo + 1 ? doubt.revisions : null;
-  const revision = revisions ? `, revision ${revisions.exact ? '' : 'about '}${revisions.before}` : '';
-  const safe = loss.safeTo > 0 ? `1-${loss.safeTo}${revision}: ${by}` : 'no entry is known to be committed';
   const unread = outcome.unread.map((voter) => voter.name);
   const isOnly = quorum.voters === 1 && unread.length === 0 && member.role === 'voter';
   const others =
@@ -265,12 +284,24 @@ function reasoning({ outcome, showKey }: PickScreen, { member, evidence }: Surve
     ? 'Kept: the store has no commit index, and most of these entries were almost certainly committed. --in-doubt drop is almost never right'
     : `Kept: ${promised}; at worst, that keeps a write that no client saw succeed. --in-doubt drop removes it`;
   return [
-    loss.verdict === 'none' ? ['Proof', loss.why] : ['Safe', safe],
+    loss.verdict === 'none' ? ['Proof', loss.why] : ['Safe', safeWords(outcome, label, doubt)],
     ['In doubt', range && `${formatRange(range)}${what === null ? '' : `: ${what}`}. ${fate}`],
     loss.proof === 'best-effort'
       ? ['Unknown', isOnly ? loss.why : `${others}: ${loss.why}`]
       : ['Why', loss.verdict === 'none' ? null : loss.why],
   ];
+}
+
+/** Which entries are known to be committed, and how that is known. */
+function safeWords(outcome: PickOutcome, label: string, doubt: Survey['evidence']['doubt']): string {
+  const { loss } = outcome.report;
+  const { provenBy } = outcome.ranking.floor;
+  const by = provenBy.includes(label)
+    ? `${label} itself recorded them as committed`
+    : `${provenBy.join(', ') || 'you'} proved that they are committed`;
+  const revisions = doubt?.from === loss.safeTo + 1 ? doubt.revisions : null;
+  const revision = revisions ? `, revision ${revisions.exact ? '' : 'about '}${revisions.before}` : '';
+  return loss.safeTo > 0 ? `1-${loss.safeTo}${revision}: ${by}` : 'no entry is known to be committed';
 }
 
 /** What the other disks hold and the source does not. */

@@ -30,29 +30,14 @@ export function* planScreen(
   undo = plan.rollback.command,
   redaction: Redaction = 'values',
 ): Lines {
-  const { steps, files, notes, overrides, why, keepTo, rollback } = plan;
+  const { files, notes, overrides, why, keepTo, rollback } = plan;
   const deed = keepsVoters(plan)
     ? `give all voters their new addresses, on ${counted(1 + (plan.copies?.length ?? 0), 'disk')}`
     : `make ${style.strong(plan.source)} a cluster of one`;
   yield* head(style, `PLAN ${shortPlanId(plan)}`, deed, headlineContext(plan, style, now));
   yield* grid(style, facts(plan));
-  const [backup, build, check] = ['backup', 'build', 'check'].map((kind) => steps.find((step) => step.kind === kind));
-  const allocated = backup?.before?.['allocatedBytes'];
-  const bytes = typeof allocated === 'number' ? allocated : files.reduce((sum, file) => sum + file.bytes, 0);
-  // Paths are not wrapped in a pipe, where a program may read them.
-  const whole = style.terminal ? style : unwrapped(style);
-  yield* paragraphs(whole, [
-    ['1 backup', `${counted(files.length, 'file')}, ${showSize(bytes)} on disk -> ${backup?.target ?? ''}`],
-    ['2 build', `${plan.dataDir === null ? 'next to the data' : `in ${build?.target ?? ''}`}; ${changeWords(plan)}:`],
-  ]);
-  const changes = plan.changes.flatMap((change) => changeLines(change, style));
-  yield* shortList(style, changes, SHOWN_CHANGES);
-  yield* rest(style, changes.length - SHOWN_CHANGES, 'more lines');
+  yield* stepLines(plan, style);
   const lifted = new Map(overrides.map(({ rule, by }) => [rule, `${rule}, by ${by.replace('@', ' on ')}`]));
-  yield* paragraphs(whole, [
-    ['3 check', checkWords(plan, check?.before?.['firstIndex'])],
-    ['4 swap', 'rename the result into place'],
-  ]);
   yield* paragraphs(style, [
     ['Also', copyWords(plan)],
     ['Fences', fenceWords(plan)],
@@ -74,6 +59,27 @@ export function* planScreen(
     ['Join', plan.joins.map(({ member, settings }) => `${member}: ${settings.join('  ')}`)],
     ['Evidence', plan.evidence.map(({ label, digest }) => `${label}, ${sum(digest)}`)],
     ['File', files.map((file) => `${file.path}, ${file.bytes} bytes, ${sum(file.sha256)}`)],
+  ]);
+}
+
+/** The four steps of the apply, with the files that change. */
+function* stepLines(plan: RecoveryPlan, style: Style): Lines {
+  const { steps, files } = plan;
+  const [backup, build, check] = ['backup', 'build', 'check'].map((kind) => steps.find((step) => step.kind === kind));
+  const allocated = backup?.before?.['allocatedBytes'];
+  const bytes = typeof allocated === 'number' ? allocated : files.reduce((sum, file) => sum + file.bytes, 0);
+  // Paths are not wrapped in a pipe, where a program may read them.
+  const whole = style.terminal ? style : unwrapped(style);
+  yield* paragraphs(whole, [
+    ['1 backup', `${counted(files.length, 'file')}, ${showSize(bytes)} on disk -> ${backup?.target ?? ''}`],
+    ['2 build', `${plan.dataDir === null ? 'next to the data' : `in ${build?.target ?? ''}`}; ${changeWords(plan)}:`],
+  ]);
+  const changes = plan.changes.flatMap((change) => changeLines(change, style));
+  yield* shortList(style, changes, SHOWN_CHANGES);
+  yield* rest(style, changes.length - SHOWN_CHANGES, 'more lines');
+  yield* paragraphs(whole, [
+    ['3 check', checkWords(plan, check?.before?.['firstIndex'])],
+    ['4 swap', 'rename the result into place'],
   ]);
 }
 

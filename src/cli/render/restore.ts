@@ -8,23 +8,16 @@ import { listOf, formatPosition } from './words.ts';
 
 /** The screen of `snapshot restore`. `replayed` describes the log that is applied, if there is one. */
 export function* restoreLines(report: RestoreReport, style: Style, replayed: Iterable<string> = []): Lines {
-  const { snapshot, member, into } = report;
+  const { snapshot, into } = report;
   const { format, index, term, state } = snapshot;
   const isPreview = report.state === 'preview';
   const last = term === null ? (index ?? '?') : formatPosition(snapshot);
   const context = `${format}  last entry ${report.replay?.to ?? last}  ${showSize(snapshot.bytes)}`;
   const object = `${into}${isPreview ? ', nothing created' : ''}`;
   yield* head(style, capitals(report.state), object, context);
-  const held = `${state?.keys ?? '?'} ${state?.keys === 1 ? 'key' : 'keys'} at revision ${state?.revision}, hash ${state?.hash ?? '?'}`;
-  const isDrawn = isPreview && report.hasRandomIds === true;
-  const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
-  const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
-  const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;
-  const generation = member.generation === undefined ? '' : `, generation ${member.generation}`;
-  const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
   yield* paragraphs(style, [
     ['from', `${snapshot.path}, ${snapshot.verdict}`],
-    ['holds', state?.revision == null ? null : held],
+    ['holds', heldWords(state)],
     ['reaches', `the state as of ${describeStateAsOf(report.asOf)}`],
   ]);
   yield* replayed;
@@ -36,11 +29,31 @@ export function* restoreLines(report: RestoreReport, style: Style, replayed: Ite
         : `bumped ${isPreview && report.replay ? 'after the replay' : `to ${report.bumpedRevision}`}, so that watchers start over`,
     ],
     ['needs', (snapshot.needs ?? []).map(({ detail }) => detail)],
-    ['member', `${name}, alone${cluster}${generation}${at}`],
+    ['member', memberWords(report)],
   ]);
   yield* checks(style, report.checks);
   yield* paragraphs(style, [['note', report.notes]]);
   yield* warningLines(restoreFindings(report), style);
+  yield* remainingSteps(report, style);
+}
+
+function heldWords(state: RestoreReport['snapshot']['state']): string | null {
+  if (state?.revision == null) return null;
+  return `${state.keys ?? '?'} ${state.keys === 1 ? 'key' : 'keys'} at revision ${state.revision}, hash ${state.hash ?? '?'}`;
+}
+
+function memberWords({ member, state, hasRandomIds }: RestoreReport): string {
+  const isDrawn = state === 'preview' && hasRandomIds === true;
+  const id = isDrawn ? 'a new id' : (member.id ?? 'a new id, in a new generation');
+  const name = member.name === null || member.name === member.id ? id : `${member.name} (${id})`;
+  const cluster = isDrawn ? ', in a new cluster' : member.clusterId === null ? '' : `, cluster ${member.clusterId}`;
+  const generation = member.generation === undefined ? '' : `, generation ${member.generation}`;
+  const at = member.addresses.length === 0 ? '' : `, at ${member.addresses.join(' ')}`;
+  return `${name}, alone${cluster}${generation}${at}`;
+}
+
+/** What the operator does before and after the start of the restored member. */
+function* remainingSteps(report: RestoreReport, style: Style): Lines {
   const { others, endpoint } = report.regrowth;
   const hosts =
     others.length === 0
@@ -61,7 +74,7 @@ export function* restoreLines(report: RestoreReport, style: Style, replayed: Ite
     style,
   );
   // The command gets its own line and is never wrapped, so that it can be copied.
-  if (!isPreview)
+  if (report.state !== 'preview')
     yield* [
       `  On ${report.host ?? 'this host'}, point its usual unit or manifest at this directory, or start it:`,
       report.start,

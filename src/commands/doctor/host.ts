@@ -7,7 +7,7 @@ import { hostFlags, openHosts } from '../../cli/flags/hosts.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import type { HostsReport } from '../../engine/workflows/doctor/host/examine-remote.ts';
 import { flagsIn, textFlag } from '../../cli/flags/common.ts';
-import { examineHost, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
+import { examineHost, type HostOptions, type HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 
@@ -50,13 +50,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
 
   protected async execute(): Promise<Answer<HostReport | HostsReport>> {
     const { args, flags } = await this.parse(DoctorHost);
-    const { cert, key, cacert, from } = flags;
-    if (cert === undefined && (key ?? cacert) !== undefined)
-      throw new UsageError('--key and --cacert require --cert', 'Add --cert <file>');
-    const options = {
-      measures: !flags['no-write'],
-      ...(cert === undefined ? {} : { certificate: { certificate: cert, key: key ?? null, ca: cacert ?? null } }),
-    };
+    const options = { measures: !flags['no-write'], ...givenCertificate(flags) };
     const place = args.directory === undefined ? null : parseHostPath(args.directory);
     if (place !== null && flags.host !== undefined)
       throw new UsageError(`${args.directory} already names a host`, 'Leave out --host, or give only the path');
@@ -71,7 +65,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
     }
     if (flags.profile !== undefined)
       throw new UsageError(`the profile ${flags.profile} names no hosts`, 'Add the key host to it, or give --host');
-    const report = await examineHost({ ...options, dataDir: args.directory, from });
+    const report = await examineHost({ ...options, dataDir: args.directory, from: flags.from });
     const fixes = report.checks.flatMap(({ ok, fixCommand }) => (ok === false ? (fixCommand ?? []) : []));
     const look = report.dataDir === null || report.kind === null ? [] : [command('inspect member', [report.dataDir])];
     return {
@@ -80,4 +74,13 @@ directory. It always removes the file and changes nothing else. Use --no-write t
       screen: (style) => hostLines(report, style),
     };
   }
+}
+
+function givenCertificate(
+  flags: Partial<Record<'cert' | 'key' | 'cacert', string | undefined>>,
+): Pick<HostOptions, 'certificate'> {
+  const { cert, key = null, cacert = null } = flags;
+  if (cert !== undefined) return { certificate: { certificate: cert, key, ca: cacert } };
+  if ((key ?? cacert) !== null) throw new UsageError('--key and --cacert require --cert', 'Add --cert <file>');
+  return {};
 }

@@ -72,21 +72,14 @@ data.`;
   protected async execute(): Promise<Answer<BootstrapReport>> {
     const { args, flags } = await this.parse(RecoverBootstrap);
     const lifted = this.checkOverrides(OVERRIDES['recover bootstrap']);
-    const places = args.place === undefined ? [] : [args.place];
-    if (places.length > 0 && flags.from !== undefined)
-      throw new UsageError('both a data directory and --from were given', 'Give one of them');
+    const places = listPlaces(args.place, flags.from);
     const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
     const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
     const stated = givenFlags(factFlags, flags);
     const caseDir = caseDirectory(flags.case, outcome.clusterId, outcome.report.source ?? 'unknown');
     this.keepIn(caseDir, originals(opened));
     refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
-    const [only] = opened;
-    if (only?.kind !== 'reading' || !(only.isOriginal || isOnHost(only.path)))
-      throw new UsageError(
-        `${args.place ?? `--from ${flags.from}`} is not a data directory`,
-        'Name the data directory itself; plans of archives are made with recover plan and applied with --into',
-      );
+    const only = requireDataDirectory(opened, args.place ?? `--from ${flags.from}`);
     refuseInsideData(this.readers, caseDir, [only.directory]);
     const onHost = only.isOriginal ? null : await import('../../cli/recover/on-host.ts');
     // The copy in the case stays the same between a preview and its run, as the directory itself would.
@@ -113,8 +106,7 @@ data.`;
     const prepared = await (onHost?.prepareApplyOnHost(plan, { ...options, dataDir: only.path }, flags) ??
       prepareApply(plan, options, await askingWorld(plan, { given: flags })));
     const { preview } = prepared;
-    // Without a cluster id, the server's id is confirmed: that of the plan would differ in the next run.
-    const clusterId = plan.cluster.clusterId ?? plan.outcome.memberId ?? plan.source;
+    const clusterId = idToConfirm(plan);
     const isLab = isLabMember(preview.dataDir);
     const again = command('recover bootstrap', [args.place], {
       override: [...lifted],
@@ -158,6 +150,28 @@ data.`;
       },
     };
   }
+}
+
+function listPlaces(place: string | undefined, from: string | undefined): string[] {
+  if (place === undefined) return [];
+  if (from !== undefined) throw new UsageError('both a data directory and --from were given', 'Give one of them');
+  return [place];
+}
+
+/** @param named How the operator named the place. */
+function requireDataDirectory(opened: Awaited<ReturnType<typeof surveyAndPick>>['opened'], named: string) {
+  const [only] = opened;
+  if (only?.kind !== 'reading' || !(only.isOriginal || isOnHost(only.path)))
+    throw new UsageError(
+      `${named} is not a data directory`,
+      'Name the data directory itself; plans of archives are made with recover plan and applied with --into',
+    );
+  return only;
+}
+
+/** Without a cluster id, the server's id is confirmed, because that of the plan would differ in the next run. */
+function idToConfirm(plan: RecoveryPlan): string {
+  return plan.cluster.clusterId ?? plan.outcome.memberId ?? plan.source;
 }
 
 function* bothScreens(plan: RecoveryPlan, report: ApplyReport, style: Style): Generator<string> {

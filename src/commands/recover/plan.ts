@@ -63,13 +63,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
     const { argv, flags } = await this.parse(RecoverPlan);
     const places = argv as string[];
     this.checkOverrides(OVERRIDES['recover plan']);
-    if (flags.output !== undefined && flags.output !== '-' && fs.existsSync(flags.output))
-      throw new UsageError(
-        `${flags.output} exists already`,
-        'Name another with -o, or move the old one away: nothing is overwritten',
-      );
-    if (flags.output === '-' && (this.globals.json || this.globals.format !== undefined))
-      throw new UsageError('-o - prints the plan itself, which is JSON already', 'Leave --json and --format out');
+    this.checkOutput(flags.output);
     const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
     const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
     const stated = givenFlags(factFlags, flags);
@@ -119,6 +113,16 @@ source is not the best member) and quorum-present (a majority is intact), each w
         yield `  ${'Written'.padEnd(12)}${file}`;
       },
     };
+  }
+
+  private checkOutput(output: string | undefined): void {
+    if (output !== undefined && output !== '-' && fs.existsSync(output))
+      throw new UsageError(
+        `${output} exists already`,
+        'Name another with -o, or move the old one away: nothing is overwritten',
+      );
+    if (output === '-' && (this.globals.json || this.globals.format !== undefined))
+      throw new UsageError('-o - prints the plan itself, which is JSON already', 'Leave --json and --format out');
   }
 }
 
