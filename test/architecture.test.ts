@@ -224,6 +224,27 @@ describe('architecture', () => {
     assert.deepEqual(cyclesIn(targets), []);
   });
 
+  it('reaches ssh only through the registry of transports', () => {
+    const isOfSsh = (file: string): boolean => /^engine\/hosts\/ssh(?:-\w+)?\.ts$/.test(file);
+    const users = all.filter(
+      ({ file, text }) =>
+        !isOfSsh(file) && importsOf(text).some((name) => isOfSsh(path.join(path.dirname(file), name))),
+    );
+    assert.deepEqual(
+      users.map(({ file }) => file),
+      ['engine/hosts/transports.ts'],
+    );
+  });
+
+  it('leaves it to the transport how a suggested command gets to a host', () => {
+    const wrong = all.filter(({ file, text }) => !file.startsWith('engine/hosts/ssh') && /`ssh \$\{/.test(text));
+    assert.deepEqual(
+      wrong.map(({ file }) => file),
+      [],
+      'use commandOn',
+    );
+  });
+
   it('keeps the core free of the world', () => {
     const wrong = all
       .filter(({ file }) => file.startsWith('engine/raft/core/'))

@@ -11,6 +11,7 @@ import {
   shellCommand,
   withFlags,
 } from '../../src/engine/model/command.ts';
+import { commandOn } from '../../src/engine/hosts/transports.ts';
 import { ROOT, runNode } from '../helpers/cli.ts';
 
 const manifest = JSON.parse(fs.readFileSync(path.join(ROOT, 'oclif.manifest.json'), 'utf8')) as Interfaces.Manifest;
@@ -87,8 +88,9 @@ describe('commands that the tool suggests', () => {
   });
 
   it('name the machine to run them on', () => {
-    const examine = { ...command('doctor host'), host: 'etcd-2', needsRoot: true };
-    assert.equal(formatCommand(examine), 'ssh etcd-2 sudo raft-inspector doctor host');
+    assert.equal(commandOn('etcd-2', command('doctor host')).line, 'ssh etcd-2 sudo raft-inspector doctor host');
+    assert.equal(commandOn('root@etcd-2', { line: 'chmod 700 /data' }).line, "ssh root@etcd-2 'chmod 700 /data'");
+    assert.equal(commandOn('a', { line: 'x && y' }).line, String.raw`ssh a 'sudo sh -c '\''x && y'\'''`);
   });
 
   it('exist, with their flags, in the examples of the help', () => {

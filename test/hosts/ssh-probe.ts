@@ -30,6 +30,10 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
     return [greeting.slice(0, 7), ...reached];
   },
   reach: (host) => Promise.all(['10.77.0.12:22', '10.77.0.12:9', '10.77.0.99:22'].map((at) => host.reach(at, 5000))),
+  async crowd(host) {
+    const asked = Array.from({ length: 16 }, () => host.reach('10.77.0.12:22', 20_000, { toForward: true }));
+    return [...new Set(await Promise.all(asked))];
+  },
   /** Runs the script under the lock, and then tries to run another. */
   async lock(host) {
     const options = { leaseSeconds: Number(LEASE), graceSeconds: 1, progress: console.error };

@@ -34,6 +34,11 @@ const ALIASES: Record<string, string> = {
 const USERS: Record<string, [sudoers: string, shell: string]> = {
   asks: ['asks ALL=(ALL) ALL', '/bin/sh'],
   tty: ['Defaults:tty requiretty\ntty ALL=(ALL) NOPASSWD: ALL', '/bin/sh'],
+  noexec: ['noexec ALL=(ALL) NOPASSWD:NOEXEC: ALL', '/bin/sh'],
+  logged: [
+    'Defaults:logged log_output, !compress_io, iolog_dir=/tmp/sudo-io\nlogged ALL=(ALL) NOPASSWD: ALL',
+    '/bin/sh',
+  ],
   barred: ['', '/usr/sbin/nologin'],
 };
 
@@ -112,6 +117,7 @@ describe('hosts over real ssh', () => {
       'changed-key': ['host-key', /^the host key of changed-key has changed$/],
       'asks@etcd-1': ['sudo', /^sudo on etcd-1 asks for a password$/],
       'tty@etcd-1': ['sudo', /^sudo on etcd-1 requires a terminal$/],
+      'noexec@etcd-1': ['sudo', /^sudo on etcd-1 does not let its shell start programs \(noexec\)$/],
       'etcd-3': ['sudo', /^sudo is not installed on etcd-3$/],
     };
     const outcomes = await probe('run', Object.keys(expected));
@@ -141,6 +147,20 @@ describe('hosts over real ssh', () => {
   it('tries a connection from a host that does not forward', async () => {
     const targets = ['etcd-1', 'no-forwarding'];
     assert.deepEqual(await probe('reach', targets), each(targets, ['open', 'closed', 'silent']));
+  });
+
+  it('keeps private keys out of the output that sudo logs', async () => {
+    const { code, stdout, stderr } = await bed().laptop('raft-inspector member list --host logged@etcd-1');
+    assert.equal(code, 0, stdout + stderr);
+    const log = await bed().root(1, 'cat /tmp/sudo-io/*/*/*/stdout');
+    assert.match(log, /BEGIN CERTIFICATE/);
+    assert.match(log, /^sealed /m);
+    assert.doesNotMatch(log, /PRIVATE KEY/);
+  });
+
+  it('asks for many addresses at once without a warning of Node', async () => {
+    const { stdout, stderr } = await bed().script(PROBE, ['crowd', 'etcd-1']);
+    assert.deepEqual([JSON.parse(stdout), stderr], [{ 'etcd-1': ['open'] }, '']);
   });
 
   /** A script that keeps writing, and ignores the end of its connection. */

@@ -40,11 +40,12 @@ export async function openHosts(
   const targets = splitCommas(named);
   if (targets.length === 0) throw new UsageError('--host names no host', 'Write --host <[user@]name>,<[user@]name>');
 
-  const [{ sshHost }, { accessThroughHosts }] = await Promise.all([
-    import('../../engine/hosts/ssh.ts'),
+  const [{ commonTransport }, { accessThroughHosts }] = await Promise.all([
+    import('../../engine/hosts/transports.ts'),
     import('../../engine/workflows/hosts/access.ts'),
   ]);
-  const hosts = targets.map((target) => sshHost(target));
+  const transport = commonTransport(targets);
+  const hosts = targets.map((target) => transport.open(target));
   const names = hosts.map(({ name }) => name.toLowerCase());
   const repeated = hosts.find((_, at) => names.indexOf(names[at] ?? '') !== at);
   if (repeated !== undefined) throw new UsageError(`the host ${repeated.name} is named twice`, 'Name each host once');

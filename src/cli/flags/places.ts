@@ -139,7 +139,7 @@ async function placeFromHost(
   const file = from === undefined ? null : parseHostPath(from);
   if (file === null) return null;
   const { hostOf } = await import('../../engine/places/ssh.ts');
-  const { findServer } = await import('../../engine/workflows/hosts/find-server.ts');
+  const { findServer } = await import('../../engine/workflows/hosts/platforms.ts');
   const { data, facts } = await findServer(hostOf(file), { from: file.path });
   return {
     word: `${file.host}:${data.dataDir}`,

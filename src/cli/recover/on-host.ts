@@ -14,7 +14,8 @@ import type { OpenedMember } from '../../engine/places/open.ts';
 import { hostOf, withNames } from '../../engine/places/ssh.ts';
 import { findProduct } from '../../engine/products/index.ts';
 import { accessThroughHosts } from '../../engine/workflows/hosts/access.ts';
-import { findServer, type HostServer } from '../../engine/workflows/hosts/find-server.ts';
+import type { HostServer } from '../../engine/workflows/hosts/find-server.ts';
+import { findServer } from '../../engine/workflows/hosts/platforms.ts';
 import {
   checkUnused,
   type HostOptions,

@@ -112,7 +112,7 @@ async function configured({ from }: Source) {
   const file = parseHostPath(from);
   if (file !== null) {
     const { hostOf } = await import('../../engine/places/ssh.ts');
-    const { findServer } = await import('../../engine/workflows/hosts/find-server.ts');
+    const { findServer } = await import('../../engine/workflows/hosts/platforms.ts');
     // Its certificates are files on that host.
     return { ...(await findServer(hostOf(file), { from: file.path })).facts, connection: null };
   }

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../engine/errors.ts';
-import { sshHost } from '../../engine/hosts/ssh.ts';
+import { openHost } from '../../engine/hosts/transports.ts';
 import { type Command, command, withFlags } from '../../engine/model/command.ts';
 import { caseDirectories, planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from '../../engine/workflows/recover/run/journal.ts';
@@ -69,7 +69,7 @@ export async function undoRunAnswer(
 
   changing(again);
   const { targets, hints } = hostsOfRun(journal);
-  const hosts = targets.map((target) => sshHost(target));
+  const hosts = targets.map((target) => openHost(target));
   try {
     const { from, serviceStop, serviceStart, kind } = hints;
     const survey = command('recover run', [], {

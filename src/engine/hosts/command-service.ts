@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { UsageError } from '../errors.ts';
+import { shellScript } from '../system/shell-script.ts';
 import { sleep, waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
 import { type FindProcesses, killablePids, killProcesses } from './processes.ts';
@@ -7,29 +8,6 @@ import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
 import type { Service } from './service.ts';
-import { MAKE_STATE_DIRECTORY, STATE_DIRECTORY } from './state.ts';
-
-// The command may never end, or leave a server behind that keeps its output open. So it gets a session of its own and
-// writes to a file, and its exit code is picked up later. Under systemd it also leaves the scope of the login, whose
-// processes may be killed at the logout.
-const LAUNCH = `${MAKE_STATE_DIRECTORY}
-base=$state/$1
-rm -f -- "$base.log" "$base".*.exit
-(umask 077; : >"$base.log") || exit
-set -- sh -c 'sh -c "$1"; echo $? >"$2"' sh "$3" "$base.$2.exit"
-if command -v setsid >/dev/null; then set -- setsid "$@"; fi
-if [ -d /run/systemd/system ] && systemd-run --scope --quiet true </dev/null >/dev/null 2>&1; then
-  set -- systemd-run --scope --quiet "$@"
-fi
-trap '' HUP
-exec 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&-
-"$@" </dev/null >>"$base.log" 2>&1 &`;
-
-const EXIT_CODE = `${STATE_DIRECTORY}; cat -- "$state/$1.$2.exit" 2>/dev/null; exit 0`;
-const OUTPUT = `${STATE_DIRECTORY}; tail -c 65536 -- "$state/$1.log" 2>/dev/null | tail -n "$2"`;
-const USUAL_LOG = `for log in "/var/log/$1.log" "/var/log/$1/$1.log"; do
-  [ ! -f "$log" ] || { tail -c 65536 -- "$log" | tail -n "$2"; break; }
-done`;
 
 /** The service of a server that nothing known supervises. It can only be watched. */
 export function unknownService(host: Host, program: string, findProcesses: FindProcesses): Service {
@@ -47,7 +25,8 @@ export function unknownService(host: Host, program: string, findProcesses: FindP
     async start() {
       if (!(await isRunning())) throw unknownServiceError(host, program);
     },
-    readLog: async (lines) => (await host.run(USUAL_LOG, [program, String(lines)])).stdout || null,
+    readLog: async (lines) =>
+      (await host.run(shellScript('hosts/shell/usual-log.sh'), [program, String(lines)])).stdout || null,
   };
 }
 
@@ -76,7 +55,9 @@ export function commandService(
   limits = SERVICE_LIMITS,
 ): Service {
   const readOutput = async (verb: string, lines: number): Promise<string | null> =>
-    (await host.run(OUTPUT, [`${program}-${verb}`, String(lines)])).stdout.trim() || null;
+    (
+      await host.run(shellScript('hosts/shell/command-output.sh'), [`${program}-${verb}`, String(lines)])
+    ).stdout.trim() || null;
 
   /** Runs a command until `isDone`. Returns null then, and otherwise what became of the command. */
   const runUntil = async (
@@ -85,14 +66,16 @@ export function commandService(
     isDone: (hasEnded: boolean) => Promise<boolean | 'failed'>,
   ): Promise<string | null> => {
     const names = [`${program}-${verb}`, randomBytes(6).toString('hex')];
-    await runTask(host, `run --service-${verb}`, LAUNCH, [...names, command]);
+    await runTask(host, `run --service-${verb}`, shellScript('hosts/shell/command-launch.sh'), [...names, command]);
     const timeoutMs = verb === 'stop' ? limits.stopMs : limits.startMs;
     let code = '';
     let givesUpAt = Infinity;
     const outcome = await waitUntil(
       async () => {
         if (code === '') {
-          code = (await runTask(host, `run --service-${verb}`, EXIT_CODE, names)).trim();
+          code = (
+            await runTask(host, `run --service-${verb}`, shellScript('hosts/shell/command-exit-code.sh'), names)
+          ).trim();
           if (code !== '') givesUpAt = performance.now() + (code === '0' ? limits.afterCommandMs : 3 * limits.settleMs);
         }
         const isLate = performance.now() > givesUpAt;

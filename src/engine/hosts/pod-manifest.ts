@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { UsageError } from '../errors.ts';
+import { shellScript } from '../system/shell-script.ts';
 import { parseTypedYaml } from '../system/typed-yaml.ts';
 import { isRecord } from '../model/is-record.ts';
 import type { Host } from './host.ts';
@@ -106,9 +107,7 @@ function listOf(value: unknown): unknown[] {
 
 /** The pods that the files of a directory describe, by the names of the files. Other files are left out. */
 export async function listPods(host: Host, directory: string): Promise<Map<string, PodIdentity>> {
-  const script = `for file in "$1"/*; do
-    if [ -f "$file" ]; then printf '%s\\0' "\${file##*/}"; head -c 65536 "$file" | tr -d '\\0'; printf '\\0'; fi
-  done`;
+  const script = shellScript('hosts/shell/read-manifests.sh');
   const pods = new Map<string, PodIdentity>();
   for (const [name = '', text = ''] of splitRecords(await runTask(host, `read ${directory}`, script, [directory]), 2)) {
     const pod = await parsePodIdentity(text);

@@ -2,6 +2,7 @@
 // comes back: banners, login files, and the messages of ssh and sudo.
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { type Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { UnreadableError, UsageError } from '../errors.ts';
@@ -40,6 +41,8 @@ export interface Unfinished {
   readonly startError: NodeJS.ErrnoException | null;
   /** Whether `startMs` ran out. */
   readonly isLate: boolean;
+  /** Set if sudo has started the shell, but does not let it start any program. */
+  readonly mayNotExecute?: true;
 }
 
 /** A word for a shell that has run the prelude. It has no line break. */
@@ -53,7 +56,9 @@ function request({ script, args, usesSudo, guard }: ScriptCall, id: string): str
   const call = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}; code=$?`;
   const guarded =
     guard === null ? call : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${call}; leave; else code=barred; fi`;
-  const last = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${markBoth('"$code"')}\n`;
+  // Under sudo's NOEXEC, the shell runs, but can start nothing, not even another shell.
+  const noexec = usesSudo ? 'case $code in 126|127) /bin/sh -c : 2>/dev/null || code=noexec ;; esac; ' : '';
+  const last = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}\n`;
   if (!usesSudo) return last;
   const elevate = `if [ "$(id -u)" = 0 ]; then exec ${LINE_RUNNER}; else sudo -n ${LINE_RUNNER}; fi`;
   return `${PRELUDE}; ${markBoth('shell')}; ${elevate}\n${last}`;
@@ -117,6 +122,8 @@ export async function runScript(
     stop();
   };
   const onAbort = (): void => fail(signal?.reason);
+  // One signal may end the scripts on all hosts.
+  if (signal !== undefined) setMaxListeners(0, signal);
   signal?.addEventListener('abort', onAbort);
   const timers = [
     afterPendingInput(call.startMs, () => {
@@ -169,6 +176,8 @@ export async function runScript(
 
   if (failures.length > 0) throw failures[0];
   if (seen.code === 'barred') throw lockLost(host);
+  if (seen.code === 'noexec')
+    return { reached: 'shell', words: '', exitCode, startError, isLate: false, mayNotExecute: true };
   if (seen.code !== null) return { code: Number(seen.code), stdout: stdout.text(), stderr: stderr.text() };
   return {
     reached: seen.reached,

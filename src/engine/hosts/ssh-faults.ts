@@ -34,9 +34,16 @@ function dropped(name: string): Explanation {
   return ['dropped', `the connection to ${name} was lost`, 'Check the network, and run the same command again'];
 }
 
-function sudoFault(name: string, target: string, { words, exitCode, isLate }: Unfinished): Explanation {
+function sudoFault(name: string, target: string, end: Unfinished): Explanation {
+  const { words, exitCode, isLate } = end;
   const check = `Check with: ssh ${shellQuote(target)} sudo -n /bin/sh -c true`;
   const allow = `Log in as root, or allow the user with "<user> ALL=(ALL) NOPASSWD: ALL" in its sudoers. ${check}`;
+  if (end.mayNotExecute === true)
+    return [
+      'sudo',
+      `sudo on ${name} does not let its shell start programs (noexec)`,
+      'Add "Defaults:<user> !noexec" to its sudoers and remove the tag NOEXEC from the rule of the user, or log in as root',
+    ];
   if (isLate) return ['sudo', `sudo on ${name} does not answer`, check];
   if (exitCode === 255 || exitCode === null) return dropped(name);
   if (exitCode === 127)
@@ -54,11 +61,7 @@ function sudoFault(name: string, target: string, { words, exitCode, isLate }: Un
 
 function connectionFault(name: string, target: string, end: Unfinished, route: SshRoute | null): Explanation {
   const { words, startError } = end;
-  const ssh = `ssh ${shellQuote(target)}`;
   const check = `Check with: ssh -o BatchMode=yes ${shellQuote(target)} true`;
-  const lineWith = (pattern: RegExp): string => lastLine(words, pattern);
-  const isJumpHost = (other: string | undefined): other is string =>
-    other !== undefined && route !== null && route.hasProxy && other !== route.hostName;
 
   if (startError !== null)
     return [
@@ -75,48 +78,73 @@ function connectionFault(name: string, target: string, end: Unfinished, route: S
       `Log in as a user who may run commands, as in user@${name}. ${check}`,
     ];
 
-  if (/Host key verification failed/.test(words)) {
-    const changed = /Host key for (\S+) has changed/.exec(words)?.[1];
-    if (changed !== undefined || /IDENTIFICATION HAS CHANGED|REVOKED/.test(words)) {
-      const file = /Offending \S+ key in (.+):\d+/.exec(words)?.[1];
-      const forget = ['ssh-keygen', ...(file === undefined ? [] : ['-f', file]), '-R', changed ?? name];
-      return [
-        'host-key',
-        `the host key of ${name}${route?.hasProxy ? ' or of its jump host' : ''} has changed`,
-        `If the machine was reinstalled, remove the old key with "${forget.map(shellQuote).join(' ')}", and ` +
-          `accept the new one with "${ssh} true". Otherwise another machine answers in its place`,
-      ];
-    }
+  const attempt = { name, target, end, route, check };
+  if (/Host key verification failed/.test(words)) return hostKeyFault(attempt);
+  return loginFault(attempt) ?? networkFault(attempt);
+}
+
+/** An ssh that has ended without a connection. */
+interface Attempt {
+  readonly name: string;
+  readonly target: string;
+  readonly end: Unfinished;
+  readonly route: SshRoute | null;
+  /** The sentence that says how to try it by hand. */
+  readonly check: string;
+}
+
+function isJumpHost(other: string | undefined, route: SshRoute | null): boolean {
+  return other !== undefined && route !== null && route.hasProxy && other !== route.hostName;
+}
+
+function hostKeyFault({ name, target, end: { words }, route }: Attempt): Explanation {
+  const changed = /Host key for (\S+) has changed/.exec(words)?.[1];
+  if (changed !== undefined || /IDENTIFICATION HAS CHANGED|REVOKED/.test(words)) {
+    const file = /Offending \S+ key in (.+):\d+/.exec(words)?.[1];
+    const forget = ['ssh-keygen', ...(file === undefined ? [] : ['-f', file]), '-R', changed ?? name];
     return [
       'host-key',
-      `the host key of ${name}${route?.hasProxy ? ' or of its jump host' : ''} is not known`,
-      `Compare its fingerprint and accept it with: ssh -o StrictHostKeyChecking=ask ${shellQuote(target)} true`,
+      `the host key of ${name}${route?.hasProxy ? ' or of its jump host' : ''} has changed`,
+      `If the machine was reinstalled, remove the old key with "${forget.map(shellQuote).join(' ')}", and ` +
+        `accept the new one with "ssh ${shellQuote(target)} true". Otherwise another machine answers in its place`,
     ];
   }
+  return [
+    'host-key',
+    `the host key of ${name}${route?.hasProxy ? ' or of its jump host' : ''} is not known`,
+    `Compare its fingerprint and accept it with: ssh -o StrictHostKeyChecking=ask ${shellQuote(target)} true`,
+  ];
+}
+
+function loginFault({ name, end: { words }, route, check }: Attempt): Explanation | null {
   const denied = /Permission denied \(|Too many authentication failures|Permission denied, please/;
   if (denied.test(words)) {
     const at = /@(\S+): Permission denied/.exec(words)?.[1];
     return [
       'login',
-      `the login to ${isJumpHost(at) ? `the jump host of ${name}` : name} failed${quoted(lineWith(denied))}`,
+      `the login to ${isJumpHost(at, route) ? `the jump host of ${name}` : name} failed${quoted(lastLine(words, denied))}`,
       `Name the right user, as in user@${name}, and load its key with ssh-add; no password is asked for. ${check}`,
     ];
   }
   if (/Unable to negotiate/.test(words))
-    return ['login', `the login to ${name} failed${quoted(lineWith(/Unable to negotiate/))}`, check];
+    return ['login', `the login to ${name} failed${quoted(lastLine(words, /Unable to negotiate/))}`, check];
   const misconfigured = /Bad configuration option|Bad owner or permissions|Can't open user config|line \d+: /;
   if (misconfigured.test(words))
     return [
       'no-ssh',
-      `ssh cannot be used for ${name}${quoted(lineWith(misconfigured))}`,
+      `ssh cannot be used for ${name}${quoted(lastLine(words, misconfigured))}`,
       'Correct the ssh configuration',
     ];
+  return null;
+}
 
+function networkFault({ name, end, route, check }: Attempt): Explanation {
+  const { words } = end;
   const failedAt = /(?:connect to host|Could not resolve hostname) (\S+?):? /.exec(words)?.[1];
-  if (isJumpHost(failedAt) || /administratively prohibited/.test(words))
+  if (isJumpHost(failedAt, route) || /administratively prohibited/.test(words))
     return [
       'jump-host',
-      `the jump host for ${name} cannot be used${quoted(lineWith(/ssh: |prohibited/))}`,
+      `the jump host for ${name} cannot be used${quoted(lastLine(words, /ssh: |prohibited/))}`,
       `Check the jump host in the ssh configuration. ${check}`,
     ];
   if (/Could not resolve hostname|connect failed: (?:Name or service|Temporary failure|nodename)/.test(words))

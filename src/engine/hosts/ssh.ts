@@ -2,12 +2,15 @@ import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'n
 import fs from 'node:fs';
 import net from 'node:net';
 import { UsageError } from '../errors.ts';
+import { shellQuote } from '../model/shell-quote.ts';
 import { run } from '../system/process.ts';
 import { sleep } from '../system/wait.ts';
 import { type Host, HostError, type HostResult, type HostRunOptions, type Reach } from './host.ts';
+import { lockWithScripts } from './script-lock.ts';
 import { LINE_RUNNER, runScript, type Unfinished } from './script.ts';
 import { explainFailure, type SshRoute, wasTurnedAway } from './ssh-faults.ts';
 import { newSocketPath, tether } from './tether.ts';
+import type { Transport } from './transport.ts';
 import { tryConnection } from './try-connection.ts';
 
 const TARGET = /^(?:(\w[\w.@\\$-]*)@)?(?:(\w[\w.-]*)|\[([\da-f:.]+(?:%[\w.-]+)?)\]|([\da-f]*:[\da-f]*:[\da-f:.]*))$/i;
@@ -40,6 +43,20 @@ interface Link {
   /** The process that holds the shared connection, if it is ours. */
   readonly master: ChildProcessWithoutNullStreams | null;
 }
+
+/** Machines that the operator's `ssh` reaches, and on which `sudo` leads to root. */
+export const SSH: Transport = {
+  scheme: null,
+  open: sshHost,
+  splitPlace: () => null,
+  lock: lockWithScripts,
+  formatCommand(target, line, { asRoot }) {
+    // The shell of the host reads the line again. sudo would apply only to the first command of several.
+    const elevated = /[;&|<>\n]/.test(line) ? `sudo sh -c ${shellQuote(line)}` : `sudo ${line}`;
+    const remote = asRoot && !target.startsWith('root@') ? elevated : line;
+    return `ssh ${shellQuote(target)} ${/^[\w -]+$/.test(remote) ? remote : shellQuote(remote)}`;
+  },
+};
 
 /**
  * Returns a host that is reached with the operator's `ssh`, or with the program in `RAFT_INSPECTOR_SSH`. It connects
@@ -192,6 +209,8 @@ class SshClient {
       const onReady = (): void => {
         clearTimeout(timer);
         master.stdout.removeAllListeners('data');
+        // Every probe that is under way listens here, and a large cluster has many addresses.
+        master.stderr.setMaxListeners(0);
         for (const handle of [master, ...(master.stdio as unknown as net.Socket[])]) handle.unref();
         if (socket !== null && fs.existsSync(socket))
           return resolve({ args: ['-o', 'ControlMaster=no', '-S', socket], master });

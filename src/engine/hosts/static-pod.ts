@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { PartialError } from '../errors.ts';
 import { printable } from '../model/control-characters.ts';
+import { shellScript } from '../system/shell-script.ts';
 import { waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
 import { findDataDir, listPods, parkedManifestPath, type PodIdentity, readPodIdentity } from './pod-manifest.ts';
@@ -39,61 +40,6 @@ export function staticPodService(host: Host, manifestPath: string, options: Stat
   return new StaticPod(host, manifestPath, { ...DEFAULTS, ...options });
 }
 
-// The scripts that move a manifest get the path where it belongs, and the path where it is parked. A manifest is
-// copied before it is removed, so that it is complete in at least one place at any time, even across file systems.
-// The kubelet ignores names that begin with a dot. `$stopping` exists until a stop has been observed.
-const MOVING = `set -e
-active=$1 parked=$2 name=\${1##*/}
-stopping=\${parked%/*}/.$name.stopping
-flush() { sync "$@" 2>/dev/null || sync; }
-put() { cp -pP "$1" "\${2%/*}/.$name.new"; flush "\${2%/*}/.$name.new"; mv -f "\${2%/*}/.$name.new" "$2"; flush "\${2%/*}"; }
-drop_parked() {
-  if [ ! -e "$parked" ]; then return; fi
-  if [ "$(cksum <"$active")" = "$(cksum <"$parked")" ]; then rm -f "$parked"
-  else mv "$parked" "\${parked%/*}/.$name.replaced-$(date -u +%Y%m%dT%H%M%SZ)"; fi
-}
-`;
-
-const PARK = `${MOVING}
-if [ -e "$active" ]; then
-  mkdir -p -m 700 "\${parked%/*}"
-  : >"$stopping"
-  drop_parked
-  put "$active" "$parked"
-  rm -f "$active"
-  flush "\${active%/*}"
-fi
-if [ -e "$stopping" ]; then echo stopping; fi`;
-
-const MARK_STOPPED = `${MOVING}rm -f "$stopping"`;
-
-const RETURN = `${MOVING}
-if [ ! -e "$active" ]; then put "$parked" "$active"; fi
-drop_parked
-rm -f "$stopping"
-rmdir "\${parked%/*}" 2>/dev/null || true`;
-
-/** Takes the log directory, `namespace_name` and the container. Sets `$log` to the newest log, or to nothing. */
-const FIND_LOG = `log=
-for file in "$1/$2"-*_*/"$3"/*.log; do
-  if [ -f "$file" ] && { [ -z "$log" ] || [ ! "$log" -nt "$file" ]; }; then log=$file; fi
-done
-`;
-
-/** Also takes the program's name as the kernel shortens it, and the manifest. Prints one fact on each line. */
-const LOOK = `${FIND_LOG}
-if [ -n "$log" ]; then echo "log $(stat -L -c '%i %s %Y' "$log" 2>/dev/null)"; fi
-if [ -e "$5" ]; then echo in-place; fi
-for directory in "$1/$2"-*_*; do if [ -d "$directory/$3" ]; then echo "uid \${directory##*_}"; fi; done
-for process in /proc/[0-9]*; do
-  { read -r name <"$process/comm"; } 2>/dev/null || continue
-  case $name in "$4") kind=server ;; *kubelet*) kind=kubelet ;; pause) kind=pause ;; *) continue ;; esac
-  words=$({ tr '\\0\\n' '\\t ' <"$process/cmdline"; } 2>/dev/null)
-  if [ -n "$words" ]; then
-    printf '%s %s %s\\t%s\\n' "$kind" "\${process#/proc/}" "$({ tr '\\n\\t' '  ' <"$process/cgroup"; } 2>/dev/null)" "$words"
-  fi
-done`;
-
 interface PodState {
   readonly isInPlace: boolean;
   readonly hasKubelet: boolean;
@@ -125,7 +71,7 @@ class StaticPod implements Service {
     const pod = await this.identify();
     await this.refuseCopies(pod);
     const before = await this.look(pod);
-    const isStopping = (await this.move('park', PARK)) !== '';
+    const isStopping = (await this.move('park', shellScript('hosts/shell/pod-park.sh'))) !== '';
     if (!isStopping && !isAlive(before)) return;
     if (isStateless) await this.endProcesses(pod, 0);
 
@@ -139,7 +85,7 @@ class StaticPod implements Service {
     // then start the pod again, and starts no changed one of the same name. A new kubelet knows only the directory.
     if (noticed === null && (await this.look(pod)).hasSandbox) await restartKubelet(this.host);
     await this.endProcesses(pod, before.hasKubelet ? 0 : Math.min(noticeMs, UNKNOWN_SUPERVISOR_MS));
-    await this.move('park', MARK_STOPPED);
+    await this.move('park', shellScript('hosts/shell/pod-mark-stopped.sh'));
   }
 
   async kill(): Promise<void> {
@@ -152,14 +98,14 @@ class StaticPod implements Service {
     const pod = await this.identify();
     const found = await this.look(pod);
     if (found.isInPlace && isAlive(found)) {
-      await this.move('return', RETURN);
+      await this.move('return', shellScript('hosts/shell/pod-return.sh'));
       return;
     }
     // The kubelet waits up to five minutes between the restarts of a pod that keeps failing, but not for a new pod.
     // This also finishes an interrupted stop, whose process would otherwise be taken for the new one.
     await this.stop();
     const { logMark, hasKubelet } = await this.look(pod);
-    await this.move('return', RETURN);
+    await this.move('return', shellScript('hosts/shell/pod-return.sh'));
     if (!hasKubelet) await this.host.run('systemctl start kubelet', [], { timeoutMs: 120_000 });
 
     const wasTried = (state: PodState): boolean => isAlive(state) || (state.logMark ?? logMark) !== logMark;
@@ -184,7 +130,7 @@ class StaticPod implements Service {
   }
 
   async readLog(lines: number): Promise<string | null> {
-    const { code, stdout } = await this.host.run(`${FIND_LOG}[ -n "$log" ] && tail -n "$4" "$log" | tail -c 262144`, [
+    const { code, stdout } = await this.host.run(shellScript('hosts/shell/pod-log.sh'), [
       ...this.logArguments(await this.identify()),
       String(lines),
     ]);
@@ -248,7 +194,9 @@ class StaticPod implements Service {
 
   private async look(pod: PodIdentity): Promise<PodState> {
     const args = [...this.logArguments(pod), pod.program.slice(0, 15), this.manifestPath];
-    const lines = (await runTask(this.host, `look for ${pod.program}`, LOOK, args)).split('\n');
+    const lines = (
+      await runTask(this.host, `look for ${pod.program}`, shellScript('hosts/shell/pod-look.sh'), args)
+    ).split('\n');
     const facts = (kind: string): string[] =>
       lines.filter((line) => line.startsWith(`${kind} `)).map((line) => line.slice(kind.length + 1));
     const uids = facts('uid');

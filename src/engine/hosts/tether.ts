@@ -4,12 +4,8 @@ import fs from 'node:fs';
 import type { Socket } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { shellScript } from '../system/shell-script.ts';
 
-/** Each line lists the process groups that are alive. The input ends when this process does. */
-const WATCHER = `
-while read -r line; do groups=$line; done
-for group in $groups; do kill -s TERM -- "-$group"; done
-[ -z "$1" ] || rm -rf -- "$1"`;
 /** A socket's path is limited to 104 bytes on macOS, and ssh appends 17 characters to it while it sets it up. */
 const SHORT_PLAIN_PATH = /^[\w/.-]{1,55}$/;
 
@@ -19,7 +15,7 @@ let sockets = 0;
 
 function startWatcher(): NonNullable<typeof watcher> {
   const directory = makeSocketDirectory();
-  const child = spawn('/bin/sh', ['-c', WATCHER, 'sh', directory ?? ''], {
+  const child = spawn('/bin/sh', ['-c', shellScript('hosts/shell/end-children.sh'), 'sh', directory ?? ''], {
     cwd: '/',
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],

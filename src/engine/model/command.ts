@@ -37,9 +37,6 @@ export interface ToolCommand<Id extends CommandId | Topic | '' = CommandId | Top
   readonly flags: Readonly<Record<string, OptionValue | boolean>>;
   /** Arguments that are not paths, such as keys. They follow the flags, after `--` if one begins with a dash. */
   readonly data?: readonly string[];
-  /** The machine to run it on, through ssh. The default is this machine. */
-  readonly host?: string | undefined;
-  readonly needsRoot?: boolean;
 }
 
 /** A line for the shell that is already text: a command of another program, or one that was read from a file. */
@@ -89,8 +86,7 @@ export function placeholder(name: string): Word {
 /** The command as one line for any POSIX shell. */
 export function formatCommand(value: Command): string {
   if ('line' in value) return value.line;
-  const ssh = value.host === undefined ? '' : `ssh ${shellQuote(value.host)} `;
-  return `${ssh}${value.needsRoot === true ? 'sudo ' : ''}${PROGRAM} ${formatArguments(value)}`;
+  return `${PROGRAM} ${formatArguments(value)}`;
 }
 
 /** The part of a command after the name of the program. */

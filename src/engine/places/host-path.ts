@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { UnreadableError } from '../errors.ts';
+import { splitSchemePlace } from '../hosts/transports.ts';
 
 /** `[user@]host:path`, as scp reads it. The path may be empty. */
 const HOST_PATH = /^((?:\w[\w.-]*@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.%]+\])):(.*)$/s;
@@ -8,7 +9,7 @@ const HOST_PATH = /^((?:\w[\w.-]*@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.%]+\])):
 const TIME_OF_DAY = /^[^:]*(?:\d:[0-5]\d:[0-5]\d|(?:[01]\d|2[0-3]):[0-5]\d(?!\d))/;
 
 export interface HostPath {
-  /** `[user@]name`. */
+  /** `[user@]name`, or a target with a scheme. */
   readonly host: string;
   readonly path: string;
 }
@@ -21,6 +22,8 @@ export class MissingOnHostError extends UnreadableError {}
  * before its first slash is local if it exists here, or if that colon is in a time of day.
  */
 export function parseHostPath(word: string): HostPath | null {
+  const onPlatform = splitSchemePlace(word);
+  if (onPlatform !== null) return onPlatform;
   const [, host, path] = HOST_PATH.exec(word) ?? [];
   if (host === undefined || path === undefined) return null;
   if (TIME_OF_DAY.test(word) && !isIPv4(host.replace(/^.*@/, ''))) return null;

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { UsageError } from '../errors.ts';
+import { openHost, splitSchemePlace } from '../hosts/transports.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 
 /** A parsed argument that names a member's data, with an optional label. */
@@ -26,6 +27,18 @@ export function parsePlace(word: string): Place {
       `"${word}" is not a path`,
       'Write [label=]path, for example n1=/var/lib/etcd or root@host:/var/lib/etcd',
     );
+  const onPlatform = splitSchemePlace(path);
+  if (onPlatform !== null) {
+    const { host: target, path: directory } = onPlatform;
+    return {
+      kind: 'remote',
+      label,
+      path: `${target}:${directory}`,
+      user: null,
+      host: openHost(target).name,
+      directory,
+    };
+  }
   const colon = path.indexOf(':');
   const slash = path.indexOf('/');
   const remote =

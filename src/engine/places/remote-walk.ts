@@ -4,26 +4,8 @@ import { UnreadableError } from '../errors.ts';
 import type { Host } from '../hosts/host.ts';
 import { splitRecords } from '../hosts/task.ts';
 import { toInode } from '../system/file-source.ts';
-import { LOST_AND_FOUND } from '../system/not-data.ts';
 import { findLock, type HeldLock } from '../system/proc.ts';
-
-/** It goes breadth first, so a server's own files come long before the limit. */
-const WALK = String.raw`
-locks=$(cat /proc/locks 2>/dev/null)
-printf '%s\0' locks "$locks" ''
-left=20000
-while [ $# -gt 0 ] && [ $left -gt 0 ]; do
-  left=$((left - 1)) entry=$1
-  shift
-  case $entry in */${LOST_AND_FOUND}) continue ;; esac
-  if [ -L "$entry" ] && [ -e "$entry" ]; then
-    printf '%s\0' link "$entry" "$(stat -c %u -- "$entry") $(stat -L -c %u -- "$entry")"
-  fi
-  if [ -d "$entry" ]; then set -- "$@" "$entry"/* "$entry"/.[!.]*
-  elif [ -n "$locks" ] && [ -f "$entry" ] && [ $left -gt 19500 ]; then
-    printf '%s\0' file "$entry" "$(stat -L -c '%d %i' -- "$entry")"
-  fi
-done`;
+import { shellScript } from '../system/shell-script.ts';
 
 /**
  * Returns the locked files at a path, by their names relative to it.
@@ -36,7 +18,11 @@ export async function findLockedFiles(
   shown: string,
   { asLoginUser, timeoutMs }: { asLoginUser: boolean; timeoutMs: number },
 ): Promise<Map<string, HeldLock>> {
-  const { stdout } = await host.run(WALK, [target], { asLoginUser, timeoutMs, maxBytes: 32 * 1024 ** 2 });
+  const { stdout } = await host.run(shellScript('places/shell/find-locks.sh'), [target], {
+    asLoginUser,
+    timeoutMs,
+    maxBytes: 32 * 1024 ** 2,
+  });
   const [[, locks = ''] = [], ...records] = splitRecords(stdout, 3);
   const locked = new Map<string, HeldLock>();
   for (const [kind, file = '', numbers = ''] of records) {

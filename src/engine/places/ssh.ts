@@ -6,11 +6,12 @@ import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { InspectorError, PermissionError, UnreadableError, UsageError } from '../errors.ts';
 import { type Host, HostError, type HostResult } from '../hosts/host.ts';
-import { sshHost } from '../hosts/ssh.ts';
+import { openHost, transportOf } from '../hosts/transports.ts';
 import { shellQuote } from '../model/shell-quote.ts';
 import { cannotWrite } from '../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../system/not-data.ts';
 import { noteLockedCopy } from '../system/proc.ts';
+import { shellScript } from '../system/shell-script.ts';
 import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
 import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
@@ -45,41 +46,20 @@ const LEFT_OUT = [
 
 const COLLECT = 'command -v raft-inspector >/dev/null && exec raft-inspector recover collect --quiet -o - -- "$1"';
 
-/** The archive has one entry at its top: `.` for a directory, and otherwise the file. Links are followed. */
-const PACK = `
-place=$1 parent=$2 name=$3
-shift 3
-ls -dL -- "$place" >/dev/null || exit 3
-if [ -d "$place" ]; then set -- "$@" -C "$place" .
-elif [ -f "$place" ]; then set -- -C "$parent" "./$name"; echo file >&2
-else echo 'is neither a file nor a directory' >&2; exit 3; fi
-case $(tar --version 2>/dev/null) in *GNU*) set -- -S "$@" ;; esac
-command -v gzip >/dev/null || exec tar -chf - "$@"
-{ code=$( { { tar -chf - "$@"; echo $? >&4; } | gzip -1 >&3; } 4>&1 ) || exit 2; } 3>&1
-exit "$code"`;
-
+/** The exit code of `write-new-file.sh` if the name is taken. */
 const EXISTS = 17;
-/** Without a checksum, it only finds out whether the file could be written. */
-const WRITE = `
-file=$1 directory=$2 sum=$3
-if [ -e "$file" ] || [ -L "$file" ]; then exit ${EXISTS}; fi
-umask 077
-mkdir -p -- "$directory" && aside=$(mktemp "$directory/.raft-inspector-XXXXXX") || exit 1
-trap 'rm -f -- "$aside"' EXIT
-trap 'exit 1' HUP PIPE TERM
-[ -n "$sum" ] || exit 0
-cat > "$aside" || exit 1
-[ "$(sha256sum < "$aside")" = "$sum  -" ] || { echo 'the copy differs from the original' >&2; exit 1; }
-sync "$aside" || exit 1
-ln -- "$aside" "$file" 2>/dev/null || { mv -n -- "$aside" "$file" && [ ! -e "$aside" ]; } || exit ${EXISTS}
-sync "$directory"`;
 
 const hosts = new Map<string, Host>();
 
-/** The host of a path. Paths on one host share its connection, which ends with this process. */
+/**
+ * The host of a path. Paths on one host share its connection, which ends with this process.
+ * @throws {UsageError} If the place has an unknown scheme.
+ */
 export function hostOf(place: HostPath): Host {
+  // A place with an unknown scheme has been split like `host://path`, and must not lead to a login on that host.
+  transportOf(shown(place));
   const key = `${process.env['RAFT_INSPECTOR_SSH']} ${place.host}`;
-  const host = hosts.get(key) ?? sshHost(place.host);
+  const host = hosts.get(key) ?? openHost(place.host);
   hosts.set(key, host);
   return host;
 }
@@ -149,7 +129,7 @@ export async function fetchCopy(place: HostPath, idleMs = IDLE_MS): Promise<stri
     const end = await asUserThenRoot(place, 'read', async (asLoginUser) => {
       const locked = await findLockedFiles(hostOf(place), target, shown(place), { asLoginUser, timeoutMs: idleMs });
       const limits = { asLoginUser, idleMs, maxBytes: MAX_UNPACKED_BYTES };
-      return { ...(await download(place, PACK, args, archive, limits)), locked };
+      return { ...(await download(place, shellScript('places/shell/pack.sh'), args, archive, limits)), locked };
     });
     // GNU tar exits with 1 if a file changed while it was read. That means a running server.
     const hasChanged = end.code === 1 && /changed as we read|removed before we read|shrank by/.test(end.stderr);
@@ -264,7 +244,7 @@ export async function writeOnHost(place: HostPath, content: { file: string } | {
   const file = pathForScript(place);
   const args = [file, path.posix.dirname(file), content === null ? '' : digest.digest('hex')];
   const end = await asUserThenRoot(place, 'write', (asLoginUser) =>
-    hostOf(place).run(WRITE, args, { asLoginUser, input: read() }),
+    hostOf(place).run(shellScript('places/shell/write-new-file.sh'), args, { asLoginUser, input: read() }),
   );
   if (end.code !== 0)
     throw cannotWrite(shown(place), end.code === EXISTS ? { code: 'EEXIST' } : new Error(complaint(end)));

@@ -1,8 +1,10 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import type { Host } from '../../hosts/host.ts';
+import { runSealed } from '../../hosts/sealed.ts';
 import type { ClientListener, KeyPairFiles } from '../../live/client-listener.ts';
 import { orElse } from '../../system/or-else.ts';
+import { shellScript } from '../../system/shell-script.ts';
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 const MAX_FILE_BYTES = 512 * 1024;
@@ -20,18 +22,18 @@ export interface ServerFiles {
   readonly locate?: (path: string) => string;
 }
 
-const READ = `limit=$1; shift
-for file; do
-  if [ -f "$file" ]; then head -c "$limit" -- "$file"; fi
-  printf '\\0'
-done`;
-
 /** A file that is missing or cannot be read gives an empty text. */
-async function readFiles({ host, locate }: ServerFiles, paths: readonly string[]): Promise<string[]> {
+async function readFiles({ host, locate }: ServerFiles, paths: readonly string[], hasKey = false): Promise<string[]> {
   if (paths.length === 0) return [];
   const located = paths.map((path) => orElse(() => locate?.(path) ?? path, '').replaceAll('\0', ''));
   const maxBytes = (MAX_FILE_BYTES + 1) * paths.length;
-  const { stdout } = await host.run(READ, [String(MAX_FILE_BYTES), ...located], { maxBytes });
+  const [script, args] = [
+    shellScript('workflows/hosts/shell/read-small-files.sh'),
+    [String(MAX_FILE_BYTES), ...located],
+  ];
+  const { stdout } = await (hasKey
+    ? runSealed(host, script, args, { maxBytes })
+    : host.run(script, args, { maxBytes }));
   const texts = stdout.split('\0');
   return paths.map((_, at) => texts[at]?.replaceAll(/^[\t ]+/gm, '') ?? '');
 }
@@ -75,7 +77,7 @@ export async function readCertificates(server: ServerFiles, listener: ClientList
 /** Reads the first pair whose key fits its certificate, and no key after that. @throws {HostError} */
 export async function readKeyPair(server: ServerFiles, pairs: readonly KeyPairFiles[]): Promise<KeyPair | null> {
   for (const pair of pairs) {
-    const [text = '', key = ''] = await readFiles(server, [pair.cert, pair.key]);
+    const [text = '', key = ''] = await readFiles(server, [pair.cert, pair.key], true);
     const chain = certificatesIn(text);
     if (orElse(() => chain[0]?.checkPrivateKey(createPrivateKey(key)), false) === true)
       return { certificate: chain.join(''), key };

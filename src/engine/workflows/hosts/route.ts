@@ -1,7 +1,9 @@
+import { setMaxListeners } from 'node:events';
 import { type Host, HostError } from '../../hosts/host.ts';
 import { isGlobalAddress } from '../../live/client-listener.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
 import { joinAddress, type Route } from '../../system/route.ts';
+import { shellScript } from '../../system/shell-script.ts';
 
 /** The part of a host that carries connections. */
 export type Gateway = Pick<Host, 'name' | 'run' | 'forward' | 'reach'>;
@@ -96,21 +98,23 @@ async function tunnel(host: Gateway, address: string): Promise<string> {
 function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(signal.reason as Error);
+    // One signal may end the connections to all members.
+    setMaxListeners(0, signal);
     signal.addEventListener('abort', giveUp, { once: true });
     if (signal.aborted) giveUp();
     void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', giveUp));
   });
 }
 
-const LISTENERS = `cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | while read -r _ address _ state _; do
-  case $state:$address in 0A:*:"$1") echo "\${address%:*}" ;; esac
-done`;
-
 async function localAddress({ host, listensAt, port }: Destination): Promise<string> {
   if (listensAt !== null) return listensAt;
-  const { stdout } = await host.run(LISTENERS, [port.toString(16).toUpperCase().padStart(4, '0')], {
-    asLoginUser: true,
-  });
+  const { stdout } = await host.run(
+    shellScript('workflows/hosts/shell/listening-addresses.sh'),
+    [port.toString(16).toUpperCase().padStart(4, '0')],
+    {
+      asLoginUser: true,
+    },
+  );
   const [hex] = /^[\dA-F]{8}(?:[\dA-F]{24})?$/m.exec(stdout) ?? [];
   // Without a listener, the loopback refuses the connection as any other address would.
   if (hex === undefined || /^0+$/.test(hex)) return joinAddress('127.0.0.1', port);

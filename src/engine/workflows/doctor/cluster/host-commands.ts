@@ -1,5 +1,6 @@
+import { commandOn } from '../../../hosts/transports.ts';
 import { isLoopback } from '../../../live/client-listener.ts';
-import { command, type Command } from '../../../model/command.ts';
+import { command, type Command, formatCommand } from '../../../model/command.ts';
 
 export { isLoopback };
 
@@ -7,7 +8,10 @@ export { isLoopback };
 export function hostCommands(addresses: readonly string[]): Command[] {
   const hosts = addresses.map(parseHost).filter((host) => host !== '');
   const remote = new Set(hosts.map((host) => (isLoopback(host) ? undefined : host)));
-  return [...remote].map((host) => ({ ...command('doctor host'), needsRoot: true, host }));
+  const examine = command('doctor host');
+  return [...remote].map((host) =>
+    host === undefined ? { line: `sudo ${formatCommand(examine)}` } : commandOn(host, examine),
+  );
 }
 
 /** Returns the host of `host:port` or a URL without brackets, or an empty string. */

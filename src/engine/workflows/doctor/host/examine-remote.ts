@@ -1,9 +1,10 @@
 import path from 'node:path';
 import { InspectorError } from '../../../errors.ts';
 import { type Host, HostError, type HostFault } from '../../../hosts/host.ts';
-import { shellQuote } from '../../../model/shell-quote.ts';
+import { commandOn } from '../../../hosts/transports.ts';
 import type { ServerSettings } from '../../../places/from.ts';
-import { findServer, type HostServer, type ServerHints } from '../../hosts/find-server.ts';
+import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
+import { findServer } from '../../hosts/platforms.ts';
 import { SERVER_KINDS, type ServerKind } from '../../hosts/find/kinds.ts';
 import { ownProcesses } from '../../hosts/find/own-processes.ts';
 import { type DoctorCheck, good, notKnown, overallState, unread, warning, wrong } from '../../../model/doctor-check.ts';
@@ -92,8 +93,7 @@ export async function examineHosts(
 /** Makes the command of a fix one that can be typed on this machine. */
 function fixOn(host: Host, check: DoctorCheck): DoctorCheck {
   if (check.fixCommand === undefined || !('line' in check.fixCommand)) return check;
-  const sudo = host.target.startsWith('root@') ? '' : 'sudo ';
-  const line = `ssh ${shellQuote(host.target)} ${shellQuote(sudo + check.fixCommand.line)}`;
+  const { line } = commandOn(host.target, check.fixCommand);
   return { ...check, fix: line, fixCommand: { line } };
 }
 

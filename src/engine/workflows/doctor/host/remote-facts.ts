@@ -1,11 +1,13 @@
 // Gathers on a host, with scripts, the facts that `doctor host` reads directly on this machine.
 import fs from 'node:fs';
 import path from 'node:path';
+import { PartialError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
+import { runSealed } from '../../../hosts/sealed.ts';
 import { runTask, splitRecords } from '../../../hosts/task.ts';
 import { scratchDirectory } from '../../../places/unpack-room.ts';
-import { LOST_AND_FOUND, WORK_DIRECTORY } from '../../../system/not-data.ts';
 import { numberAfter, readProcFile } from '../../../system/proc.ts';
+import { shellScript } from '../../../system/shell-script.ts';
 import { MAX_PEM_BYTES, type PemSource } from './certificates.ts';
 import { type ClockFacts, clockFacts, SYNCHRONISED } from './clock.ts';
 import {
@@ -24,28 +26,6 @@ import { type FileLimit, readFileLimit, readHostResources, type ResourceFacts } 
 /** A disk that hangs must not hold up the report on the other hosts. */
 const LIMITS = { timeoutMs: 30_000, maxBytes: 32 * 1024 ** 2 };
 
-const KERNEL = String.raw`
-pid=$1 net=/proc/$1/net
-put() { printf '%s\0%s\0' "$1" "$2"; }
-copy() { for file; do if [ -r "$file" ]; then put "$file" "$(cat "$file")"; fi; done; }
-copy /proc/meminfo /proc/loadavg /etc/passwd "$2"
-put /cores "$(nproc)"
-for name in tcp tcp6; do
-  put "/$name" "$(cat "$net/$name" | while read -r a b c state rest; do
-    [ "$state" != 0A ] || echo "$a $b $c $state $rest"; done)"
-done
-[ -n "$pid" ] && [ -d "/proc/$pid" ] || exit 0
-copy "/proc/$pid/status" "/proc/$pid/limits" "/proc/$pid/cgroup"
-put /open "$(ls "/proc/$pid/fd" | wc -l)"
-while IFS=: read -r number controllers group; do
-  case ,$controllers, in ,,) root= ;; *,memory,*) root=/memory ;; *,cpu,*) root=/cpu ;; *) continue ;; esac
-  while :; do
-    for name in memory.max memory.current memory.events cpu.max memory.limit_in_bytes memory.usage_in_bytes \
-      memory.oom_control cpu.cfs_quota_us cpu.cfs_period_us; do copy "/sys/fs/cgroup$root$group/$name"; done
-    case $group in /?*) group=$(dirname "$group") ;; *) break ;; esac
-  done
-done < "/proc/$pid/cgroup"`;
-
 export interface KernelFacts {
   readonly resources: ResourceFacts;
   readonly fileLimit: FileLimit | null;
@@ -59,7 +39,13 @@ export interface KernelFacts {
 
 /** The kernel's files are copied to a temporary directory, where the readers for this machine can read them. */
 export async function readKernelFacts(host: Host, pid: number | null): Promise<KernelFacts> {
-  const output = await runTask(host, 'read /proc', KERNEL, [String(pid ?? ''), SYNCHRONISED], LIMITS);
+  const output = await runTask(
+    host,
+    'read /proc',
+    shellScript('workflows/doctor/host/shell/read-kernel.sh'),
+    [String(pid ?? ''), SYNCHRONISED],
+    LIMITS,
+  );
   const root = scratchDirectory();
   for (const [name = '', text = ''] of splitRecords(output, 2)) {
     const file = path.join(root, path.resolve('/', name));
@@ -87,22 +73,6 @@ export async function readKernelFacts(host: Host, pid: number | null): Promise<K
   };
 }
 
-const SOCKET_OWNERS = String.raw`
-first=$1
-shift
-for process in "/proc/$first" /proc/[0-9]*; do
-  [ $# -gt 0 ] || break
-  links=$(ls -l "$process/fd" 2>/dev/null)
-  for inode; do
-    shift
-    case $links in
-      *"socket:[$inode]"*) printf '%s\0' "$inode" "$(basename "$process")" "$(cat "$process/comm")" ;;
-      *) set -- "$@" "$inode" ;;
-    esac
-  done
-done
-exit 0`;
-
 export async function readListeners(
   host: Host,
   { sockets }: KernelFacts,
@@ -112,30 +82,15 @@ export async function readListeners(
   const found = parseListeners(sockets, ports);
   if (found.length === 0) return [];
   const args = [String(pid ?? 1), ...found.map(({ inode }) => inode)];
-  const owners = splitRecords(await runTask(host, 'list the sockets', SOCKET_OWNERS, args, LIMITS), 3);
+  const owners = splitRecords(
+    await runTask(host, 'list the sockets', shellScript('workflows/doctor/host/shell/socket-owners.sh'), args, LIMITS),
+    3,
+  );
   return found.map(({ address, port, inode }) => {
     const [, owner, command = null] = owners.find(([each]) => each === inode) ?? [];
     return { address, port, pid: owner === undefined ? null : Number(owner), command };
   });
 }
-
-const ENTRIES = String.raw`
-left=${MAX_ENTRIES}
-walk() {
-  for entry; do
-    shift
-    case $entry in */${LOST_AND_FOUND} | */${WORK_DIRECTORY} | */${WORK_DIRECTORY}-*) continue ;; esac
-    if [ $left -gt 0 ] && [ -e "$entry" ] && [ ! -L "$entry" ]; then left=$((left - 1)); set -- "$@" "$entry"; fi
-  done
-  [ $# -gt 0 ] || return 0
-  printf '%s\0' "$@" "$(stat -c '%u %f' -- "$@")" ''
-  for entry; do if [ -d "$entry" ]; then walk "$entry"/* "$entry"/.[!.]*; fi; done
-}
-[ -d "$1" ] || exit 0
-cd -- "$1" || exit 1
-printf '%s\0' . "$(stat -c '%u %f' .)" ''
-shift
-if [ $# -gt 0 ]; then walk "$@"; else walk ./* ./.[!.]*; fi`;
 
 /**
  * The directory itself, and then what is in it. Empty if it does not exist.
@@ -147,7 +102,13 @@ export async function readEntries(
   only: readonly string[] | null,
 ): Promise<OwnedEntry[]> {
   const names = (only ?? []).map((name) => `./${name}`);
-  const output = await runTask(host, `read ${directory}`, ENTRIES, [directory, ...names], LIMITS);
+  const output = await runTask(
+    host,
+    `read ${directory}`,
+    shellScript('workflows/doctor/host/shell/list-owners.sh'),
+    [String(MAX_ENTRIES), directory, ...names],
+    LIMITS,
+  );
   return output.split('\0\0').flatMap((batch) => {
     const files = batch.split('\0');
     const stats = files.pop()?.split('\n') ?? [];
@@ -160,18 +121,18 @@ export async function readEntries(
   });
 }
 
-const FILE_SYSTEM = String.raw`
-for directory; do
-  if [ -d "$directory" ]; then printf '%s\0' "$directory" "$(stat -f -c '%t %S %b %a %c %d' -- "$directory")" \
-    "$(stat -L -c %d -- "$directory")"; exit; fi
-done`;
-
 /** The file system of the first of these directories that exists. */
 export async function readFirstFileSystem(
   host: Host,
   directories: readonly string[],
 ): Promise<{ directory: string; device: string; facts: FileSystemFacts } | null> {
-  const output = await runTask(host, 'look at the disk', FILE_SYSTEM, directories, LIMITS);
+  const output = await runTask(
+    host,
+    'look at the disk',
+    shellScript('workflows/doctor/host/shell/file-system.sh'),
+    directories,
+    LIMITS,
+  );
   const [[directory, line = '', device = ''] = []] = splitRecords(output, 3);
   if (directory === undefined || line === '') return null;
   const [type = '', ...numbers] = line.split(' ');
@@ -180,44 +141,30 @@ export async function readFirstFileSystem(
   return { directory, device, facts: { kind, totalBytes: blocks * size, freeBytes: free * size, files, freeFiles } };
 }
 
-/** dd reports the time of its write and sync, without the time that it took to start. */
-const SYNCS = String.raw`
-file=$(mktemp "$1/${WORK_DIRECTORY}-XXXXXX") || exit 1
-trap 'rm -f -- "$file"' EXIT
-trap 'exit 1' HUP PIPE TERM
-exec 3>>"$file"
-[ -n "$2" ] || rm -f -- "$file"
-writes=0
-IFS='. ' read -r seconds hundredths rest < /proc/uptime
-end=$((seconds + 1))$hundredths
-while [ $writes -lt ${MAX_WRITES} ]; do
-  said=$(dd if=/dev/zero bs=${RECORD_BYTES} count=1 conv=fdatasync 2>&1 >&3) || { echo "$said" >&2; exit 1; }
-  echo "$said"
-  writes=$((writes + 1))
-  IFS='. ' read -r seconds hundredths rest < /proc/uptime
-  [ "$seconds$hundredths" -lt $end ] || break
-done`;
-
 /** Returns the times, or why there are none. */
 export async function measureSyncsOn(host: Host, directory: string, kind: string | null): Promise<SyncTimes | string> {
   const keepsName = kind !== null && NEEDS_NAME.has(kind);
-  const { code, stdout, stderr } = await host.run(SYNCS, [directory, keepsName ? 'keep' : ''], LIMITS);
+  const { code, stdout, stderr } = await host.run(
+    shellScript('workflows/doctor/host/shell/measure-syncs.sh'),
+    [directory, keepsName ? 'keep' : '', String(MAX_WRITES), String(RECORD_BYTES)],
+    LIMITS,
+  );
   if (code !== 0) return `no file can be written and synced there (${stderr.split('\n')[0]?.replace(/^.*: /, '')})`;
   const times = [...stdout.matchAll(/copied, ([\d.e-]+) ?s/g)].map(([, seconds]) => Number(seconds) * 1000);
   return times.length === 0 ? 'the dd of this host does not report how long it took' : summarizeSyncs(times);
 }
 
-const PEM_FILES = String.raw`
-for file; do
-  if [ ! -e "$file" ]; then printf '%s\0' ENOENT '' ''
-  elif [ ! -f "$file" ] || [ "$(stat -L -c %s -- "$file")" -gt ${MAX_PEM_BYTES} ]; then printf '%s\0' EINVAL '' ''
-  elif ! text=$(base64 < "$file"); then printf '%s\0' EACCES '' ''
-  else printf '%s\0' '' "$(stat -L -c '%u %f' -- "$file")" "$text"; fi
-done`;
-
 /** Reads certificates and keys. They are only held in memory. */
 export async function readPemFiles(host: Host, files: readonly string[]): Promise<PemSource['read']> {
-  const records = splitRecords(await runTask(host, 'read the certificates', PEM_FILES, files, LIMITS), 3);
+  const script = shellScript('workflows/doctor/host/shell/read-pem-files.sh');
+  const output =
+    files.length === 0 ? '' : (await runSealed(host, script, [String(MAX_PEM_BYTES), ...files], LIMITS)).stdout;
+  const records = splitRecords(output, 3);
+  if (records.length < files.length)
+    throw new PartialError(
+      `cannot read the certificates on ${host.name}`,
+      `Check that ${host.name} has stat and base64`,
+    );
   return (file) => {
     const [code = 'ENOENT', stat = '', text = ''] = records[files.indexOf(file)] ?? [];
     if (code !== '') throw Object.assign(new Error(`${file}: ${code}`), { code });

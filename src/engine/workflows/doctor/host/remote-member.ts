@@ -9,14 +9,11 @@ import { commandText } from '../../../model/command.ts';
 import { notKnown, unread } from '../../../model/doctor-check.ts';
 import { showSize } from '../../../model/measure-words.ts';
 import { scratchDirectory } from '../../../places/unpack-room.ts';
+import { shellScript } from '../../../system/shell-script.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { routeThrough } from '../../hosts/route.ts';
 import { type Machine, type MemberData, readMemberData } from './member-checks.ts';
 import { readPemFiles } from './remote-facts.ts';
-
-const RUN_AS = `user=$1; shift; cd /
-[ -n "$user" ] && [ "$user" != "$(id -un)" ] || exec timeout 10 "$@"
-exec timeout 10 sudo -n -u "$user" -- "$@"`;
 
 export function hostMachine(host: Host, server: HostServer | null, ownerName: (uid: number) => string): Machine {
   return {
@@ -25,7 +22,11 @@ export function hostMachine(host: Host, server: HostServer | null, ownerName: (u
     files: async (paths) => ({ read: await readPemFiles(host, paths), ownerName }),
     async runProgram(argument) {
       if (server?.program == null) return null;
-      const { stdout } = await host.run(RUN_AS, [server.data.owner ?? '', ...server.program, argument]);
+      const { stdout } = await host.run(shellScript('workflows/doctor/host/shell/run-as.sh'), [
+        server.data.owner ?? '',
+        ...server.program,
+        argument,
+      ]);
       return { program: server.program.join(' '), stdout };
     },
     route: routeThrough(new Map(), () => [host]),

@@ -11,12 +11,13 @@ import type { HostPath } from '../../../places/host-path.ts';
 import { hostOf, pathForScript } from '../../../places/ssh.ts';
 import { scratchDirectory } from '../../../places/unpack-room.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { findServer, type HostServer } from '../../hosts/find-server.ts';
+import { shellScript } from '../../../system/shell-script.ts';
+import type { HostServer } from '../../hosts/find-server.ts';
+import { findServer } from '../../hosts/platforms.ts';
 import { operatorName } from '../plan/operator.ts';
 import { notEmpty, type RestoreOrder, type RestoreReport, restoreSnapshot } from './restore.ts';
 
 const CHANGE = 'restore-';
-const LOOK = String.raw`printf '%s\0' "$PWD" "$(stat -L -c '%U %u' -- "$1" 2>/dev/null)"; if [ -e "$1" ] && [ ! -d "$1" ]; then printf 'file\0'; else printf '\0'; fi`;
 
 /**
  * Restores a snapshot into a directory on a host, which must be missing or empty. The member is built and checked on
@@ -58,7 +59,10 @@ async function describeTarget(
   into: HostPath,
 ): Promise<{ data: HostData; owner: string; server: HostServer | null }> {
   const given = pathForScript(into);
-  const [[home = '/', owned = '', kind] = []] = splitRecords(await runTask(host, `look at ${given}`, LOOK, [given]), 3);
+  const [[home = '/', owned = '', kind] = []] = splitRecords(
+    await runTask(host, `look at ${given}`, shellScript('workflows/recover/restore/shell/look-at-target.sh'), [given]),
+    3,
+  );
   const dataDir = path.posix.resolve(home, given);
   if (kind === 'file') throw notEmpty(`${into.host}:${dataDir}`, []);
   const found = await findServer(host, {}).catch((error: unknown) => {

@@ -1,0 +1,189 @@
+// A lock is a directory on the host, kept by a script that runs for as long as the operator's process sends it a line
+// every few seconds. Every other script of that process enters its pid there before it starts. To end a lock, the
+// directory is renamed: no script of its holder can start after that, and the next holder waits for those that still run.
+import { randomBytes } from 'node:crypto';
+import os from 'node:os';
+import { PassThrough, Writable } from 'node:stream';
+import { CheckFailedError, RefusedError } from '../errors.ts';
+import { singleQuoted } from '../model/shell-quote.ts';
+import { shellScript } from '../system/shell-script.ts';
+import { sleep } from '../system/wait.ts';
+import type { Host } from './host.ts';
+import { lockLost } from './script.ts';
+import type { HostLock, LockOptions } from './transport.ts';
+
+const LEASE_SECONDS = 15;
+const GRACE_SECONDS = 10;
+const BEATS_PER_LEASE = 8;
+/** Time for a host to notice that a holder was killed, and for two operators who came at once to take turns. */
+const PATIENCE_MS = 1500;
+const RELEASE_MS = 3000;
+
+function guardScript(directory: string): string {
+  return [`lock=${singleQuoted(directory)}`, shellScript('hosts/shell/lock-enter.sh')].join('\n');
+}
+
+/** What a lock says about its holder. */
+interface Holder {
+  readonly name: string;
+  readonly since: string;
+  /** The user and the machine of the process. */
+  readonly origin: string;
+  readonly pid: number;
+  /** Tells the calls of `lockWithScripts` apart. */
+  readonly call: string;
+}
+
+interface Held {
+  readonly host: Host;
+  isLost: boolean;
+  release(): Promise<void>;
+}
+
+/** The calls of this process that have not been released. */
+const openCalls = new Set<string>();
+
+/** `Transport.lock` for hosts whose shell outlives the server. */
+export async function lockWithScripts(
+  hosts: readonly Host[],
+  holder: string,
+  options: LockOptions = {},
+): Promise<HostLock> {
+  const me: Holder = {
+    name: holder,
+    since: new Date().toISOString(),
+    origin: `${process.getuid?.()}@${os.hostname()}`,
+    pid: process.pid,
+    call: randomBytes(8).toString('hex'),
+  };
+  const held: Held[] = [];
+  const release = async (): Promise<void> => {
+    await Promise.all(held.splice(0).map((each) => each.release()));
+    openCalls.delete(me.call);
+  };
+  openCalls.add(me.call);
+  try {
+    // Whoever gets the first host gets them all. The others are taken together, so that their waits overlap.
+    const sorted = [...new Set(hosts)].sort((a, b) => (a.name < b.name ? -1 : 1));
+    for (const batch of [sorted.slice(0, 1), sorted.slice(1)]) {
+      const ends = await Promise.allSettled(batch.map(async (host) => held.push(await acquire(host, me, options))));
+      for (const end of ends) if (end.status === 'rejected') throw end.reason;
+    }
+  } catch (error) {
+    await release();
+    throw error;
+  }
+  return {
+    check(): void {
+      const lost = held.find((each) => each.isLost);
+      if (lost !== undefined) throw lockLost(lost.host.name);
+    },
+    release,
+  };
+}
+
+async function acquire(host: Host, me: Holder, options: LockOptions): Promise<Held> {
+  let firstRefusalAt: number | undefined;
+  for (let isAnnounced = false; ;) {
+    const answer = await tryToHold(host, me, options);
+    if (answer !== null && 'release' in answer) return answer;
+    firstRefusalAt ??= performance.now();
+    const waitedMs = performance.now() - firstRefusalAt;
+    if (waitedMs > PATIENCE_MS) {
+      const leaseMs = ((options.leaseSeconds ?? LEASE_SECONDS) + 3) * 1000;
+      if (answer === null || !hasEnded(answer, me) || waitedMs > leaseMs) throw refusal(host, answer);
+      if (!isAnnounced) options.progress?.(`waiting until the lock of an interrupted run on ${host.name} expires`);
+      isAnnounced = true;
+    }
+    await sleep(100 + 400 * Math.random());
+  }
+}
+
+/** Whether the holder was a run of this user on this machine, and is over. */
+function hasEnded(other: Holder, me: Holder): boolean {
+  if (other.origin !== me.origin) return false;
+  if (other.pid === me.pid) return !openCalls.has(other.call);
+  try {
+    return !process.kill(other.pid, 0);
+  } catch {
+    return true;
+  }
+}
+
+function refusal(host: Host, other: Holder | null): RefusedError {
+  const who =
+    other === null ? 'another operator' : `${other.name} since ${other.since.slice(0, 19).replace('T', ' ')} UTC`;
+  return new RefusedError(
+    'hosts-locked',
+    `${host.name} is locked by ${who}`,
+    `Wait until that command has ended. If its machine loses the connection, the lock ends after ${LEASE_SECONDS} s`,
+  );
+}
+
+function parseHolder(text: string): Holder | null {
+  try {
+    const holder = JSON.parse(text) as Holder;
+    return typeof holder.name === 'string' && typeof holder.since === 'string' && holder.pid > 0 ? holder : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Returns the lock, or else its holder, which is null if it has just left. */
+async function tryToHold(host: Host, me: Holder, options: LockOptions): Promise<Held | Holder | null> {
+  const { leaseSeconds = LEASE_SECONDS, graceSeconds = GRACE_SECONDS } = options;
+  const beats = new PassThrough();
+  const timer = setInterval(() => beats.write('\n'), (leaseSeconds * 1000) / BEATS_PER_LEASE);
+  const abandon = new AbortController();
+  let printed = '';
+  let onHeld: (directory: string) => void;
+  const isHeld = new Promise<string>((resolve) => (onHeld = resolve));
+  const output = new Writable({
+    write(chunk: Buffer, _encoding, done): void {
+      printed += chunk.toString();
+      if (printed === 'waiting\n') options.progress?.(`waiting for a command of an interrupted run on ${host.name}`);
+      const directory = /^held (.+)\n/m.exec(printed)?.[1];
+      if (directory !== undefined) onHeld(directory);
+      done();
+    },
+  });
+  const id = `${me.call}-${randomBytes(4).toString('hex')}`;
+  const args = [id, me.call, JSON.stringify(me), String(leaseSeconds), String(graceSeconds)];
+  const keeper = host
+    .run(shellScript('hosts/shell/lock-hold.sh'), args, { input: beats, output, signal: abandon.signal })
+    .finally(() => {
+      clearInterval(timer);
+      beats.end();
+    });
+
+  const first = await Promise.race([isHeld, keeper]);
+  if (typeof first === 'string') {
+    host.guard?.(guardScript(first));
+    const ended = keeper.catch(() => undefined).then(() => void (held.isLost = true));
+    const held: Held = {
+      host,
+      isLost: false,
+      async release(): Promise<void> {
+        host.guard?.(null);
+        clearInterval(timer);
+        beats.end();
+        const limit = setTimeout(() => abandon.abort(), RELEASE_MS);
+        await ended;
+        clearTimeout(limit);
+      },
+    };
+    return held;
+  }
+  const [, word, rest = ''] = /^(busy|stuck) (.*)$/m.exec(printed) ?? [];
+  if (word === 'busy') return parseHolder(rest);
+  if (word === 'stuck')
+    throw new RefusedError(
+      'hosts-locked',
+      `process ${rest} of an interrupted run is still running on ${host.name}, and cannot be killed`,
+      'It probably waits for a disk. Check the kernel log of that host',
+    );
+  throw new CheckFailedError(
+    `${host.name} cannot be locked: ${first.stderr.trim().split('\n')[0] || `exit ${first.code}`}`,
+    'Make sure that /run on that host is writable and not full',
+  );
+}
