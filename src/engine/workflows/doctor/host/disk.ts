@@ -1,10 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { showSize } from '../../../model/measure-words.ts';
-import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
+import { type DoctorCheck, good, notKnown, warning, wrong } from '../../../model/doctor-check.ts';
 import type { RaftTiming, ServerProfile, SettingRole } from '../../../model/host-rules.ts';
 import { findSetting } from '../../../places/from/launch.ts';
-import { orElse } from '../../../system/or-else.ts';
 
 export interface FileSystemFacts {
   /** For example `ext4` or `nfs`; null for a type that this tool does not know. */
@@ -60,17 +59,9 @@ const WRITE_ERRORS: Readonly<Record<string, string>> = {
   EDQUOT: 'the quota of this user is used up',
 };
 
-/** @param measures Whether the disk may be measured with a file in `directory`. */
-export async function checkDisk(directory: string, timing: RaftTiming, measures: boolean): Promise<DoctorCheck[]> {
-  const disk = orElse(() => readFileSystem(directory), null);
-  const explain = ({ code = '' }: NodeJS.ErrnoException): string =>
-    WRITE_ERRORS[code] ?? `no file can be written there (${code})`;
-  const times = measures
-    ? await measureSyncs(directory, disk?.kind).catch(explain)
-    : 'not measured, because of --no-write';
-  const space =
-    disk === null ? [unread('disk-space', 'the directory is not accessible')] : judgeFileSystem(disk, directory);
-  return [judgeSyncs(times, timing), ...space];
+/** Says why `measureSyncs` has failed. */
+export function explainWriteError({ code = '' }: NodeJS.ErrnoException): string {
+  return WRITE_ERRORS[code] ?? `no file can be written there (${code})`;
 }
 
 export function fileSystemKind(type: number): string | null {

@@ -1,27 +1,23 @@
+// Finds the member on this machine, and gathers the facts for the checks of `doctor host`.
 import fs from 'node:fs';
 import path from 'node:path';
 import { listDirectory } from '../../../system/file-source.ts';
-import { readPermitted, mayAccess } from '../../../system/permission.ts';
+import { mayAccess, ownerName, readPermitted } from '../../../system/permission.ts';
 import { PermissionError, InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
 import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
-import {
-  findSetting,
-  SERVER_PROFILES,
-  HOST_RULES,
-  processProgram,
-  readProcessLaunch,
-} from '../../../places/from/launch.ts';
-import { type DoctorCheck, good, notKnown, overallState, unread, warning } from '../../../model/doctor-check.ts';
-import type { CertificateFiles } from './certificates.ts';
-import { type Ask, clockFacts, judgeClock } from './clock.ts';
-import { checkDisk, raftTiming } from './disk.ts';
-import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, readOwnership } from './ownership.ts';
-import { checkMember, type Member, readMemberData, tryLocate } from './member-checks.ts';
-import { judgePorts, listenersOn, type MemberPorts } from './ports.ts';
+import { findSetting, SERVER_PROFILES, processProgram, readProcessLaunch } from '../../../places/from/launch.ts';
+import { type DoctorCheck, notKnown, unread } from '../../../model/doctor-check.ts';
+import { bootstrapWarning, type CheckOptions, type HostReport, runChecks } from './checks.ts';
+import { type Ask, clockFacts } from './clock.ts';
+import { explainWriteError, measureSyncs, readFileSystem } from './disk.ts';
+import type { DirectoryFacts, HostFacts } from './host-facts.ts';
+import { readOwnership } from './ownership.ts';
+import { identifyData, type Member, readMemberData, tryLocate } from './member-checks.ts';
+import { listenersOn } from './ports.ts';
 import { findSettingsOf, thisMachine, usualSettingsFiles } from './this-machine.ts';
 import { hasProc, numberAfter, readProcFile, listProcesses } from '../../../system/proc.ts';
-import { readFileLimit, judgeFileLimit, judgeResources, readHostResources } from './resources.ts';
-import { loadReaders, FAMILIES, PRODUCTS } from '../../../products/index.ts';
+import { readFileLimit, readHostResources } from './resources.ts';
+import { loadReaders, PRODUCTS } from '../../../products/index.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { commandText } from '../../../model/command.ts';
 import { findDirectoryUsers } from '../../../places/directory-use.ts';
@@ -29,7 +25,7 @@ import { fromLaunch, readSettings, type ServerSettings, type TracedSettings } fr
 import { LOCAL_FILES } from '../../../places/from/files.ts';
 
 /** A member on this host, as far as its data, its process and its configuration describe it. */
-export interface HostServer {
+interface LocalMember {
   /** Null if no member was found. */
   readonly dataDir: string | null;
   readonly walDir: string | null;
@@ -70,7 +66,7 @@ const NO_SETTINGS: ServerSettings = { settings: new Map(), locate: (name) => nam
  * @throws {UsageError} When there are several.
  * @throws {UnreadableError} When the named directory does not exist.
  */
-async function findServer(search: ServerSelector & SearchPlaces): Promise<HostServer> {
+async function findMember(search: ServerSelector & SearchPlaces): Promise<LocalMember> {
   const { dataDir, from, proc = '/proc' } = search;
   const { places = SERVER_PROFILES.flatMap(({ usualDataDirs }) => usualDataDirs) } = search;
   const { detectReader } = await loadReaders();
@@ -97,13 +93,10 @@ async function describeServer(
   dataDir: string,
   configured: TracedSettings | null,
   { proc = '/proc', settingsFiles }: SearchPlaces,
-): Promise<HostServer> {
-  const { detectReader } = await loadReaders();
+): Promise<LocalMember> {
   const { users, hidden } = findDirectoryUsers(dataDir, proc);
   const pids = users.flatMap(({ pid }) => pid ?? []);
-  const store = detectReader(dataDir)?.store ?? null;
-  const family = FAMILIES.find(({ stores }) => stores.some(({ name }) => name === store));
-  const byData = (await family?.host?.identify(dataDir)) ?? null;
+  const { store, profile: byData } = await identifyData(dataDir);
   const pid = pids.find((pid) => processProgram(pid, proc) !== null) ?? (byData?.isLibrary ? pids[0] : null) ?? null;
   const program = pid === null ? null : processProgram(pid, proc);
   const profile = SERVER_PROFILES.find(({ programs }) => program !== null && programs.includes(program)) ?? byData;
@@ -155,16 +148,6 @@ function configuredDataDir(config: ServerSettings | null): string | null {
   return config === null ? null : tryLocate(config, firstSetting(config.settings, 'data-dir'));
 }
 
-/** Describes the new cluster that a server would create on an empty data directory, or returns null if it would not. */
-export function bootstrapWarning({ settings, program }: ServerSettings): { what: string; fix: string } | null {
-  const [bootstrap] = HOST_RULES.flatMap((rules) => rules.bootstrap(settings, program) ?? []);
-  if (bootstrap === undefined) return null;
-  return {
-    what: `creates a new, empty cluster ${bootstrap.isAlone ? 'of its own' : 'if enough other servers have no data either'}`,
-    fix: `If this host should join an existing cluster, keep the server from starting${bootstrap.remedy}`,
-  };
-}
-
 /** @throws {UnreadableError} When there is no such directory. */
 function requireDirectory(directory: string, configured: ServerSettings | null): string {
   try {
@@ -179,59 +162,40 @@ function requireDirectory(directory: string, configured: ServerSettings | null):
   throw new UnreadableError(directory, 'is not a directory', 'Name the data directory of the member');
 }
 
-/** The result of `doctor host`. */
-export interface HostReport {
-  /** `ill` if a check failed; `unverified` if none failed but this user may not read something that is required. */
-  readonly state: 'well' | 'ill' | 'unverified';
-  /** Null if no member was found, in which case only the host was examined. */
-  readonly dataDir: string | null;
-  readonly kind: string | null;
-  /** The member's server, if it is running and visible. */
-  readonly pid: number | null;
-  readonly checks: readonly DoctorCheck[];
-}
+export type { HostReport };
 
-export interface HostOptions extends ServerSelector, SearchPlaces {
-  /** Whether the disk may be measured with a file in the data directory. */
-  readonly measures: boolean;
-  /** A certificate to check instead of those in the configuration. */
-  readonly certificate?: Omit<CertificateFiles, 'name'>;
+export interface HostOptions extends ServerSelector, SearchPlaces, CheckOptions {
   readonly ask?: Ask;
 }
 
-/** Examines a host and the member on it. It writes nothing except the file with which it measures the disk. */
+/** Examines this machine and the member on it. It writes nothing except the file with which it measures the disk. */
 export async function examineHost(options: HostOptions): Promise<HostReport> {
-  const { proc = '/proc' } = options;
-  const server = await findServer(options);
-  const { dataDir, kind, pid } = server;
-  const uid = pid === null ? null : numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:');
-  const data = dataDir === null ? 'empty' : await readMemberData(dataDir, server.walDir, pid !== null);
-  const member = await checkMember(describeMember(server, uid), data, options.certificate);
-  const checks = [
-    ...(dataDir === null
-      ? [notFound(server)]
-      : [
-          member.content ?? judgeEmpty(server, dataDir),
-          ...member.settings,
-          ...(await checkFiles(server, dataDir, uid, options)),
-        ]),
-    ...(hasProc(proc) ? [] : [notKnown('server', 'this system has no /proc, so a running server cannot be seen')]),
-    judgeClock(await clockFacts(options.ask)),
-    judgeFileLimit(readFileLimit(pid ?? process.ppid, proc), pid === null ? 'shell' : 'server'),
-    ...judgeResources(readHostResources(pid, proc)),
-    ...(dataDir === null ? [] : [checkPorts(server, member.ports, proc)]),
-    ...member.certificates,
-  ];
-  return { state: overallState(checks), dataDir, kind, pid, checks };
+  return runChecks(await gatherFacts(await findMember(options), options), options);
 }
 
-function describeMember({ profile: byData, config, pid }: HostServer, uid: number | null): Member {
+async function gatherFacts(server: LocalMember, { proc = '/proc', ask }: HostOptions): Promise<HostFacts> {
+  const { dataDir, kind, pid, hidden } = server;
+  const uid = pid === null ? null : numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:');
+  return {
+    directory: dataDir === null ? notFound(server) : describeDirectory(server, dataDir),
+    kind,
+    profile: server.profile,
+    member: describeMember(server, uid),
+    data: dataDir === null ? 'empty' : await readMemberData(dataDir, server.walDir, pid !== null),
+    pid,
+    visibleProcesses: !hasProc(proc) ? 'none' : hidden > 0 ? 'own' : 'all',
+    clock: await clockFacts(ask),
+    openFiles: { limit: readFileLimit(pid ?? process.ppid, proc), whose: pid === null ? 'shell' : 'server' },
+    resources: readHostResources(pid, proc),
+    listeners: async (ports) => listenersOn(ports, pid, proc),
+    uidOf: lookUpUid,
+    nameOf: ownerName,
+  };
+}
+
+function describeMember({ profile: byData, config, pid }: LocalMember, uid: number | null): Member {
   const { launch = null, configurations = [] } = config.origin ?? {};
-  // The data of a new member shows nothing yet, and that of some programs does not show which one it is.
-  const bySettings =
-    SERVER_PROFILES.find(({ programs }) => programs.some(({ name }) => name === config.program)) ??
-    SERVER_PROFILES.find(({ installation }) => installation?.recognises(config.settings));
-  const profile = byData?.installation == null ? (bySettings ?? byData) : byData;
+  const profile = byData?.installation == null ? (profileBySettings(config) ?? byData) : byData;
   // The program of a disk that is mounted from another machine is not this machine's.
   const isForeign = LOCAL_FILES.foreignRoot(launch?.file ?? configurations[0] ?? '/') !== null;
   return {
@@ -246,66 +210,55 @@ function describeMember({ profile: byData, config, pid }: HostServer, uid: numbe
   };
 }
 
-function notFound({ unseen }: HostServer): DoctorCheck {
+function notFound({ unseen }: LocalMember): DoctorCheck {
   return unseen === undefined
     ? notKnown('data', 'no member found on this host; name its data directory')
     : unread('data', `${unseen} runs here as another user; run this as root`);
 }
 
-async function checkFiles(
-  server: HostServer,
-  dataDir: string,
-  uid: number | null,
-  { measures }: HostOptions,
-): Promise<DoctorCheck[]> {
-  const { profile, pid, config } = server;
-  const expected: ExpectedOwner | null =
-    uid !== null ? { uid, why: 'runs' } : config.user === undefined ? null : ownerNamed(config.user);
-  const account = profile?.account ?? '';
-  // A static pod, and a unit without a user, run as root even if a package has created the account.
-  const isRoot = ['manifest', 'unit'].includes(config.origin?.form ?? '');
-  const usualOwner = pid === null && !isRoot && lookUpUid(account) !== null ? account : null;
-  const ownership = judgeOwnership(readOwnership(dataDir, expected), expected, profile, usualOwner);
-  const disk = await checkDisk(logDirectory(server, dataDir), raftTiming(profile, config.settings), measures);
-  return [...disk, ...ownership];
+/** The data of a new member shows nothing yet, and that of some programs does not show which one it is. */
+function profileBySettings({ program, settings }: ServerSettings): ServerProfile | undefined {
+  return (
+    SERVER_PROFILES.find(({ programs }) => programs.some(({ name }) => name === program)) ??
+    SERVER_PROFILES.find(({ installation }) => installation?.recognises(settings))
+  );
 }
 
-function judgeEmpty({ config }: HostServer, dataDir: string): DoctorCheck {
-  const name = 'data';
-  try {
-    const names = readPermitted(() => listDirectory(dataDir));
-    const bootstrap = bootstrapWarning(config);
-    if (bootstrap !== null)
-      return warning(name, `no Raft data, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
-    return names.length === 0
-      ? good(name, 'empty, as for a new member')
-      : warning(name, 'no Raft data', 'If a member should have its data here, check the path');
-  } catch (error) {
-    if (error instanceof PermissionError) return unread(name, NEEDS_ROOT);
-    throw error;
-  }
+function describeDirectory(server: LocalMember, dataDir: string): DirectoryFacts {
+  const { config } = server;
+  return {
+    path: dataDir,
+    isConfigured: config.settings.size > 0,
+    configuredUid: lookUpUid(config.user ?? ''),
+    hasKnownLaunch: ['manifest', 'unit'].includes(config.origin?.form ?? ''),
+    countEntries() {
+      try {
+        return readPermitted(() => listDirectory(dataDir)).length;
+      } catch (error) {
+        if (error instanceof PermissionError) return 'denied';
+        throw error;
+      }
+    },
+    ownership: (expected) => readOwnership(dataDir, expected),
+    async logDisk() {
+      const directory = logDirectory(server, dataDir);
+      const disk = orElse(() => readFileSystem(directory), null);
+      return {
+        directory,
+        fileSystem: disk ?? 'the directory is not accessible',
+        measureSyncs: () => measureSyncs(directory, disk?.kind).catch(explainWriteError),
+      };
+    },
+  };
 }
 
 /** Returns a directory on the disk that holds the log, which may differ from the disk of the data directory. */
-function logDirectory({ walDir, profile }: HostServer, dataDir: string): string {
+function logDirectory({ walDir, profile }: LocalMember, dataDir: string): string {
   if (walDir !== null && fs.existsSync(walDir)) return walDir;
   const candidates = (profile === null ? SERVER_PROFILES : [profile]).flatMap((known) => known.logDirectory ?? []);
   const isOnOtherDevice = (own: string): boolean =>
     orElse(() => fs.statSync(own).dev !== fs.statSync(dataDir).dev, false);
   return candidates.map((name) => path.join(dataDir, name)).find(isOnOtherDevice) ?? dataDir;
-}
-
-function checkPorts({ pid, hidden }: HostServer, ports: MemberPorts, proc: string): DoctorCheck {
-  const listeners = listenersOn(new Set(ports.ports.map(({ port }) => port)), pid, proc);
-  // The listener may be the member's own server, running as another user.
-  if (pid === null && hidden > 0 && listeners?.some((listener) => listener.pid === null) === true)
-    return unread('ports', `${listeners[0]?.port} is in use, and only root can see by whom`);
-  return judgePorts(ports, listeners, pid);
-}
-
-function ownerNamed(user: string): ExpectedOwner | null {
-  const uid = lookUpUid(user);
-  return uid === null ? null : { uid, why: 'unit' };
 }
 
 /** Converts the name or number of a user to a uid, using /etc/passwd. */

@@ -1,19 +1,18 @@
+// Gathers the facts for the checks of `doctor host` on other hosts.
 import path from 'node:path';
 import { InspectorError } from '../../../errors.ts';
 import { type Host, HostError, type HostFault } from '../../../hosts/host.ts';
 import { commandOn } from '../../../hosts/transports.ts';
-import type { ServerSettings } from '../../../places/from.ts';
+import { type DoctorCheck, overallState, unread } from '../../../model/doctor-check.ts';
+import type { ServerProfile } from '../../../model/host-rules.ts';
 import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
-import { findServer } from '../../hosts/platforms.ts';
 import { SERVER_KINDS, type ServerKind } from '../../hosts/find/kinds.ts';
 import { ownProcesses } from '../../hosts/find/own-processes.ts';
-import { type DoctorCheck, good, notKnown, overallState, unread, warning, wrong } from '../../../model/doctor-check.ts';
-import { judgeClock } from './clock.ts';
-import { judgeFileSystem, judgeSyncs, raftTiming } from './disk.ts';
-import { bootstrapWarning, type HostOptions, type HostReport } from './examine-host.ts';
-import { checkMember, type Member } from './member-checks.ts';
-import { type ExpectedOwner, judgeOwnership, type OwnedEntry, summarizeOwnership } from './ownership.ts';
-import { judgePorts, type MemberPorts } from './ports.ts';
+import { findServer } from '../../hosts/platforms.ts';
+import { type CheckOptions, type HostReport, runChecks } from './checks.ts';
+import type { DirectoryFacts, HostFacts, LogDisk } from './host-facts.ts';
+import type { Member } from './member-checks.ts';
+import { type OwnedEntry, summarizeOwnership } from './ownership.ts';
 import {
   type KernelFacts,
   measureSyncsOn,
@@ -23,7 +22,6 @@ import {
   readListeners,
 } from './remote-facts.ts';
 import { hostMachine, readHostData } from './remote-member.ts';
-import { judgeFileLimit, judgeResources } from './resources.ts';
 
 export interface RemoteHostReport extends HostReport {
   readonly host: string;
@@ -40,14 +38,18 @@ export interface HostsReport {
 }
 
 /** All paths are paths on each host. */
-type RemoteOptions = Pick<HostOptions, 'dataDir' | 'measures' | 'certificate'>;
+interface RemoteOptions extends CheckOptions {
+  readonly dataDir?: string | undefined;
+}
 
-/** What is known about the member on a host. */
+/** What is known about the member on a host before its files are read. */
 interface Subject {
   readonly host: Host;
+  /** Null if none was found, or if the operator names another directory than its own. */
   readonly server: HostServer | null;
   readonly kind: ServerKind | null;
-  readonly config: ServerSettings;
+  /** The data directory, or the check that says why none is known. */
+  readonly dataDir: string | DoctorCheck;
   readonly kernel: KernelFacts;
   readonly pid: number | null;
 }
@@ -61,7 +63,9 @@ export async function examineHosts(
   const reports = await Promise.all(
     hosts.map(async (host): Promise<RemoteHostReport> => {
       try {
-        const { hasData, ...report } = await examineOne(host, hints, options);
+        const facts = await gatherFacts(await findSubject(host, hints, options.dataDir));
+        const report = await runChecks(facts, options);
+        const hasData = facts.kind !== null && facts.data !== 'empty';
         const place = hasData ? `${host.target}:${report.dataDir}` : null;
         return {
           ...report,
@@ -97,65 +101,66 @@ function fixOn(host: Host, check: DoctorCheck): DoctorCheck {
   return { ...check, fix: line, fixCommand: { line } };
 }
 
-async function examineOne(
-  host: Host,
-  hints: ServerHints,
-  options: RemoteOptions,
-): Promise<HostReport & { hasData: boolean }> {
+async function findSubject(host: Host, hints: ServerHints, given: string | undefined): Promise<Subject> {
   const found = await findServer(host, hints).catch((error: unknown) => {
     if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
     return error;
   });
-  const named =
-    options.dataDir === undefined ? undefined : path.posix.normalize(options.dataDir).replace(/(.)\/$/, '$1');
+  const named = given === undefined ? undefined : path.posix.normalize(given).replace(/(.)\/$/, '$1');
+  const isFound = !(found instanceof InspectorError);
+  const dataDir = named ?? (isFound ? found.data.dataDir : { ...unread('data', found.message), fix: found.hint });
   // The settings and the process of a server say nothing about another directory.
-  const server = found instanceof InspectorError || (named ?? found.data.dataDir) !== found.data.dataDir ? null : found;
-  const dataDir = named ?? server?.data.dataDir ?? null;
+  const server = isFound && dataDir === found.data.dataDir ? found : null;
   const kind = SERVER_KINDS.find(({ profile }) => profile.kind === server?.product.name) ?? null;
-  const [process] = kind === null || dataDir === null ? [] : await ownProcesses(host, kind, dataDir)();
+  const [process] = kind === null || server === null ? [] : await ownProcesses(host, kind, server.data.dataDir)();
   const pid = process?.pid ?? null;
-  const config: ServerSettings = {
-    settings: server?.settings ?? new Map(),
-    locate: server?.locate ?? ((name) => name),
-    ...(kind === null ? {} : { program: kind.program.name }),
-  };
-  const kernel = await readKernelFacts(host, pid);
-  const subject = { host, server, kind, config, kernel, pid };
-  const files = dataDir === null ? [] : await readEntries(host, dataDir, server?.data.only ?? null);
-  const data =
-    dataDir === null || files.length < 2
-      ? 'empty'
-      : await readHostData(server?.data ?? { host, dataDir, walDir: null, only: null, owner: null }, pid !== null);
-  const member = await checkMember(describeMember(subject), data, options.certificate);
-  const ports = await checkPorts(subject, member.ports);
-  const checks = [
-    ...(dataDir !== null
-      ? [
-          member.content ?? judgeEmpty(subject, dataDir, files.length === 0 ? null : files.length - 1),
-          ...member.settings,
-          ...(await checkFiles(subject, dataDir, files, options.measures)),
-        ]
-      : found instanceof InspectorError
-        ? [{ ...unread('data', found.message), fix: found.hint }]
-        : []),
-    judgeClock(kernel.clock),
-    pid === null ? notKnown('open-files', 'no server is running') : judgeFileLimit(kernel.fileLimit, 'server'),
-    ...judgeResources(kernel.resources),
-    ports,
-    ...member.certificates,
-  ];
-  const hasData = kind !== null && data !== 'empty';
-  return { state: overallState(checks), dataDir, kind: kind?.profile.kind ?? null, pid, checks, hasData };
+  return { host, server, kind, dataDir, pid, kernel: await readKernelFacts(host, pid) };
 }
 
-function describeMember({ host, server, kind, config, kernel, pid }: Subject): Member {
+async function gatherFacts(subject: Subject): Promise<HostFacts> {
+  const { host, kind, dataDir, kernel, pid } = subject;
+  const { directory, data, profile } =
+    typeof dataDir === 'string' ? await readDirectory(subject, dataDir) : { directory: dataDir, ...NO_DATA };
+  return {
+    directory,
+    kind: kind?.profile.kind ?? null,
+    profile,
+    member: describeMember(subject),
+    data,
+    pid,
+    visibleProcesses: 'all',
+    clock: kernel.clock,
+    openFiles: pid === null ? null : { limit: kernel.fileLimit, whose: 'server' },
+    resources: kernel.resources,
+    listeners: (ports) => readListeners(host, kernel, ports, pid),
+    uidOf: (user) => (user === '' ? null : (kernel.users.get(user) ?? null)),
+    nameOf: (uid) => nameOfUser(kernel, uid),
+  };
+}
+
+const NO_DATA = { data: 'empty', profile: null } as const;
+
+async function readDirectory(
+  subject: Subject,
+  dataDir: string,
+): Promise<Pick<HostFacts, 'directory' | 'data' | 'profile'>> {
+  const { host, server, kind, pid } = subject;
+  const files = server?.data ?? { host, dataDir, walDir: null, only: null, owner: null };
+  const entries = await readEntries(files.host, dataDir, files.only);
+  const read = entries.length < 2 ? NO_DATA : await readHostData(files, pid !== null);
+  const profile = kind?.profile ?? read.profile;
+  return { directory: describeDirectory(subject, dataDir, entries, profile), data: read.data, profile };
+}
+
+function describeMember({ host, server, kind, kernel, pid }: Subject): Member {
+  const settings = server?.settings ?? new Map<string, string>();
   return {
     machine: hostMachine(host, server, (uid) => nameOfUser(kernel, uid)),
     product: server?.product ?? null,
     usualPorts: kind?.profile.usualPorts ?? [],
-    config,
+    config: { settings, locate: server?.locate ?? ((name) => name), ...(kind && { program: kind.program.name }) },
     launch: server?.launch ?? null,
-    configurationFile: config.settings.get('config') ?? null,
+    configurationFile: settings.get('config') ?? null,
     isRunning: pid !== null,
     uid: kernel.uid,
   };
@@ -165,57 +170,36 @@ function nameOfUser({ users }: KernelFacts, uid: number): string {
   return [...users].find(([, each]) => each === uid)?.[0] ?? String(uid);
 }
 
-async function checkFiles(
-  { host, server, kind, config, kernel }: Subject,
+function describeDirectory(
+  subject: Subject,
   dataDir: string,
   [top, ...entries]: readonly OwnedEntry[],
-  measures: boolean,
-): Promise<DoctorCheck[]> {
-  if (top === undefined) return [];
-  const profile = kind?.profile ?? null;
-  const logs = [
-    server?.data.walDir ?? [],
-    [profile?.logDirectory ?? []].flat().map((name) => path.join(dataDir, name)),
-  ];
-
-  // A running server must not see a strange file among its log files, so only a disk of their own is measured there.
-  const [data, log] = await Promise.all([readFirstFileSystem(host, [dataDir]), readFirstFileSystem(host, logs.flat())]);
-  const disk = log !== null && log.device !== data?.device ? log : data;
-  const times =
-    disk === null || !measures
-      ? 'not measured, because of --no-write'
-      : await measureSyncsOn(host, disk.directory, disk.facts.kind);
+  profile: ServerProfile | null,
+): DirectoryFacts {
+  const { server, kernel } = subject;
   const owner = server?.data.owner ?? null;
-  const uid = kernel.uid ?? (owner === null ? undefined : kernel.users.get(owner));
-  const expected: ExpectedOwner | null =
-    kernel.uid !== null
-      ? { uid: kernel.uid, why: 'runs' }
-      : uid === undefined || uid === top.uid
-        ? null
-        : { uid, why: 'unit' };
-  return [
-    ...(disk === null
-      ? [unread('disk-space', 'the file system does not answer')]
-      : [judgeSyncs(times, raftTiming(profile, config.settings)), ...judgeFileSystem(disk.facts, disk.directory)]),
-    ...judgeOwnership(summarizeOwnership(top, entries, expected), expected, profile, null, (id) =>
-      nameOfUser(kernel, id),
-    ),
-  ];
+  const uid = owner === null ? null : (kernel.users.get(owner) ?? null);
+  return {
+    path: dataDir,
+    isConfigured: server !== null,
+    // The user may only have been inferred from the owner of the directory.
+    configuredUid: uid === top?.uid ? null : uid,
+    hasKnownLaunch: server !== null,
+    countEntries: () => (top === undefined ? 'missing' : entries.length),
+    ownership: (expected) => (top === undefined ? 'missing' : summarizeOwnership(top, entries, expected)),
+    logDisk: async () => (top === undefined ? null : findLogDisk(subject, dataDir, profile)),
+  };
 }
 
-/** @param count The number of entries in the directory; null if it does not exist. */
-function judgeEmpty({ server, config }: Subject, dataDir: string, count: number | null): DoctorCheck {
-  const name = 'data';
-  if (count === null && server === null) return wrong(name, `${dataDir} is not a directory`, 'Check the path');
-  const bootstrap = bootstrapWarning(config);
-  const found = count === null ? `${dataDir} does not exist` : 'no Raft data';
-  if (bootstrap !== null)
-    return warning(name, `${found}, and with its settings the server ${bootstrap.what}`, bootstrap.fix);
-  return count === 0
-    ? good(name, 'empty, as for a new member')
-    : warning(name, found, 'Check the path. If it has a disk of its own, check that it is mounted');
-}
-
-async function checkPorts({ host, kernel, pid }: Subject, ports: MemberPorts): Promise<DoctorCheck> {
-  return judgePorts(ports, await readListeners(host, kernel, new Set(ports.ports.map(({ port }) => port)), pid), pid);
+async function findLogDisk(subject: Subject, dataDir: string, profile: ServerProfile | null): Promise<LogDisk> {
+  const { host, walDir } = subject.server?.data ?? { host: subject.host, walDir: null };
+  const usual = [profile?.logDirectory ?? []].flat().map((name) => path.join(dataDir, name));
+  const logs = walDir === null ? usual : [walDir, ...usual];
+  // A running server must not see a strange file among its log files, so only a disk of their own is measured there.
+  const [data, log] = await Promise.all([readFirstFileSystem(host, [dataDir]), readFirstFileSystem(host, logs)]);
+  const disk = log !== null && log.device !== data?.device ? log : data;
+  const silent = 'the file system does not answer';
+  if (disk === null) return { directory: dataDir, fileSystem: silent, measureSyncs: async () => silent };
+  const { directory, facts } = disk;
+  return { directory, fileSystem: facts, measureSyncs: () => measureSyncsOn(host, directory, facts.kind) };
 }

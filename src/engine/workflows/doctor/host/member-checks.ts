@@ -10,9 +10,10 @@ import { probeHttp } from '../../../live/probes.ts';
 import { helpText } from '../../../model/command.ts';
 import { type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
 import type { Finding } from '../../../model/finding.ts';
+import type { ServerProfile } from '../../../model/host-rules.ts';
 import type { ServerSettings } from '../../../places/from.ts';
 import type { Launch } from '../../../places/from/launch.ts';
-import { loadReaders } from '../../../products/index.ts';
+import { FAMILIES, loadReaders } from '../../../products/index.ts';
 import type { Product } from '../../../products/product.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { readPermitted } from '../../../system/permission.ts';
@@ -65,6 +66,14 @@ export async function readMemberData(dataDir: string, walDir: string | null, isR
     if (!(error instanceof InspectorError)) throw error;
     return isRunning ? unread('data', error.message) : wrong('data', error.message, damageAdvice(error.hint));
   }
+}
+
+/** The store in a directory on this machine, and the kind of server that such data belongs to. */
+export async function identifyData(dataDir: string): Promise<{ store: string | null; profile: ServerProfile | null }> {
+  const { detectReader } = await loadReaders();
+  const store = detectReader(dataDir)?.store ?? null;
+  const family = FAMILIES.find(({ stores }) => stores.some(({ name }) => name === store));
+  return { store, profile: (await family?.host?.identify(dataDir)) ?? null };
 }
 
 function damageAdvice(otherwise: string): string {

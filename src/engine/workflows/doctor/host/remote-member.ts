@@ -12,7 +12,8 @@ import { scratchDirectory } from '../../../places/unpack-room.ts';
 import { shellScript } from '../../../system/shell-script.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { routeThrough } from '../../hosts/route.ts';
-import { type Machine, type MemberData, readMemberData } from './member-checks.ts';
+import type { HostFacts } from './host-facts.ts';
+import { identifyData, type Machine, readMemberData } from './member-checks.ts';
 import { readPemFiles } from './remote-facts.ts';
 
 export function hostMachine(host: Host, server: HostServer | null, ownerName: (uid: number) => string): Machine {
@@ -37,21 +38,21 @@ export function hostMachine(host: Host, server: HostServer | null, ownerName: (u
 const MAX_COPY_BYTES = { running: 256e6, stopped: 2e9 };
 
 /** Copies the member's files, without its keys, to a private temporary directory, and reads them there. */
-export async function readHostData(data: HostData, isRunning: boolean): Promise<MemberData> {
+export async function readHostData(data: HostData, isRunning: boolean): Promise<Pick<HostFacts, 'data' | 'profile'>> {
   const copy = path.join(scratchDirectory(), 'data');
-  const notRead = isRunning ? notKnown : unread;
+  const notRead = (why: string) => ({ data: (isRunning ? notKnown : unread)('data', why), profile: null });
   try {
     const listing = await listData(data);
     const files = listing.files.filter((file) => !isSpareFile(file.path));
     const bytes = files.reduce((sum, file) => sum + Math.min(file.bytes, file.allocatedBytes), 0);
     if (bytes > MAX_COPY_BYTES[isRunning ? 'running' : 'stopped']) {
       const instead = `to compare them with the settings, run ${commandText('doctor host')} on the host`;
-      return notRead('data', `its ${showSize(bytes)} are not copied; ${instead}`);
+      return notRead(`its ${showSize(bytes)} are not copied; ${instead}`);
     }
     await updateMirror(listing, copy);
   } catch (error) {
     if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
-    return notRead('data', error.message);
+    return notRead(error.message);
   }
-  return readMemberData(copy, null, isRunning);
+  return { data: await readMemberData(copy, null, isRunning), profile: (await identifyData(copy)).profile };
 }

@@ -5,10 +5,12 @@ import net from 'node:net';
 import path from 'node:path';
 import { type DoctorCheck, checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import { examineHost, type HostOptions } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
+import { examineHosts } from '../../../../../src/engine/workflows/doctor/host/examine-remote.ts';
 import { listenersOn } from '../../../../../src/engine/workflows/doctor/host/ports.ts';
 import { measureSyncs } from '../../../../../src/engine/workflows/doctor/host/disk.ts';
 import { freePorts } from '../../../../../src/engine/raft/adapters/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
+import { localHost } from '../../../../helpers/local-host.ts';
 import { programMissing, skipSaying, skipWithout } from '../../../../helpers/skip-without.ts';
 
 const NOBODY = 65_534;
@@ -41,6 +43,25 @@ describe('doctor host on real files and sockets', () => {
     }
     assert.deepEqual(fs.readdirSync(dataDir, { recursive: true }), before);
     assert.match((await examine({ measures: true }))('fsync').detail, /^99 % of \d+ writes within/);
+  });
+
+  it('makes the same checks on a host as on this machine', async () => {
+    fs.chmodSync(dataDir, 0o755);
+    const options = { dataDir, measures: false };
+    const here = (await examineHost({ ...options, ask: async () => null, places: [], settingsFiles: [] })).checks;
+    const there = (await examineHosts([localHost()], { from: '/nonexistent' }, options)).hosts[0]?.checks ?? [];
+    const names = (checks: readonly DoctorCheck[]): string[] => checks.map(({ name }) => name);
+    const ofFiles = (checks: readonly DoctorCheck[]): string[] =>
+      checks.filter(({ name }) => ['owner', 'mode', 'file-system'].includes(name)).map(({ detail }) => detail);
+    // Only the settings of a server tell its product on a host, and the product's rules compare them with the data.
+    const expected = 'data fsync disk-space inodes file-system owner mode clock open-files memory swap cores ports';
+    assert.deepEqual(names(there), expected.split(' '));
+    assert.deepEqual(
+      names(here).filter((name) => names(there).includes(name)),
+      names(there),
+    );
+    assert.deepEqual(ofFiles(there), ofFiles(here));
+    assert.match(ofFiles(there).join(), /0755, not 0700/);
   });
 
   it('writes nothing with --no-write', async () => {
