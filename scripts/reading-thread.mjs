@@ -45,7 +45,7 @@ export async function bundleThread(root, directory, define) {
     lineLimit: 200,
     legalComments: 'none',
     external: ['@node-rs/crc32', 'typescript', 'ts-node', 'tsx', 'tsconfig-paths', 'lmdb'],
-    define: { ...define, 'import.meta.url': '__filename' },
+    define: { ...define, 'import.meta.url': '__filename', 'import.meta.dirname': '__dirname' },
     banner: { js: '(function (require, __filename, __dirname) { "use strict"; const module = { exports: {} };' },
     footer: { js: '})' },
   });

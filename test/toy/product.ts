@@ -22,6 +22,7 @@ export const product: Product = {
     joinsByItself: true,
     startsBeforeAdd: true,
     rejoinsWithOldId: false,
+    learnsNewAddresses: false,
     addressAdvice: null,
     hasPeerUrls: false,
     rejoinMs: 1000,

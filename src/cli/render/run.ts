@@ -1,8 +1,9 @@
 import path from 'node:path';
-import { counted, showDuration } from '../../engine/model/measure-words.ts';
+import { counted, showDuration, showList } from '../../engine/model/measure-words.ts';
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
+import { isBlockCommand } from '../../engine/workflows/recover/run/returning-voters.ts';
 import type { RunUndoReport, UndoneHost } from '../../engine/workflows/recover/run/undo.ts';
-import { capitals, hang, head, paragraphs, table } from './screen.ts';
+import { capitals, hang, head, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
 const ACTIONS: Readonly<Record<HostAction, string>> = {
@@ -23,7 +24,7 @@ export function runLines(report: RunReport, style: Style, decision?: string): Li
 }
 
 function* previewLines(report: RunReport, style: Style, decision: string | undefined): Lines {
-  const { situation, summary, hosts, source, product, clusterId } = report;
+  const { situation, summary, hosts, source, product, clusterId, obstacles = [] } = report;
   const isIdle = hosts.every(({ action }) => action === 'keep' || action === 'missing');
   const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
   const subject = verdict === 'preview' ? `${situation} ` : '';
@@ -35,17 +36,74 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     { header: 'FOUND', cell: ({ found }) => found },
     { header: 'WHAT HAPPENS', cell: ({ action }) => ACTIONS[action], when: !isIdle },
   ]);
-  const lines = paragraphs(
-    style,
-    [
-      ['Source', source],
-      ['Loss', isIdle ? null : lossLines(report), report.loss.verdict === 'none' ? undefined : style.caution],
-      ['Note', report.risks, style.caution],
-      ['Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad],
-    ],
-    LABEL_WIDTH,
-  );
+  const lines = [
+    ...paragraphs(
+      style,
+      [
+        ['Source', source],
+        ['Loss', isIdle ? null : lossLines(report), report.loss.verdict === 'none' ? undefined : style.caution],
+        ['Edits', (report.edits ?? []).map(({ host, file, settings }) => `${host}:${file} (${settings.join(', ')})`)],
+      ],
+      LABEL_WIDTH,
+    ),
+    ...noteLines(report.risks, style),
+    ...storedValueLines(report, style),
+    ...paragraphs(
+      style,
+      [
+        ['Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad],
+        ['Blocked', obstacleLines(obstacles), style.bad],
+      ],
+      LABEL_WIDTH,
+    ),
+  ];
   if (lines.length > 0) yield* ['', ...lines];
+}
+
+/** The first obstacle follows as the error of the command. */
+function obstacleLines(obstacles: NonNullable<RunReport['obstacles']>): string[] {
+  if (obstacles.length < 2) return obstacles.map(() => 'Nothing was changed. The run cannot begin, for this reason:');
+  const each = obstacles.map(({ message, hint }, at) => `${at + 1}. ${message}. ${hint}.`);
+  return [`Nothing was changed. The run cannot begin, for ${obstacles.length} reasons:`, ...each];
+}
+
+/** Commands are not wrapped, so that they can be copied. */
+function noteLines(notes: readonly string[], style: Style): string[] {
+  return notes.flatMap((note, at) =>
+    paragraphs(
+      isBlockCommand(note) ? unwrapped(style) : style,
+      [[at === 0 ? 'Note' : '', note, style.caution]],
+      LABEL_WIDTH,
+    ),
+  );
+}
+
+export function storedValueLines({ storedValues }: Pick<RunReport, 'storedValues'>, style: Style): string[] {
+  if (storedValues == null) return [];
+  return [
+    ...paragraphs(style, [['Copy', `${storedValues.sentence} This removes them:`, style.caution]], LABEL_WIDTH),
+    ...paragraphs(unwrapped(style), [['', storedValues.removeCommand]], LABEL_WIDTH),
+  ];
+}
+
+/** Says which servers are stopped after a step has failed. */
+export function* standingLines(report: RunReport, style: Style): Lines {
+  const { serversNow = [] } = report;
+  const which = (isRunning: boolean | null): string | null =>
+    showList(serversNow.filter((server) => server.isRunning === isRunning).map(({ host }) => host)) || null;
+  const [stopped, running, unknown] = [which(false), which(true), which(null)];
+  const sentences = [
+    stopped && `The server is stopped on ${stopped}.`,
+    running && `The server is running on ${running}.`,
+    unknown && `It is not known whether the server runs on ${unknown}.`,
+  ].filter((sentence) => sentence !== null);
+  if (sentences.length > 0)
+    yield* [
+      '',
+      ...paragraphs(style, [['Now', sentences.join(' '), style.caution]], LABEL_WIDTH),
+      ...storedValueLines(report, style),
+      '',
+    ];
 }
 
 function lossLines({ loss }: RunReport): readonly string[] {
@@ -69,11 +127,12 @@ function* resultLines(report: RunReport, style: Style): Lines {
     [
       ['Source', source],
       ['Loss', lossLines(report), report.loss.verdict === 'none' ? undefined : style.caution],
-      ['Note', [...report.risks, ...(isShort ? [shortage] : [])], style.caution],
-      ['Report', path.join(caseDir, 'report.html')],
     ],
     LABEL_WIDTH,
   );
+  yield* noteLines([...report.risks, ...(isShort ? [shortage] : [])], style);
+  yield* storedValueLines(report, style);
+  yield* paragraphs(style, [['Report', path.join(caseDir, 'report.html')]], LABEL_WIDTH);
 }
 
 export function* runUndoLines({ state, caseDir, hosts, mayHaveWrites }: RunUndoReport, style: Style): Lines {

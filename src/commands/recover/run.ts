@@ -10,13 +10,14 @@ import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { changeFlags, consentTo, executeFlags, PartlyDoneError } from '../../cli/frame/change-command.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
+import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForHosts, askForService, isGuidable, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
-import { runLines } from '../../cli/render/run.ts';
+import { runLines, standingLines } from '../../cli/render/run.ts';
 import { EXIT, InspectorError, UsageError } from '../../engine/errors.ts';
 import { UnknownServiceError } from '../../engine/hosts/command-service.ts';
 import { command, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';
@@ -61,6 +62,7 @@ and 9 if there is no data to recover from.`;
     keep: choices.text('<host>', 'If the hosts disagree, keep the cluster of this host and set all other data aside'),
     replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
     'target-members': choices.count(1, 'Number of voters at full strength (default: as many as before)'),
+    'self-address': choices.text('<address>', 'New peer address of the survivor, if its settings do not show it'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
     binary: choices.text(
       '<file>',
@@ -98,7 +100,7 @@ and 9 if there is no data to recover from.`;
   private async guide(flags: RunFlags): Promise<Answer<RunReport>> {
     const opened = (await openHosts({ ...flags, lab: undefined })) as OpenedHosts;
     try {
-      const answer = await this.runOn(opened, { ...flags, execute: true }, true);
+      const answer = await this.runOn(opened, { ...flags, execute: true, 'data-on-hosts': true }, true);
       if (!this.globals.yes && answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
       return answer;
     } catch (error) {
@@ -144,6 +146,7 @@ and 9 if there is no data to recover from.`;
       binary: flags.binary,
       keep: flags.keep,
       replace: splitCommas(flags.replace ?? []),
+      selfAddress: flags['self-address'],
       targetMembers: flags['target-members'],
       bumpRevision: flags['bump-revision'],
       overrides: override,
@@ -176,6 +179,7 @@ and 9 if there is no data to recover from.`;
         screen: (style) => runLines(preview, style, conflict.hint),
       };
     }
+    if (prepared.obstacles.length > 0) throw this.refuse(prepared);
     // A command that is repeated after its work is done still carries the id of the cluster that it replaced.
     const consent = !hasWork
       ? flags.execute
@@ -186,19 +190,27 @@ and 9 if there is no data to recover from.`;
           clusterId: preview.confirm,
           isLab: false,
           severe: severe ?? (isGuided ? 'it starts servers' : null),
-          preview: (style) => [...runLines(preview, style), '', `  Cluster id: ${preview.confirm}`],
+          preview: (style) => [
+            ...runLines(preview, style),
+            '',
+            `  ${preview.clusterId === null ? 'The data has no cluster id. Confirm with' : 'Cluster id'}: ${preview.confirm}`,
+          ],
         });
+    const recommended = severe === null ? {} : { 'data-on-hosts': true };
     if (consent === 'preview')
       return {
         data: preview,
-        next: hasWork ? [withFlags(shown, executeFlags(preview.confirm, severe !== null))] : [],
+        next: hasWork ? [withFlags(shown, { ...recommended, ...executeFlags(preview.confirm, severe !== null) })] : [],
         screen: (style) => runLines(preview, style),
       };
 
     if (hasWork) this.changing(again, () => prepared.soFar());
     this.steps.begin(preview);
     const report = await prepared.execute().catch((error: unknown) => {
-      throw interrupted(error, prepared.soFar(), again);
+      const soFar = prepared.soFar();
+      this.steps.end();
+      if (soFar !== null && !this.globals.quiet) showOnStderr((style) => standingLines(soFar, style));
+      throw interrupted(error, soFar, again);
     });
     const isDone = report.state === 'done';
     return {
@@ -207,6 +219,17 @@ and 9 if there is no data to recover from.`;
       next: isDone ? [] : [hasWork ? again : shown],
       screen: (style) => runLines(report, style),
     };
+  }
+
+  /** Shows the preview with all its obstacles, and returns the one that decides the exit code. */
+  private refuse({ preview, obstacles }: PreparedRun): InspectorError {
+    const [first] = obstacles as [InspectorError];
+    // The interactive form asks for the commands of a service.
+    const unknownService = obstacles.find((obstacle) => obstacle instanceof UnknownServiceError);
+    if (unknownService === undefined && !this.globals.json && !this.globals.quiet)
+      showOnStderr((style) => [...runLines(preview, style), '']);
+    const error = unknownService ?? first;
+    return withPartialResult(error, { data: preview, next: error.next });
   }
 
   /** The command without --execute. The command that unseals may hold keys, so it is never repeated. */

@@ -59,6 +59,30 @@ export interface OthersAccess {
 
 export type AskVoters = (question: OthersQuestion, access: OthersAccess, signal: AbortSignal) => Promise<VoterAnswer[]>;
 
+/** What shows whether a cluster will let this tool change its members. */
+export interface CredentialFacts {
+  readonly settings: ReadonlyMap<string, string>;
+  /** Reaches one server, with the credentials that the tool would use. */
+  readonly connection: Connection;
+  readonly isServing: boolean;
+  /** Whether a member of the serving cluster is going to be removed. */
+  readonly removesMembers: boolean;
+  /** A copy on this machine of the data that the cluster is going to start on. */
+  readonly dataDir: string | null;
+  /** The snapshot file that is going to be restored. */
+  readonly snapshot: string | null;
+}
+
+export interface MissingCredentials {
+  readonly reason: string;
+  readonly hint: string;
+  /** False if the cluster may accept the tool nevertheless. */
+  readonly isCertain: boolean;
+}
+
+/** Returns what is missing, or null if nothing is known to be. It only reads. */
+export type CredentialCheck = (facts: CredentialFacts) => Promise<MissingCredentials | null>;
+
 /** How clients find the servers of a product and authenticate to them. */
 export interface ClientConventions {
   /** Where a default installation serves clients on its own host, or null if there is no default. */
@@ -80,4 +104,6 @@ export interface ClientConventions {
   loadAskEndpoint(): Promise<AskEndpoint>;
   /** Loads the function that asks the voters listed in a data directory whether they are running. */
   loadAskVoters(): Promise<AskVoters>;
+  /** Absent if a server that answers this tool also lets it change the members. */
+  loadCredentialCheck?(): Promise<CredentialCheck>;
 }

@@ -37,6 +37,8 @@ export interface MembershipRules {
   readonly startsBeforeAdd: boolean;
   /** True if a member whose data was wiped joins again under its old id. Otherwise an old id means old data. */
   readonly rejoinsWithOldId: boolean;
+  /** True if a leader corrects the address of a member that starts at a new one with its data. */
+  readonly learnsNewAddresses: boolean;
   /** True if members address each other by URL, and false for `host:port`. */
   readonly hasPeerUrls: boolean;
   /** The usual time from the start of a stopped member until it has caught up. */

@@ -1,3 +1,5 @@
+import type { DraftedEdit } from './forecast.ts';
+
 /** What `recover run` does, from the least to the most invasive. With `conflict`, a person has to decide. */
 export type Situation = 'healthy' | 'start' | 'replace' | 'recover' | 'restore' | 'conflict';
 
@@ -42,6 +44,21 @@ export interface RunEvent {
   readonly detail: string;
 }
 
+export interface OldVoter {
+  readonly id: string;
+  readonly name: string | null;
+  /** Its peer addresses. Empty if only a snapshot names it. */
+  readonly addresses: readonly string[];
+}
+
+/** The voters of the old cluster that a rebuild neither stops nor keeps. */
+export interface OldVoters {
+  readonly rebuild: 'recover' | 'restore';
+  /** The number of all voters of the old cluster. */
+  readonly formerCount: number;
+  readonly voters: readonly OldVoter[];
+}
+
 /** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
 export interface RunReport {
   /** `partial` means that the cluster does not have all its voters yet. */
@@ -59,6 +76,16 @@ export interface RunReport {
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
   /** What else the operator should know before confirming, as sentences. */
   readonly risks: readonly string[];
+  /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
+  readonly oldVoters?: (OldVoters & { readonly warning: readonly string[] }) | null;
+  /** What has to be corrected before anything is changed. */
+  readonly obstacles?: readonly { readonly message: string; readonly hint: string }[];
+  /** The settings files that the run is going to change. */
+  readonly edits?: readonly DraftedEdit[];
+  /** Set if the case on this machine holds stored values of the cluster. */
+  readonly storedValues?: { readonly sentence: string; readonly removeCommand: string } | null;
+  /** After a step has failed, whether each server runs. Null if its host did not say. */
+  readonly serversNow?: readonly { readonly host: string; readonly isRunning: boolean | null }[] | undefined;
   readonly hosts: readonly HostRow[];
   readonly caseDir: string;
   /** The plan in the case, in the situation `recover`. */

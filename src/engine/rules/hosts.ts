@@ -8,6 +8,11 @@ export const RUNNING = {
         'The hosts hold different clusters or histories, or a host or the snapshot has more than the serving cluster.',
       remedy: 'Check the host names. Choose the data with `--keep <host>`, or give it up with `--replace <host>`.',
     },
+    'server-without-data': {
+      cause: 'A server answers, and the data directory that its settings name is empty.',
+      remedy:
+        'Do not stop the server. Take a snapshot from it, or name its real settings with `--from`. `--replace <host>` gives up what it holds.',
+    },
     'hosts-changed': {
       cause: 'The hosts are no longer in the state that the preview showed.',
       remedy: 'Run the command again, and read the new preview.',

@@ -12,6 +12,7 @@ export const membership: MembershipRules = {
   // The leader contacts a new member before it accepts it.
   startsBeforeAdd: true,
   rejoinsWithOldId: false,
+  learnsNewAddresses: false,
   addressAdvice: null,
   hasPeerUrls: false,
   rejoinMs: 3000,

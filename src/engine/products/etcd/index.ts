@@ -81,6 +81,7 @@ const product: Product = {
     readListener,
     loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askEtcdEndpoint,
     loadAskVoters: async () => (await import('./live/others.ts')).askEtcdVoters,
+    loadCredentialCheck: async () => (await import('./credentials.ts')).checkCredentials,
   },
   membership,
   loadJoinRules: async () => (await import('./join.ts')).joinRules,

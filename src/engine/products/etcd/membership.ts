@@ -9,6 +9,7 @@ export const membership: MembershipRules = {
   // etcd rejects a server that has not been added.
   startsBeforeAdd: false,
   rejoinsWithOldId: false,
+  learnsNewAddresses: false,
   addressAdvice: null,
   hasPeerUrls: true,
   rejoinMs: 5000,

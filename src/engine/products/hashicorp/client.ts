@@ -16,6 +16,7 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
     readListener: readListener[kind],
     loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askHashicorpEndpoint.bind(null, kind),
     loadAskVoters: async () => (await import('./live/others.ts')).askHashicorpVoters.bind(null, kind),
+    loadCredentialCheck: async () => (await import('./credentials.ts')).checkCredentials.bind(null, kind),
   };
 }
 

@@ -127,6 +127,8 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
   for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);
   for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled']))
     settings.set(`server.${name}`, value);
+  for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy']))
+    settings.set(`acl.${name}`, value);
   addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
   for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);

@@ -9,6 +9,7 @@ const AUTOPILOT = {
   joinsByItself: true,
   startsBeforeAdd: false,
   rejoinsWithOldId: false,
+  learnsNewAddresses: false,
   hasPeerUrls: false,
   rejoinMs: 12_000,
 };
@@ -66,6 +67,7 @@ function gossipRules(
 ): MembershipRules {
   return {
     ...AUTOPILOT,
+    learnsNewAddresses: true,
     beforeRemoval: own.beforeRemoval,
     addressAdvice: (change) =>
       change.isAlone ? moveOnlyServer(change) : 'Start the server at its new address, with the same data',

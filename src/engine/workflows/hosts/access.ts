@@ -30,6 +30,8 @@ export interface ClusterAccess {
   endpoint(server: ReachedServer): string;
   /** Asks one server about itself. A server that does not answer is a result, and not an error. */
   ask(server: ReachedServer, timeoutMs: number): Promise<EndpointState>;
+  /** Returns why this machine could not connect to a server that is stopped once it runs, or null if it could. */
+  findBarrier(server: ReachedServer): Promise<HostError | null>;
   /** The endpoints of these servers in their order, with credentials. They can only be reached by its `route`. */
   connection(servers: readonly ReachedServer[]): Promise<Connection>;
   /** Opens the cluster through these servers. The caller closes it. */
@@ -47,6 +49,8 @@ interface Contact {
 
 /** The time to open a tunnel, which is not taken from the time that a server has to answer. */
 const TUNNEL_MS = 3000;
+/** Long enough to try a tunnel and then the direct way. */
+const BARRIER_MS = 15_000;
 
 export function accessThroughHosts(credentials: OperatorCredentials): ClusterAccess {
   return new HostAccess(credentials);
@@ -118,6 +122,15 @@ class HostAccess implements ClusterAccess {
       if (!(error instanceof HostError || error instanceof NoListenerError)) throw error;
       return endpointState(endpoint, { state: 'silent', problem: error.message });
     }
+  }
+
+  async findBarrier(server: ReachedServer): Promise<HostError | null> {
+    const { route, endpoints } = await this.connection([server]);
+    const address = addressOf(endpoints[0] ?? '');
+    // A refused connection shows that the way is open.
+    const port = await probePort(address, AbortSignal.timeout(BARRIER_MS), route);
+    const fault = port === 'silent' ? route.fault(address) : null;
+    return fault?.fault === 'forwarding' ? fault : null;
   }
 
   async connection(servers: readonly ReachedServer[]): Promise<Connection & { route: HostRoute }> {

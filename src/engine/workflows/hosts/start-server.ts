@@ -70,38 +70,54 @@ export async function waitUntilServing(
   const { seal } = await product.loadJoinRules();
   const checkProcess = watchProcess(server);
   const unseal = seal === null ? null : unsealer(server, seal, options);
-  let endsAt = performance.now() + options.timeoutMs;
-  let keysEndAt: number | null = null;
-  let introducedAt = Number.NEGATIVE_INFINITY;
-  let acceptedAt = performance.now();
-  let obstacle: string | null = null;
+  const findObstacle = introducer(introduce, seal !== null);
+  const keys = deadline(options.unsealTimeoutMs ?? options.timeoutMs);
+  const [start, rejection] = [deadline(options.timeoutMs), deadline(REJECTED_MS)];
+  start.renew();
   for (;;) {
     const own = await options.access.ask(server, ASK_MS);
     if (own.state === 'serving' || signal?.aborted === true) return own;
     await checkProcess();
-    const hasNoCluster = own.state === 'empty' || (own.state === 'no-leader' && seal === null);
-    if (!hasNoCluster) obstacle = null;
-    else if (introduce !== undefined && performance.now() - introducedAt > INTRODUCE_MS) {
-      obstacle = await introduce();
-      introducedAt = performance.now();
-    }
-    const request = own.state === 'sealed' ? ((await unseal?.()) ?? null) : null;
-    const problem = obstacle ?? own.problem ?? 'it knows no leader yet';
+    const problem = (await findObstacle(own)) ?? own.problem ?? 'it knows no leader yet';
+    const request = own.state === 'sealed' && unseal !== null ? await unseal() : null;
     options.progress?.(request ?? `waiting for ${product.title} on ${host.name}: ${problem}`);
     if (request !== null) {
-      keysEndAt ??= performance.now() + (options.unsealTimeoutMs ?? options.timeoutMs);
-      if (performance.now() >= keysEndAt)
+      if (keys.hasPassed())
         throw new UnreachableError(request, 'Unseal it and run the command again, or add --unseal-command');
-      endsAt = performance.now() + options.timeoutMs;
+      start.renew();
     }
-    if (own.state !== 'denied' && own.state !== 'removed') acceptedAt = performance.now();
-    if (performance.now() >= Math.min(endsAt, acceptedAt + REJECTED_MS))
+    if (!['denied', 'removed'].includes(own.state)) rejection.renew();
+    if (start.hasPassed() || rejection.hasPassed())
       throw new UnreachableError(
         `${product.title} on ${host.name} was started, and does not serve: ${problem}`,
         `Read its log on ${host.name}, and run the command again`,
       );
     await sleep(request === null ? POLL_MS : PROCESS_CHECK_MS);
   }
+}
+
+/** A time limit that begins when it is first used. */
+function deadline(ms: number): { renew(): void; hasPassed(): boolean } {
+  let endsAt: number | null = null;
+  return {
+    renew: () => void (endsAt = performance.now() + ms),
+    hasPassed: () => performance.now() >= (endsAt ??= performance.now() + ms),
+  };
+}
+
+/** Returns a step that introduces a server without a cluster now and then, and says what is in the way. */
+function introducer(introduce: (() => Promise<string | null>) | undefined, hasSeal: boolean) {
+  let introducedAt = Number.NEGATIVE_INFINITY;
+  let obstacle: string | null = null;
+  return async ({ state }: EndpointState): Promise<string | null> => {
+    const hasNoCluster = state === 'empty' || (state === 'no-leader' && !hasSeal);
+    if (!hasNoCluster) obstacle = null;
+    else if (introduce !== undefined && performance.now() - introducedAt > INTRODUCE_MS) {
+      obstacle = await introduce();
+      introducedAt = performance.now();
+    }
+    return obstacle;
+  };
 }
 
 /** The operator's command may ask a person or a hardware token, so it runs for one server at a time. */

@@ -173,7 +173,7 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
       `have changed since it was read`
     );
   const { label } = source.member;
-  const { weakest, unopened, outvoted, unclear, leftBehind } = question.proof;
+  const { weakest, unclear, leftBehind } = question.proof;
   const many = weakest?.counted ?? 0;
   const read = votersRead(question);
   switch (proof) {
@@ -189,21 +189,7 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
         'That is the usual case, but damage to an acknowledged record looks the same'
       );
     case 'conditional':
-      if (unopened !== undefined)
-        return (
-          `${read}, which is enough for the proof, but ${showList(unopened)} ` +
-          'could not be read. Fix that, or leave it out if its data is gone'
-        );
-      if (question.proof.isLogUnconfirmed)
-        return `${label} is the only voter, but its db is too damaged to confirm where its log ended`;
-      if (question.proof.isStateUnchecked)
-        return `no committed entry is missing, but some are only in the db of ${label}, which has no checksums`;
-      if (outvoted !== undefined)
-        return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
-      return (
-        `${read}, half of them, and you attest that no membership ` +
-        'change was started: every quorum includes a disk that was read'
-      );
+      return explainCondition(question, read);
     case 'bounded':
       return `a majority shows how far its logs went, but a damaged disk went further than ${label}`;
     case 'best-effort':
@@ -213,6 +199,26 @@ function explainProof(proof: ProofReport['proof'], question: LossQuestion): stri
         return `${label} is the only voter, so no other disk holds more${source.whyNot === null ? '' : `; ${source.whyNot}`}`;
       return `${read}, ${weakest ? `${weakest.quorum} would prove it` : 'so nothing can be proven'}: no upper bound exists`;
   }
+}
+
+function explainCondition({ proof, source }: LossQuestion, read: string): string {
+  const { label } = source.member;
+  const { unopened, outvoted } = proof;
+  if (unopened !== undefined)
+    return (
+      `${read}, which is enough for the proof, but ${showList(unopened)} ` +
+      'could not be read. Fix that, or leave it out if its data is gone'
+    );
+  if (proof.isLogUnconfirmed)
+    return `${label} is the only voter, but its db is too damaged to confirm where its log ended`;
+  if (proof.isStateUnchecked)
+    return `no committed entry is missing, but some are only in the db of ${label}, which has no checksums`;
+  if (outvoted !== undefined)
+    return `${read}, so no committed entry can be missing; this holds for the data if ${outvoted}`;
+  return (
+    `${read}, half of them, and you attest that no membership ` +
+    'change was started: every quorum includes a disk that was read'
+  );
 }
 
 function explainLeftBehind({ member: { label, recoveredAt } }: Survey, others: readonly string[]): string {
@@ -258,21 +264,33 @@ function lossStatement(
       return `${noLoss}, provided that ${outvoted ?? 'no membership change was started after the newest one it shows'}.`;
     case 'bounded':
       return `At most entries ${missing?.from}-${missing?.to} may be missing from ${label}.`;
-    case 'best-effort': {
+    case 'best-effort':
       if (unclear !== undefined)
         return `All committed entries may be in ${label}, but the state it built from them may be wrong: ${unclear}.`;
-      const safe =
-        base.safeTo === 0
-          ? 'No entry is known to be committed'
-          : `${describeSafeRange(evidence.doubt, base.safeTo)} is safe`;
-      const likely = lacksCommitIndex(evidence) ? 'most of it was certainly committed' : 'may have been acknowledged';
-      const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
-      if (isOnlyVoter(question))
-        return `${safe}${kept}; anything ${label} wrote after that is lost, unless a copy turns up.`;
-      const others = question.unread.length > 0 ? showList(question.unread.map(({ name }) => name)) : 'other disks';
-      return `${safe}${kept}; it is unknown what ${others} committed after that.`;
-    }
+      return unboundedStatement(question, base, doubt, hasOnlyNoops);
   }
+}
+
+function unboundedStatement(
+  question: LossQuestion,
+  { safeTo }: Pick<LossReport, 'safeTo'>,
+  doubt: string | null,
+  hasOnlyNoops: boolean,
+): string {
+  const { member, evidence } = question.source;
+  const others = question.unread.length > 0 ? showList(question.unread.map(({ name }) => name)) : 'other disks';
+  const after = isOnlyVoter(question)
+    ? `anything ${member.label} wrote after that is lost, unless a copy turns up`
+    : `it is unknown what ${others} committed after that`;
+  const lacksIndex = lacksCommitIndex(evidence);
+  // "No entry is known to be committed" would read like a total loss, and only says what the store does not record.
+  if (safeTo === 0 && doubt !== null && lacksIndex)
+    return `The whole log of ${member.label} is kept, which is ${doubt}; ${after}.`;
+  const safe =
+    safeTo === 0 ? 'No entry is known to be committed' : `${describeSafeRange(evidence.doubt, safeTo)} is safe`;
+  const likely = lacksIndex ? 'most of it was certainly committed' : 'may have been acknowledged';
+  const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
+  return `${safe}${kept}; ${after}.`;
 }
 
 /** Whether the member records no commit index, so that most of the entries "in doubt" were in fact committed. */

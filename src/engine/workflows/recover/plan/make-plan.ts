@@ -304,17 +304,13 @@ interface Parts extends DraftedDisk {
   used: ReadonlySet<string>;
 }
 
-function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
-  const { disk, decision, draft, files, loss, ranked } = parts;
-  const { report: member, doubt } = disk.evidence;
+function collectNotes(request: PlanRequest, parts: Parts): string[] {
+  const { disk, decision, draft, loss, ranked } = parts;
+  const member = disk.evidence.report;
   const isOriginal = disk.place?.isOriginal === true;
-  const dataDir = originalDirectory(parts);
-  const short = shortPlanId(decision);
-  const by = request.by ?? operatorName();
   const picked = request.report.source ?? ranked.label;
   const behind = picked === ranked.label ? null : leftBehind(ranked.label, picked, parts.outcome);
-  if (draft.untestedServer !== undefined) request.onUntested?.(draft.untestedServer);
-  const notes = [
+  return [
     ...(draft.untestedServer === undefined ? [] : [untestedNote(draft.untestedServer)]),
     ...(picked === ranked.label ? [] : [`${ranked.label} was chosen, the pick is ${picked}`]),
     ...(behind === null ? [] : [behind]),
@@ -333,6 +329,15 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
       : [`Made from a copy of ${member.path}: give rehearse and apply the data directory with --data <directory>`]),
     ...draft.notes,
   ];
+}
+
+function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
+  const { disk, decision, draft, files, loss, ranked } = parts;
+  const { report: member, doubt } = disk.evidence;
+  const dataDir = originalDirectory(parts);
+  const short = shortPlanId(decision);
+  const by = request.by ?? operatorName();
+  if (draft.untestedServer !== undefined) request.onUntested?.(draft.untestedServer);
   return sealPlan({
     format: PLAN_FORMAT,
     version: PLAN_VERSION,
@@ -375,7 +380,7 @@ function assemblePlan(request: PlanRequest, parts: Parts): RecoveryPlan {
       until: `${programName(member) ?? 'the server'} has taken new writes`,
     },
     overrides: [...parts.used].map((rule) => ({ rule, at: decision.now.toISOString(), by })),
-    notes,
+    notes: collectNotes(request, parts),
     ...(draft.kubernetes === undefined ? {} : { kubernetes: draft.kubernetes }),
     ...(draft.alarms === undefined || draft.alarms.length === 0 ? {} : { alarms: draft.alarms }),
     connection: request.connection,

@@ -10,9 +10,10 @@ import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../pick/backups.ts';
 import { describeObstacle, findLogs } from '../pick/reach.ts';
 import { requireChecksum, verifyForRestore } from '../restore/restore.ts';
-import { type Course, names } from './course.ts';
+import { names } from './course.ts';
+import type { RestoreFacts } from './decide/facts.ts';
 import type { HostsPick } from './ranking.ts';
-import { describeAmount } from './judge.ts';
+import { describeAmount } from './decide/judge.ts';
 import type { RunOptions } from './options.ts';
 
 /** What `--snapshot` or `--repo` names. */
@@ -90,40 +91,52 @@ export async function chooseReplay(
 
 /** Says what a restore keeps and loses. @param floor The highest index that the disks prove committed. */
 export function describeRestoreCourse(
-  why: string,
-  { snapshot, fetched }: RunBackup & { readonly snapshot: SnapshotFileReport },
+  backup: RunBackup & { readonly snapshot: SnapshotFileReport },
   replay: Replay | undefined,
   floor: number,
-): Pick<Course, 'summary' | 'loss' | 'risks'> {
-  const { dropped = null, inDoubt = null } = replay?.report ?? {};
+): Pick<RestoreFacts, 'effect' | 'loss' | 'risks'> {
+  const { snapshot, fetched } = backup;
+  const { dropped = null, inDoubt = null, entries = 0 } = replay?.report ?? {};
+  const { effect, verdict, line } =
+    replay === undefined || entries === 0 ? withoutReplay(backup) : withReplay(backup, replay, floor);
+  const state = `This is the state as of ${describeStateAsOf(replay?.asOf ?? stateOfSnapshot(snapshot))}.`;
   const gap = dropped === null ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
+  const findings = [fetched, replay].flatMap((each) => each?.findings ?? []);
   const risks = [
     ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
-    ...[...(fetched?.findings ?? []), ...(replay?.findings ?? [])].map(describeFinding),
+    ...findings.map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
   ];
-  const state = `This is the state as of ${describeStateAsOf(replay?.asOf ?? stateOfSnapshot(snapshot))}.`;
-  const shippedTo = fetched?.knownEnd.index ?? 0;
-  if (replay === undefined || replay.report.entries === 0) {
-    const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
-    const holds = describeAmount(snapshot.index ?? 0, snapshot.state?.revision);
-    const lines = [`Every write after the snapshot was taken${taken} is lost. It ends at ${holds}.`, state, ...gap];
-    const verdict = shippedTo > (snapshot.index ?? 0) ? 'certain' : 'possible';
-    return { summary: `${why}, so the snapshot is restored.`, loss: { verdict, lines }, risks };
-  }
-  const { to, sources } = replay.report;
+  return { effect, loss: { verdict, lines: [line, state, ...gap] }, risks };
+}
+
+interface RestoreEnd {
+  readonly effect: string;
+  readonly verdict: 'certain' | 'possible';
+  readonly line: string;
+}
+
+function withoutReplay({ snapshot, fetched }: RunBackup & { readonly snapshot: SnapshotFileReport }): RestoreEnd {
+  const index = snapshot.index ?? 0;
+  const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
+  return {
+    effect: 'the snapshot is restored',
+    verdict: (fetched?.knownEnd.index ?? 0) > index ? 'certain' : 'possible',
+    line: `Every write after the snapshot was taken${taken} is lost. It ends at ${describeAmount(index, snapshot.state?.revision)}.`,
+  };
+}
+
+function withReplay({ fetched }: RunBackup, { report }: Replay, floor: number): RestoreEnd {
+  const { to, sources } = report;
   const logs = showList([...new Set(sources.map(({ label }) => label))]);
   const mark = fetched?.shipped.marks.find(({ index }) => index === to);
   const shipped = mark === undefined ? '' : `, which was shipped at ${showTime(mark.atMs)}`;
-  const committed = Math.max(floor, shippedTo);
+  const committed = Math.max(floor, fetched?.knownEnd.index ?? 0);
   const rest = committed > to ? `The cluster had committed up to entry ${committed}.` : 'Any later write is lost.';
   return {
-    summary: `${why}, so the snapshot is restored, with a replay of ${describeRange(replay.report)} from ${logs}.`,
-    loss: {
-      verdict: committed > to ? 'certain' : 'possible',
-      lines: [`The replay ends at entry ${to}${shipped}. ${rest}`, state, ...gap],
-    },
-    risks,
+    effect: `the snapshot is restored, with a replay of ${describeRange(report)} from ${logs}`,
+    verdict: committed > to ? 'certain' : 'possible',
+    line: `The replay ends at entry ${to}${shipped}. ${rest}`,
   };
 }
 

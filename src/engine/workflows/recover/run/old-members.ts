@@ -5,7 +5,6 @@ import { parsePlan } from '../plan/plan-file.ts';
 import { targetNamed } from '../targets.ts';
 import type { HostDisk } from './disks.ts';
 import type { Rebuild } from './journal.ts';
-import { isConfiguredAs } from './survey.ts';
 
 // Hosts that were missing during a rebuild come back with the data of the old cluster, unless someone has added them
 // to the new one in the meantime.
@@ -15,14 +14,6 @@ export async function readRebuildPlan(caseDir: string, { from }: Rebuild): Promi
   if (!('plan' in from)) return null;
   const file = path.join(caseDir, from.plan);
   return parsePlan(readPlanText(file), file);
-}
-
-/** Whether a disk is that of a member which the rebuild has left behind. */
-export function isLeftBehind({ host, evidence: { report } }: HostDisk, { former }: Rebuild): boolean {
-  const id = report.memberId ?? report.confState?.members.find((member) => isConfiguredAs(host, member))?.id;
-  if (id === undefined || !former.ids.includes(id)) return false;
-  // A server that keeps its id has joined the new cluster only if it knows a later change of the members.
-  return !host.server.product.membership.rejoinsWithOldId || (report.confState?.index ?? 0) <= former.lastIndex;
 }
 
 /** Whether a disk of the old cluster may hold writes of clients that a plan did not keep. */

@@ -27,6 +27,8 @@ export interface RunOptions {
   readonly keep?: string | undefined;
   /** The hosts whose data is set aside, whatever it holds. */
   readonly replace?: readonly string[] | undefined;
+  /** The peer address of the source, if it has changed and the host does not show the new one. */
+  readonly selfAddress?: string | undefined;
   /** The number of voters at full strength, if it differs from that of the old cluster. */
   readonly targetMembers?: number | undefined;
   readonly bumpRevision?: number | undefined;

@@ -6,12 +6,9 @@ import { compareDisks } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { makePlan } from '../plan/make-plan.ts';
+import { recordedMember } from './decide/members.ts';
 import type { HostDisk } from './disks.ts';
 import type { RunOptions } from './options.ts';
-import { isConfiguredAs } from './survey.ts';
-
-/** A cluster that no client has written to has only the entries that made it, and one for each election. */
-const BLANK_ENTRIES = 32;
 
 export interface HostsPick {
   readonly disks: readonly HostDisk[];
@@ -19,20 +16,11 @@ export interface HostsPick {
   readonly outcome: PickOutcome;
 }
 
-/** Whether a server created this data when it was started on an empty directory, and no client has written since. */
-export function isBlank({ evidence: { report }, fault, hasOnlyDefaults }: HostDisk): boolean {
-  if (report.health === 'unreadable') return false;
-  if (hasOnlyDefaults) return true;
-  if (report.lastEntry.index === 0) return report.damage.length === 0 && (report.appliedIndex ?? 0) === 0;
-  const revision = report.state?.revision ?? null;
-  return fault === null && revision !== null && revision <= 1 && report.lastEntry.index <= BLANK_ENTRIES;
-}
-
 /** Ranks the disks. A store that does not record its server's id gets it from the host's settings. */
 export function pickAmong(disks: readonly HostDisk[]): HostsPick {
-  const ids = disks.flatMap(({ host, evidence: { report } }) => {
-    const id = report.confState?.members.find((member) => isConfiguredAs(host, member))?.id;
-    return report.memberId === null && id !== undefined ? [[host.name, id] as const] : [];
+  const ids = disks.flatMap((disk) => {
+    const id = disk.evidence.report.memberId === null ? recordedMember(disk)?.id : undefined;
+    return id === undefined ? [] : [[disk.host.name, id] as const];
   });
   const facts = { ids: Object.fromEntries(ids) };
   const evidences = disks.map(({ evidence }) => evidence);
@@ -45,6 +33,8 @@ export function planRecovery(
   onUntested?: (server: string) => void,
 ): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
+  // Members that cannot reach each other are no majority, however intact their data is.
+  const hasMoved = disks.some(({ host }) => host.move !== undefined);
   return makePlan({
     disks: [...disks],
     report: outcome.report,
@@ -53,9 +43,9 @@ export function planRecovery(
     inDoubt: 'keep',
     newClusterId: 'auto',
     bumpRevision: options.bumpRevision ?? null,
-    selfAddress: null,
+    selfAddress: source?.host.move?.to ?? null,
     targetMembers: outcome.report.quorum.voters > 3 ? 5 : 3,
-    overrides: [...(options.overrides ?? [])],
+    overrides: [...(options.overrides ?? []), ...(hasMoved ? ['quorum-present'] : [])],
     tool: options.tool,
     dead: [],
     connection: null,

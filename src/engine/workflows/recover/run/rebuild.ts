@@ -28,7 +28,7 @@ import type { Course } from './course.ts';
 import { type HostDisk, readDisks, settleAll } from './disks.ts';
 import { describeLoss, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
 import type { Rebuild } from './journal.ts';
-import { serversOf, serversOn } from './judge.ts';
+import { serversOf, serversOn } from './decide/judge.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
 import type { RunOptions } from './options.ts';

@@ -1,8 +1,8 @@
 import path from 'node:path';
+import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { HostRow, RunReport } from '../../../model/run-report.ts';
-import { quorumOf } from '../../../raft/core/types.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { writeRunReport } from '../report/run-page.ts';
@@ -10,38 +10,19 @@ import { RUN_FILE } from '../report/run-record.ts';
 import type { Course } from './course.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
+import { describeReturningVoters } from './returning-voters.ts';
+import { describeStoredValues } from './stored-values.ts';
 import type { Survey } from './survey.ts';
 
 /** Describes a course for the operator who has to confirm it. */
 export function previewCourse(
-  course: Course,
+  { course, forecast }: { readonly course: Course; readonly forecast: Forecast },
   survey: Survey,
   journal: RunJournal,
   options: RunOptions,
 ): Omit<RunReport, 'startedAt'> {
   const earlier = journal.isOpen ? journal.all('confirmed').map(({ preview }) => preview) : [];
-  const rows: HostRow[] = [
-    ...course.hosts.map(({ host, action, found }) => ({
-      host: host.name,
-      member: host.identity.name ?? host.state?.name ?? null,
-      endpoint: options.access.endpoint(host.server),
-      dataDir: host.server.data.dataDir,
-      version: host.state?.version ?? null,
-      found,
-      action,
-    })),
-    ...survey.missing.map(({ host }): HostRow => {
-      return {
-        host,
-        member: null,
-        endpoint: null,
-        dataDir: null,
-        version: null,
-        found: 'not reachable',
-        action: 'missing',
-      };
-    }),
-  ];
+  const rows = listHosts(course, survey, options);
   const order = options.hosts.map(({ name }) => name);
   // An even number of names means that one host takes the place of another.
   const named = order.length - (order.length % 2 === 0 ? 1 : 0);
@@ -49,17 +30,24 @@ export function previewCourse(
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const missing = survey.missing.map(({ host }) => host);
   const isChanging = course.situation !== 'conflict';
+  const oldVoters = describeOldVoters(course);
+  // The case of an older release does not list the old voters.
+  const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return {
     state: 'preview',
     situation: course.situation,
     summary: course.summary,
     // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
-    confirm: earlier[0]?.confirm ?? course.clusterId ?? [...order].sort()[0] ?? '',
+    confirm: earlier[0]?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
     product: survey.hosts[0]?.server.product.name ?? '',
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
     source: course.source,
     loss: course.loss,
-    risks: [...course.risks, ...(isChanging ? describeMissing(missing, course, journal, wanted) : [])],
+    risks: [...course.risks, ...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])],
+    oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
+    obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
+    edits: forecast.edits,
+    storedValues: describeStoredValues(journal.caseDir),
     hosts: rows.sort((a, b) => order.indexOf(a.host) - order.indexOf(b.host)),
     caseDir: journal.caseDir,
     planFile: null,
@@ -71,19 +59,45 @@ export function previewCourse(
   };
 }
 
-/** Says what a host risks that cannot be reached, and may therefore still be running. */
-function describeMissing(missing: readonly string[], course: Course, journal: RunJournal, voters: number): string[] {
+function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {
+  const unknown = { member: null, endpoint: null, dataDir: null, version: null };
+  return [
+    ...course.hosts.map(({ host, action, found }) => ({
+      host: host.name,
+      member: host.identity.name ?? host.state?.name ?? null,
+      endpoint: access.endpoint(host.server),
+      dataDir: host.server.data.dataDir,
+      version: host.state?.version ?? null,
+      found,
+      action,
+    })),
+    ...missing.map(({ host }): HostRow => ({ host, ...unknown, found: 'not reachable', action: 'missing' })),
+  ];
+}
+
+function describeOldVoters({ oldVoters, hosts }: Course): string[] {
+  const product = hosts[0]?.host.server.product;
+  if (oldVoters === null || product === undefined) return [];
+  const { voters, formerCount, rebuild } = oldVoters;
+  if (voters.every(({ addresses }) => addresses.length === 0))
+    return [
+      `No host shows where the old voters ${showList(voters.map(({ id, name }) => name ?? id))} are. If their ` +
+        'machines still exist and are not among these hosts, keep them switched off until their data has been set ' +
+        `aside. ${product.recovery.returningVoters[rebuild].effect}`,
+    ];
+  const members = hosts.map(({ host, move }) => ({ host: host.name, address: move?.to ?? host.identity.address }));
+  return describeReturningVoters({ product, voters, formerVoterCount: formerCount, rebuild, members });
+}
+
+function describeMissing(missing: readonly string[], mayHoldOldData: boolean): string[] {
   if (missing.length === 0) return [];
   const [they, them] = missing.length === 1 ? ['it', 'it'] : ['they', 'them'];
-  const start = `${showList(missing)} cannot be reached, and may still be running.`;
-  const end = `When ${they} can be reached, run this command again to add ${them} back.`;
-  const isRebuilt = course.source !== null || missing.some((host) => journal.mayHoldOldData(host));
-  if (!isRebuilt) return [`${start} ${end}`];
-  const risk =
-    missing.length >= quorumOf(voters)
-      ? 'They are a majority of the old cluster: if they run, they serve beside the new one, and what clients write to them is lost.'
-      : 'Old members cannot take writes without a majority, but may answer reads with old data.';
-  return [`${start} ${risk} Keep ${them} off, or away from clients. ${end}`];
+  const sentences = [
+    `${showList(missing)} cannot be reached, and may still be running.`,
+    ...(mayHoldOldData ? [`Keep ${them} from reaching the new cluster, because ${they} may hold the old one.`] : []),
+    `When ${they} can be reached, run this command again to add ${them} back.`,
+  ];
+  return [sentences.join(' ')];
 }
 
 /** The whole incident so far. Its situation and loss are those of the rebuild, if there was one. */
@@ -109,18 +123,13 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     lines: [...new Set(losses.flatMap(({ lines }) => lines))],
   };
   const from = rebuilt?.rebuild.from;
-  const notes = state === 'undone' ? [] : (rebuilt?.rebuild.notes ?? []);
-  const restarted = journal.all('clients-restarted').map(({ host }) => host);
-  const owesRestart = rebuilt?.rebuild.isKubernetes === true && restarted.length === 0 && state !== 'undone';
   return {
     ...main,
     state,
     loss,
-    risks: [
-      ...(state === 'partial' ? last.risks.filter((risk) => !notes.includes(risk)) : []),
-      ...notes,
-      ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),
-    ],
+    risks: state === 'undone' ? [] : remainingRisks(journal, state, last),
+    oldVoters: last.oldVoters ?? null,
+    storedValues: describeStoredValues(journal.caseDir),
     hosts,
     caseDir: journal.caseDir,
     planFile: from !== undefined && 'plan' in from ? path.join(journal.caseDir, from.plan) : null,
@@ -131,6 +140,18 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
     voters: { healthy, wanted: last.voters.wanted },
   };
+}
+
+/** What the operator still has to know or do after the steps. */
+function remainingRisks(journal: RunJournal, state: RunReport['state'], last: RunReport): string[] {
+  const rebuild = journal.all('rebuild').at(-1)?.rebuild;
+  const notes = rebuild?.notes ?? [];
+  const owesRestart = rebuild?.isKubernetes === true && journal.all('clients-restarted').length === 0;
+  return [
+    ...(state === 'partial' ? last.risks.filter((risk) => !notes.includes(risk)) : (last.oldVoters?.warning ?? [])),
+    ...notes,
+    ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),
+  ];
 }
 
 /** Keeps the report in the case, as data and as a page. */

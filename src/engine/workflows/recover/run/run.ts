@@ -1,16 +1,14 @@
 import crypto from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import { DriftError, type InspectorError, PartialError, UsageError } from '../../../errors.ts';
-import { unknownServiceError } from '../../../hosts/command-service.ts';
 import type { Host, HostError } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
 import type { RunReport } from '../../../model/run-report.ts';
-import { checkNewIdentity } from '../../hosts/join.ts';
 import { operatorName } from '../plan/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
-import { chooseCourse } from './choose.ts';
+import { type Chosen, chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { readAhead } from './disks.ts';
-import { type HostsPick } from './ranking.ts';
 import {
   describeOldRun,
   dropUnappliedRebuilds,
@@ -19,7 +17,7 @@ import {
   whyClusterIsAnother,
   whyRebuildIsGone,
 } from './earlier-run.ts';
-import { forecastRebuild } from './forecast-rebuild.ts';
+import { withFirstLoss } from './first-loss.ts';
 import { growCluster } from './grow.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
@@ -30,10 +28,15 @@ import { onReachable, type Survey, surveyHosts } from './survey.ts';
 
 export type { RunOptions };
 
+/** How long a host may take to say whether its server runs, after a step has failed. */
+const OBSERVE_MS = 8000;
+
 export interface PreparedRun {
   readonly preview: RunReport;
   /** With the situation `conflict`, what a person has to decide. */
   readonly conflict: InspectorError | null;
+  /** What would make the steps fail. While there is one, `execute` throws it and changes nothing. */
+  readonly obstacles: readonly InspectorError[];
   /** Whether `execute` has anything to do or to record. */
   readonly hasWork: boolean;
   /**
@@ -47,10 +50,8 @@ export interface PreparedRun {
   release(): Promise<void>;
 }
 
-interface Assessment {
+interface Assessment extends Chosen {
   readonly survey: Survey;
-  readonly course: Course;
-  readonly pick: HostsPick | null;
   readonly preview: RunReport;
 }
 
@@ -75,6 +76,7 @@ class Run {
   private lock: HostLock | null = null;
   private backup: RunBackup = { snapshot: null };
   private isBegun = false;
+  private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
 
   constructor(private readonly options: RunOptions) {
@@ -86,9 +88,6 @@ class Run {
     this.backup = await openBackup(this.options);
     const isFinal = isConfirmed || isLocked;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
-    const warnings = isFinal
-      ? []
-      : (await forecastRebuild(first.course, first.pick, this.runCase, this.options)).warnings;
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
     const isRebuild = first.course.source !== null;
@@ -97,11 +96,13 @@ class Run {
     // The case stays free while the operator reads the preview.
     if (!isFinal) this.runCase.close();
     return {
-      preview: { ...first.preview, risks: [...first.preview.risks, ...warnings] },
+      preview: first.preview,
       conflict: first.course.conflict,
+      obstacles: first.forecast.obstacles,
       hasWork,
       release: () => this.release(),
-      soFar: () => (this.isBegun ? incidentReport(this.runCase.journal, 'partial', 0) : null),
+      soFar: () =>
+        this.isBegun ? { ...incidentReport(this.runCase.journal, 'partial', 0), serversNow: this.serversNow } : null,
       execute: async () => {
         try {
           if (first.course.conflict !== null) throw first.course.conflict;
@@ -137,23 +138,16 @@ class Run {
         next: [undoRunCommand(runCase.directory)],
       });
     const survey = await surveyHosts(options, missing, (host) => readAhead(host, runCase, options));
-    const { course: chosen, pick } = await this.choose(survey);
+    const chosen = await this.choose(survey);
     const { journal } = this.runCase;
-    refuseUnknownServices(chosen);
-    const renamed = hostsWith(chosen, 'recover', 'restore', 'rejoin', 'join');
-    const warnings = await Promise.all(renamed.map(({ server }) => checkNewIdentity(server, options)));
+    const { pick, forecast, course: decided } = withFirstLoss(chosen, this.runCase);
     const notices = [...this.notices, ...describeOldRun(journal, new Date())];
-    const risks = [...notices, ...chosen.risks, ...new Set(warnings.filter((text) => text !== null))];
-    const course = { ...chosen, risks };
-    return {
-      survey,
-      course,
-      pick,
-      preview: { ...previewCourse(course, survey, journal, options), startedAt: this.startedAt },
-    };
+    const course = { ...decided, risks: [...notices, ...decided.risks, ...forecast.warnings] };
+    const preview = { ...previewCourse({ course, forecast }, survey, journal, options), startedAt: this.startedAt };
+    return { survey, course, pick, forecast, preview };
   }
 
-  private async choose(survey: Survey): ReturnType<typeof chooseCourse> {
+  private async choose(survey: Survey): Promise<Chosen> {
     const { options, backup } = this;
     await dropUnappliedRebuilds(this.runCase, survey);
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
@@ -192,7 +186,8 @@ class Run {
     throw hostsChanged(now.course);
   }
 
-  private async execute({ survey, course, pick, preview }: Assessment): Promise<RunReport> {
+  private async execute({ survey, course, pick, forecast, preview }: Assessment): Promise<RunReport> {
+    if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
     const { runCase, options } = this;
     runCase.open();
     const { journal } = runCase;
@@ -226,6 +221,7 @@ class Run {
       await keepReport(report, options.tool);
       return report;
     } catch (error) {
+      this.serversNow = await observeServers(course);
       // The report must not hide the error, which may be a full disk on this machine.
       if (journal.isOpen) await keepReport(incidentReport(journal, 'partial', 0), options.tool).catch(() => {});
       throw error;
@@ -252,7 +248,15 @@ function withoutChange(preview: RunReport): RunReport {
   return { ...preview, state: isComplete ? 'done' : 'partial' };
 }
 
-function refuseUnknownServices({ hosts }: Course): void {
-  const unknown = hosts.find(({ host, action }) => action !== 'keep' && host.server.service.kind === 'unknown')?.host;
-  if (unknown !== undefined) throw unknownServiceError(unknown.server.host, unknown.server.service.title);
+/** Asks each host, because a step that failed may have stopped or started its server. */
+async function observeServers({ hosts }: Course): Promise<NonNullable<RunReport['serversNow']>> {
+  return Promise.all(
+    hosts.map(async ({ host: { name, server } }) => {
+      const isRunning = await Promise.race([
+        server.service.isRunning().catch(() => null),
+        delay(OBSERVE_MS, null, { ref: false }),
+      ]);
+      return { host: name, isRunning };
+    }),
+  );
 }

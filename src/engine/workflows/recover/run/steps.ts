@@ -14,6 +14,9 @@ const UNSEAL_MS = 1_800_000;
 
 /** Runs the steps of a confirmed run, and records each in the journal. */
 export class Steps {
+  /** The hosts whose servers this command has stopped. */
+  readonly stopped = new Set<SurveyedHost>();
+
   constructor(
     readonly runCase: RunCase,
     readonly options: RunOptions,
@@ -69,6 +72,7 @@ export class Steps {
     return this.take('stop', host, async () => {
       let detail = host.server.service.title;
       await host.server.service.stop((notice) => (detail = notice));
+      this.stopped.add(host);
       return detail;
     });
   }

@@ -1,46 +1,32 @@
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import { measureData } from '../../../hosts/data.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
-import type { Contents } from '../../../live/cluster.ts';
-import type { EndpointState } from '../../../live/endpoint-state.ts';
-import type { LiveMember, MemberList } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { findServer, type HostServer } from '../../hosts/find-server.ts';
 import { configuredIdentity } from '../../hosts/join.ts';
+import { answersAsMember } from './decide/decide.ts';
+import type { Move } from './decide/decision.ts';
+import type { HostFacts } from './decide/facts.ts';
 import type { RunOptions } from './options.ts';
 
+export { findMember, isConfiguredAs } from './decide/members.ts';
+
 const ASK_MS = 3000;
+const ASK_AGAIN_MS = 12_000;
 /** A host that is this far behind another is probably off the network, and takes seconds to time out. */
 const PATIENCE_MS = 500;
 
-/** A host that could be reached, and the state of its server. */
-export interface SurveyedHost {
-  readonly name: string;
+/** A host that could be reached, and its server. */
+export interface SurveyedHost extends HostFacts {
   readonly server: HostServer;
-  readonly identity: Awaited<ReturnType<typeof configuredIdentity>>;
-  readonly isRunning: boolean;
-  readonly hasFiles: boolean;
-  /** Null if its server is not running. */
-  readonly state: EndpointState | null;
-  /** The cluster as its server sees it, if that cluster was seen to serve. */
-  readonly view: { readonly list: MemberList; readonly contents: Contents | null } | null;
-}
-
-/** A cluster that has a leader and a majority. */
-export interface ServingCluster {
-  readonly list: MemberList;
-  readonly contents: Contents | null;
-  /** The hosts whose servers follow its leader. */
-  readonly hosts: readonly SurveyedHost[];
-  /** Set once its disk has shown that it holds only what the programs beside it create in any empty cluster. */
-  readonly hasOnlyDefaults?: boolean;
+  /** Set by the decision if the address in its data does not lead to it. */
+  readonly move?: Move | undefined;
 }
 
 export interface Survey {
   readonly hosts: readonly SurveyedHost[];
   /** The hosts that do not answer at all. */
   readonly missing: readonly HostError[];
-  readonly clusters: readonly ServingCluster[];
 }
 
 /**
@@ -83,81 +69,77 @@ export async function surveyHosts(
     for (const timer of timers) clearTimeout(timer);
     return Promise.all(begun);
   });
-  const hosts = asked.found;
+  const hosts = await confirmLeaders(asked.found, options);
   const allMissing = [...missing, ...asked.missing];
   const [first] = allMissing;
   if (hosts.length === 0 && first !== undefined)
     throw new UnreachableError(`none of the hosts can be reached: ${first.message}`, first.hint);
   refuseMixedProducts(hosts);
   refuseRepeatedServer(hosts);
-  return { hosts, missing: allMissing, clusters: groupClusters(hosts) };
+  return { hosts, missing: allMissing };
 }
 
-async function surveyHost(host: Host, { hints, access }: RunOptions): Promise<SurveyedHost> {
-  const server = await findServer(host, hints);
-  const [identity, isRunning, { files }] = await Promise.all([
+/** A server that leads although nobody could read through it may only be slow, so all that name a leader get more time. */
+async function confirmLeaders(hosts: readonly SurveyedHost[], options: RunOptions): Promise<readonly SurveyedHost[]> {
+  const unconfirmed = hosts.filter(({ state, view }) => state?.state === 'serving' && view === null);
+  if (unconfirmed.length < 2 || !unconfirmed.some(({ state }) => state?.isLeader)) return hosts;
+  return Promise.all(
+    hosts.map(async (host) =>
+      unconfirmed.includes(host) ? { ...host, ...(await askServer(host.server, options, ASK_AGAIN_MS)) } : host,
+    ),
+  );
+}
+
+async function surveyHost(host: Host, options: RunOptions): Promise<SurveyedHost> {
+  const server = await findServer(host, options.hints);
+  const hasFiles = async (): Promise<boolean> => (await measureData(server.data)).files > 0;
+  const [identity, isRunning, hadFiles] = await Promise.all([
     configuredIdentity(server),
     server.service.isRunning(),
-    measureData(server.data),
+    hasFiles(),
   ]);
-  const found = { name: host.name, server, identity, isRunning, hasFiles: files > 0 };
-  const state = isRunning ? await access.ask(server, ASK_MS) : null;
-  if (state?.state === 'denied')
+  const seen = isRunning ? await askServer(server, options, ASK_MS) : { state: null, view: null };
+  return {
+    name: host.name,
+    target: host.target,
+    dataDir: server.data.dataDir,
+    server,
+    identity,
+    isRunning,
+    // A server that has just started may have created its files since they were counted.
+    hasFiles: hadFiles || (answersAsMember(seen) && (await hasFiles())),
+    ...seen,
+  };
+}
+
+async function askServer(
+  server: HostServer,
+  { access }: RunOptions,
+  timeoutMs: number,
+): Promise<Pick<HostFacts, 'state' | 'view'>> {
+  const state = await access.ask(server, timeoutMs);
+  if (state.state === 'denied')
     throw new RefusedError(
       'not-authorized',
-      `the server on ${host.name} does not accept the credentials: ${state.problem ?? state.endpoint}`,
+      `the server on ${server.host.name} does not accept the credentials: ${state.problem ?? state.endpoint}`,
       'Give certificates with --cacert, --cert and --key, or a token with --token-file. Nothing was changed',
     );
-  if (state?.state !== 'serving') return { ...found, state, view: null };
+  if (state.state !== 'serving') return { state, view: null };
 
   // A server remembers its leader for a while after the majority is gone. Only a read that needs one proves it.
   const cluster = await access.open([server]);
   try {
-    const call = { timeoutMs: ASK_MS };
+    const call = { timeoutMs };
     const [list] = await Promise.all([cluster.memberList(call), cluster.probe(call)]);
     const contents = (await cluster.contents?.(call).catch(() => null)) ?? null;
-    return { ...found, state, view: list.leader === null ? null : { list, contents } };
+    return { state, view: list.leader === null ? null : { list, contents } };
   } catch (error) {
     const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
     if (isDenied || !(error instanceof UnreachableError || error instanceof RefusedError)) throw error;
-    return { ...found, state, view: null };
+    return { state, view: null };
   } finally {
     await cluster.close();
   }
-}
-
-/** Servers are in one cluster if they agree on its id and list each other. Their leader may change while they are asked. */
-function groupClusters(hosts: readonly SurveyedHost[]): ServingCluster[] {
-  const clusters: (ServingCluster & { hosts: SurveyedHost[] })[] = [];
-  for (const host of hosts) {
-    const { view } = host;
-    if (view === null || findMember(view.list, host) === undefined) continue;
-    const same = clusters.find(
-      ({ list, hosts: [first] }) =>
-        list.clusterId === view.list.clusterId &&
-        findMember(list, host) !== undefined &&
-        first !== undefined &&
-        findMember(view.list, first) !== undefined,
-    );
-    if (same === undefined) clusters.push({ ...view, hosts: [host] });
-    else same.hosts.push(host);
-  }
-  return clusters;
-}
-
-/** The member that runs on a host. A server that answers is known by its id, and any other by its settings. */
-export function findMember({ members }: Pick<MemberList, 'members'>, host: SurveyedHost): LiveMember | undefined {
-  const id = host.view === null ? null : (host.state?.memberId ?? null);
-  return members.find((member) => (id === null ? isConfiguredAs(host, member) : member.id === id));
-}
-
-/** Whether the settings of a host are those of this member. */
-export function isConfiguredAs(
-  { identity }: Pick<SurveyedHost, 'identity'>,
-  member: { readonly id: string; readonly name: string | null; readonly addresses: readonly string[] },
-): boolean {
-  if (identity.address !== null && member.addresses.includes(identity.address)) return true;
-  return member.id === identity.id || (identity.name !== null && member.name === identity.name);
 }
 
 function refuseMixedProducts(hosts: readonly SurveyedHost[]): void {

@@ -1,0 +1,97 @@
+import { isLoopback } from '../../../../live/client-listener.ts';
+import { addressOf, joinAddress, splitAddress } from '../../../../system/route.ts';
+import type { Move } from './decision.ts';
+import type { Deliberation } from './deliberation.ts';
+import type { HostFacts, NetworkFacts } from './facts.ts';
+
+// The members of a cluster know each other by the addresses in their data. These have to lead to the hosts.
+
+/** A host, and the peer addresses that a configuration records for a member. */
+export interface Placement {
+  readonly host: HostFacts;
+  readonly addresses: readonly string[];
+}
+
+/** The address at which a server expects the others. Null if its settings have a template, and it does not tell. */
+export function presentAddress({ identity, state }: HostFacts): string | null {
+  return state?.peerAddress ?? identity.address;
+}
+
+/** Notes the hosts to which the recorded addresses of their members no longer lead. */
+export function noteMoves(notes: Deliberation, placements: readonly Placement[]): void {
+  const doubtful = placements.filter((each) => each.addresses.length > 0 && !isAsRecorded(each));
+  const networks = askNetworks(notes, doubtful);
+  for (const [at, placement] of doubtful.entries()) {
+    const move = findMove(placement, networks[at] as NetworkFacts);
+    if (move === null) continue;
+    const { name } = placement.host;
+    notes.moves.set(placement.host, move);
+    notes.risks.push(
+      move.to === null
+        ? `The member on ${name} is recorded at ${move.from}, which is not an address of that host.`
+        : `The member on ${name} is recorded at ${move.from}, and now has the address ${move.to}.`,
+    );
+  }
+}
+
+/** Returns those of the members whose recorded address belongs to none of the hosts. */
+export function withoutHost<Member extends Pick<Placement, 'addresses'>>(
+  notes: Deliberation,
+  members: readonly Member[],
+): Member[] {
+  const open = members.filter(({ addresses }) => !notes.hosts.some((host) => isAsRecorded({ host, addresses })));
+  const addresses = open.flatMap((member) => member.addresses);
+  if (addresses.length === 0) return open;
+  const placements = notes.hosts.map((host) => ({ host, addresses }));
+  const networks = askNetworks(notes, placements);
+  const isOnHost = (address: string): boolean =>
+    !isLoopback(hostOf(address)) &&
+    notes.hosts.some((host, at) => leadsToServer(address, host, networks[at] as NetworkFacts));
+  return open.filter((member) => !member.addresses.some(isOnHost));
+}
+
+function askNetworks({ inquiry }: Deliberation, placements: readonly Placement[]): NetworkFacts[] {
+  return inquiry.askAll(
+    'network',
+    placements.map(({ host, addresses }) => ({ host: host.name, names: [...new Set(addresses.map(hostOf))] })),
+  );
+}
+
+export function isAsRecorded({ host, addresses }: Placement): boolean {
+  const present = presentAddress(host);
+  const plain = (address: string): string => addressOf(address).toLowerCase();
+  return present !== null && addresses.some((address) => plain(address) === plain(present));
+}
+
+function hostOf(address: string): string {
+  return splitAddress(addressOf(address)).host;
+}
+
+function portOf(address: string): number {
+  return splitAddress(addressOf(address)).port;
+}
+
+/** Null if the name cannot be resolved, or the host does not list its addresses. */
+function leadsToHost(address: string, { own, resolved }: NetworkFacts): boolean | null {
+  const found = resolved[hostOf(address)] ?? [];
+  if (found.some((ip) => isLoopback(ip) || own.includes(ip))) return true;
+  return found.length === 0 || own.length === 0 ? null : false;
+}
+
+/** A name in the data and an IP address in the settings, or the reverse, may mean the same. */
+function leadsToServer(address: string, host: HostFacts, network: NetworkFacts): boolean {
+  return leadsToHost(address, network) === true && portOf(address) === portOf(presentAddress(host) ?? address);
+}
+
+function findMove({ host, addresses }: Placement, network: NetworkFacts): Move | null {
+  const [from = ''] = addresses;
+  const present = presentAddress(host);
+  if (addresses.some((address) => leadsToServer(address, host, network))) return null;
+  if (present !== null) return { from, to: present };
+  // Without an address in the settings, only proof that the recorded one leads elsewhere counts.
+  if (addresses.some((address) => leadsToHost(address, network) !== false)) return null;
+  const isSix = hostOf(from).includes(':');
+  const [only, ...more] = network.own.filter((ip) => ip.includes(':') === isSix);
+  if (only === undefined || more.length > 0) return { from, to: null };
+  return { from, to: `${/^\w+:\/\//.exec(from)?.[0] ?? ''}${joinAddress(only, portOf(from))}` };
+}

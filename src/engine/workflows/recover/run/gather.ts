@@ -1,0 +1,76 @@
+import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
+import type { RunBackup } from './backup.ts';
+import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from './decide/facts.ts';
+import type { RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
+import type { RunCase } from './run-case.ts';
+import type { Survey, SurveyedHost } from './survey.ts';
+
+/** Where the facts of a decision come from. */
+export interface Sources extends RunBackup {
+  readonly survey: Survey;
+  readonly runCase: RunCase;
+  readonly options: RunOptions;
+}
+
+/** Reduces the survey, the backup, the journal and the flags to plain data. */
+export function gatherFacts(sources: Sources): CourseFacts {
+  const { survey, options } = sources;
+  const { name, title, membership, recovery } = (survey.hosts[0] as SurveyedHost).server.product;
+  const { rejoinsWithOldId, learnsNewAddresses } = membership;
+  return {
+    product: {
+      name,
+      title,
+      rejoinsWithOldId,
+      learnsNewAddresses,
+      recognisesDefaults: recovery.holdsOnlyDefaults !== null,
+    },
+    hosts: survey.hosts.map(({ server: _server, ...facts }) => facts),
+    missing: survey.missing,
+    backup: describeBackup(sources),
+    run: describeRun(sources.runCase.journal, sources),
+    flags: {
+      keep: options.keep ?? null,
+      replace: options.replace ?? [],
+      selfAddress: options.selfAddress ?? null,
+      overrides: options.overrides ?? [],
+    },
+  };
+}
+
+function describeBackup({ snapshot, fetched }: RunBackup): BackupFacts | null {
+  if (snapshot === null) return null;
+  const name = SNAPSHOT_FORMATS.get(snapshot.format)?.product ?? null;
+  return {
+    snapshot,
+    flag: fetched === undefined ? '--snapshot' : '--repo',
+    shippedTo: fetched?.shipped.commitFloor ?? 0,
+    product: name === null ? null : { name, title: productNamed(name).title },
+  };
+}
+
+function describeRun(journal: RunJournal, { survey, options }: Sources): RunFacts {
+  const confirmed = journal.all('confirmed');
+  const { rebuild } = journal;
+  const joined = journal.sinceRebuild('joined').map(({ host }) => host);
+  const history = (host: string): HostHistory => ({
+    rejoin: journal.rejoin(host)?.stage ?? null,
+    mayHoldOldData: journal.mayHoldOldData(host),
+    isRenewed: rebuild?.host === host || joined.includes(host),
+  });
+  return {
+    caseDir: journal.caseDir,
+    rebuild: rebuild && {
+      ...rebuild,
+      source: confirmed.findLast(({ preview }) => preview.source !== null)?.preview.source ?? null,
+      loss: journal.all('rebuild').at(-1)?.loss ?? { verdict: 'possible', lines: [] },
+    },
+    oldVoters: (rebuild && confirmed.at(-1)?.preview.oldVoters) ?? null,
+    // The journal of an older release does not record the words.
+    repeated: (options.replace ?? []).filter((word) =>
+      confirmed.some(({ replace }) => replace?.includes(word) ?? true),
+    ),
+    hosts: new Map(survey.hosts.map(({ name }) => [name, history(name)])),
+  };
+}
