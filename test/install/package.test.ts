@@ -44,6 +44,21 @@ describe('the npm package', function () {
       assert.match(licences, new RegExp(`^${name} \\d`, 'm'));
   });
 
+  it('has every shell script inside the bundle', () => {
+    const bundle = files
+      .filter((name) => name.startsWith('dist/') && name.endsWith('.js'))
+      .map((name) => fs.readFileSync(path.join(ROOT, name), 'utf8'))
+      .join('');
+    const all = fs.readdirSync(path.join(ROOT, 'src/engine'), { recursive: true, encoding: 'utf8' });
+    const scripts = all.filter((name) => name.endsWith('.sh'));
+    assert.ok(scripts.length > 0);
+    // A name that is followed by a colon is a key of the inlined scripts, and not only a call that asks for one.
+    assert.deepEqual(
+      scripts.filter((name) => ![`${name}":`, `${name}\\":`].some((key) => bundle.includes(key))),
+      [],
+    );
+  });
+
   it('has nothing that only contributors need', () => {
     const known =
       /^(bin|dist|deploy|types|man|drills|docs|examples)\/|^(package\.json|oclif\.manifest\.json|README\.md|CHANGELOG\.md|LICENSE)$/;

@@ -125,6 +125,17 @@ describe('the executable for hosts without Node', function () {
     assert.match(stdout, /"namespace"/);
   });
 
+  it('carries the scripts that run on hosts (a local shell stands in for ssh)', () => {
+    const ssh = path.join(directory, 'ssh');
+    fs.writeFileSync(ssh, '#!/bin/sh\nfor last; do :; done\nexec /bin/sh -c "$last"\n', { mode: 0o755 });
+    const place = `h:${path.join(ROOT, 'fixtures/native/v1-healthy/n1')}`;
+    const { code, stdout, stderr } = run(
+      ['-i', `RAFT_INSPECTOR_SSH=${ssh}`, ...rescue.slice(1)],
+      ['inspect', 'log', place],
+    );
+    assert.equal(code, 0, stdout + stderr);
+  });
+
   it('loads its native code from the temporary directory, and leaves nothing there', () => {
     const temporary = path.join(directory, 'tmp');
     fs.mkdirSync(temporary);
