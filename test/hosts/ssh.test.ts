@@ -150,7 +150,9 @@ describe('hosts over real ssh', () => {
   });
 
   it('keeps private keys out of the output that sudo logs', async () => {
-    const { code, stdout, stderr } = await bed().laptop('raft-inspector member list --host logged@etcd-1');
+    const { code, stdout, stderr } = await bed().laptop(
+      'env -u ETCDCTL_CERT -u ETCDCTL_KEY raft-inspector member list --host logged@etcd-1',
+    );
     assert.equal(code, 0, stdout + stderr);
     const log = await bed().root(1, 'cat /tmp/sudo-io/*/*/*/stdout');
     assert.match(log, /BEGIN CERTIFICATE/);
