@@ -45,6 +45,9 @@ export default class MemberList extends StreamCommand<ListData | null> {
 leader, a member counts as down when it does not answer. You get a warning if the cluster cannot lose another member.
 If there is no leader or the endpoints disagree, a second table shows what each server says about itself.
 
+Consul, Nomad and Vault are slow to notice a failure. If one of their followers does not answer at a given endpoint,
+the command waits up to 10 s until the leader hears from it. A --timeout below 15s may skip this wait.
+
 --watch refreshes every 2 s, or at the interval that you give, as in --watch=500ms. --timeout then limits each
 refresh, and the watch runs until q, Ctrl-C or --time-limit. When the output is a pipe, each refresh prints one line of
 JSON.

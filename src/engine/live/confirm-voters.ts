@@ -16,7 +16,12 @@ export async function confirmOtherVoters(
   const working = list.members.filter(({ role, healthy }) => role === 'voter' && healthy);
   if (cluster.findSilent === undefined || target === undefined || !working.includes(target)) return list;
   const followers = working.filter((member) => member !== target && !member.isLeader).map(({ id }) => id);
-  const silent = await cluster.findSilent(followers, options);
+  return markSilent(list, await cluster.findSilent(followers, options));
+}
+
+/** Marks the members as down that `findSilent` has returned. */
+export function markSilent(list: MemberList, silent: readonly string[]): MemberList {
+  if (silent.length === 0) return list;
   const members = list.members.map((member) =>
     silent.includes(member.id) ? { ...member, healthy: false, problem: 'its leader no longer hears from it' } : member,
   );

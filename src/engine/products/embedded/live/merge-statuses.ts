@@ -37,8 +37,12 @@ export function leaderView(statuses: readonly NodeStatus[]): LeaderView {
   return withName({ leader: id, term, since }, newestConfiguration(statuses)?.members ?? []);
 }
 
-/** Combines the statuses of the members into one list. @throws {RefusedError} `mixed-clusters`. */
-export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
+/**
+ * Combines the statuses of the members into one list.
+ * @param isAnyUnread Whether an endpoint that the operator gave has not answered.
+ * @throws {RefusedError} `mixed-clusters`.
+ */
+export function mergeStatuses(statuses: readonly NodeStatus[], isAnyUnread = false): MemberList {
   const clusters = [...new Set(statuses.map((status) => status.clusterId))];
   if (clusters.length > 1)
     throw new RefusedError(
@@ -58,6 +62,7 @@ export function mergeStatuses(statuses: readonly NodeStatus[]): MemberList {
       machine,
       commitIndex,
       hasLeaderStatus: status !== null,
+      isAnyUnread,
       own: statuses.find((other) => other.memberId === member.id) ?? null,
     }),
   );
@@ -122,6 +127,7 @@ interface MemberContext {
   readonly leader: MemberId | null;
   readonly commitIndex: number;
   readonly hasLeaderStatus: boolean;
+  readonly isAnyUnread: boolean;
   /** The member's own status, or null if it did not answer. */
   readonly own: NodeStatus | null;
 }
@@ -152,12 +158,13 @@ function toLiveMember(member: MemberProgress, known: MemberContext): LiveMember 
 
 function describeProblem(
   member: MemberProgress,
-  { leader, machine, hasLeaderStatus, own }: MemberContext,
+  { leader, machine, hasLeaderStatus, isAnyUnread, own }: MemberContext,
 ): string | null {
   if (own !== null && own.machine !== machine)
     return `it runs the state machine ${own.machine}, and the cluster runs ${machine}`;
   if (member.hasAmnesia) return 'its log ends below what it had acknowledged (amnesia): replace it under a new id';
-  if (member.id === leader) return null;
+  // Followers go on naming their leader for a moment after it has died.
+  if (member.id === leader) return own === null && isAnyUnread ? 'it does not answer' : null;
   if (!hasLeaderStatus) return own === null ? 'it does not answer' : null;
   if (member.lastContactMs === null)
     return own !== null && own.leader === leader ? null : 'its leader has never heard from it';

@@ -55,7 +55,10 @@ class NativeCluster implements LiveCluster {
     const startedMs = performance.now();
     const { statuses, unread } = await this.surveyPatiently(options);
     return {
-      ...mergeStatuses(await this.recheckSilent(statuses, performance.now() - startedMs, options)),
+      ...mergeStatuses(
+        await this.recheckSilent({ statuses, unread }, performance.now() - startedMs, options),
+        unread.length > 0,
+      ),
       ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }
@@ -199,9 +202,9 @@ class NativeCluster implements LiveCluster {
     return answered;
   }
 
-  /** A member that has just frozen still counts as up in the leader's first answer, so the leader is asked again. */
+  /** A member that has just frozen or died still counts as up in the leader's first answer, so the leader is asked again. */
   private async recheckSilent(
-    statuses: NodeStatus[],
+    { statuses, unread }: Survey,
     waitedMs: number,
     { timeoutMs }: CallOptions,
   ): Promise<NodeStatus[]> {
@@ -211,8 +214,9 @@ class NativeCluster implements LiveCluster {
     );
     const askAtMs = Math.max(waitedMs, DOWN_AFTER_MS + 100);
     const leftMs = timeoutMs - askAtMs;
-    // A quick failure is no sign of a frozen member: its address may not be reachable from this machine.
-    if (!isInDoubt || waitedMs < DOWN_AFTER_MS / 2 || leftMs < STATUS_MS) return statuses;
+    // A quick failure says little, because the address may not be reachable from this machine, unless the operator gave it.
+    const hasReason = waitedMs >= DOWN_AFTER_MS / 2 || unread.length > 0;
+    if (!isInDoubt || !hasReason || leftMs < STATUS_MS) return statuses;
     await sleep(askAtMs - waitedMs);
     try {
       const newer = await this.client.status({ timeoutMs: STATUS_MS / 2 });

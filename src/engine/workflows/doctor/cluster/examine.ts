@@ -1,5 +1,6 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
+import { markSilent } from '../../../live/confirm-voters.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
@@ -10,7 +11,7 @@ import { listChecks, stateCheck } from './checks.ts';
 import { alarmAdvice, type Cure, describeCure, planCures, spaceCheck, withVitals } from './maintenance.ts';
 import { measureRoundTrips } from './round-trip.ts';
 import { checksWithoutList, describeOutage } from './outage.ts';
-import { type EndpointRow, isRunning, isWorthShowing, lookAt, type Surveyed, withRows } from './survey.ts';
+import { type EndpointRow, isRunning, isWorthShowing, type Look, lookAt, type Surveyed, withRows } from './survey.ts';
 import type { Route } from '../../../system/route.ts';
 import {
   shownCertificates,
@@ -60,16 +61,16 @@ export async function examine(
 ): Promise<Examination> {
   const { timeoutMs } = options;
   const look = await lookAt(cluster, access, timeoutMs);
-  const { list: first, rows } = look;
+  const { rows } = look;
   const endpoints = isWorthShowing(look) ? { endpoints: rows } : {};
-  if (first === null) {
+  if (look.list === null) {
     const checks = look.error instanceof UnreachableError ? checksWithoutList(rows, productNamed(cluster.kind)) : null;
     if (checks === null) throw await explainFailure(look.error, rows, access, timeoutMs);
     const clusterId = rows.find((row) => row.clusterId !== null)?.clusterId ?? cluster.kind;
     return { list: { ...NO_MEMBERS, clusterId }, checks, cures: [], ...endpoints };
   }
-  const answering = await withoutDownMembers(cluster, first, access);
-  const found = await takeSecondSample(answering, first, rows, access, options).finally(
+  const answering = await withoutDownMembers(cluster, look.list, access);
+  const found = await takeSecondSample(answering, look, access, options).finally(
     () => answering !== cluster && answering.close(),
   );
   return { ...found, ...endpoints };
@@ -98,11 +99,11 @@ async function withoutDownMembers(cluster: LiveCluster, { members }: MemberList,
 
 async function takeSecondSample(
   cluster: LiveCluster,
-  first: MemberList,
-  rows: readonly EndpointRow[],
+  look: Extract<Look, { list: MemberList }>,
   access: ClusterAccess,
   options: ExamineOptions,
 ): Promise<Examination> {
+  const { list: first, rows } = look;
   const { nowMs, pause } = options;
   const product = productNamed(cluster.kind);
   const { health } = product;
@@ -143,7 +144,7 @@ async function takeSecondSample(
   const replies = answered.length === 0 ? [] : [...answered, ...silent].toSorted((a, b) => position(a) - position(b));
   const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
-  const last = isStuck ? first : await listAgain(cluster, first, rows, access, timeoutMs);
+  const last = isStuck ? first : markSilent(await listAgain(cluster, first, rows, access, timeoutMs), look.silent);
   const betweenMs = nowMs() - startedAt;
   // Measured last, while this process has nothing else to do.
   const roundTrips = route === undefined ? await measureRoundTrips(others, probeMs) : null;

@@ -1,8 +1,10 @@
 import { InspectorError } from '../../../errors.ts';
 import { HostError } from '../../../hosts/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
+import { markSilent } from '../../../live/confirm-voters.ts';
 import { type EndpointState, endpointState } from '../../../live/endpoint-state.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
+import { withinTimeLimit } from '../../../system/time-limit.ts';
 import { sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
@@ -27,13 +29,19 @@ export interface Surveyed {
 
 /** The member list or the reason why there is none. `rows` is empty if nothing gave a reason to ask the endpoints. */
 export type Look = { readonly rows: readonly EndpointRow[] } & (
-  | { readonly list: MemberList }
+  | {
+      readonly list: MemberList;
+      /** The ids of the members that the product still calls healthy, although they gave no sign of life. */
+      readonly silent: readonly string[];
+    }
   | { readonly list: null; readonly error: InspectorError }
 );
 
 const ASK_MS = 2000;
 /** A healthy cluster usually lists its members sooner, and is then asked nothing else. */
 const PROMPT_MS = 300;
+/** Every product shows within this time that its leader has heard from a follower. */
+const SIGN_OF_LIFE_MS = 10_000;
 
 /** Lists the members. If that is slow or shows trouble, each endpoint is asked about itself at the same time. */
 export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
@@ -61,7 +69,33 @@ export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: 
   // If every member has just answered, a row without an answer shows only that this machine is slow.
   const telling =
     isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || !hasTold(row))) ? [] : rows;
-  return { list: withRows(answer, telling), rows: telling };
+  const list = withRows(answer, telling);
+  try {
+    const silent = await findSilentFollowers(cluster, list, rows, access);
+    return { list: markSilent(list, silent), silent, rows: telling };
+  } catch (error) {
+    if (error instanceof InspectorError) return { list: null, error, rows };
+    throw error;
+  }
+}
+
+/**
+ * Some products call a follower healthy for up to a minute after it has died or frozen. A follower therefore has to
+ * answer at an endpoint, or its leader has to hear from it now. A `--timeout` that is too short for this skips it.
+ */
+async function findSilentFollowers(
+  cluster: LiveCluster,
+  list: MemberList,
+  rows: readonly EndpointRow[],
+  access: Surveyed,
+): Promise<string[]> {
+  const followers = list.members.filter(({ healthy, isLeader }) => healthy && !isLeader);
+  if (cluster.findSilent === undefined || list.leader === null || followers.length === 0) return [];
+  const neededMs = ASK_MS + SIGN_OF_LIFE_MS;
+  if (withinTimeLimit(neededMs) < neededMs) return [];
+  const asked = rows.length > 0 ? rows : await surveyEndpoints(access, ASK_MS);
+  const unheard = followers.filter((member) => rowOf(member, list, asked)?.state !== 'serving').map(({ id }) => id);
+  return unheard.length === 0 ? [] : cluster.findSilent(unheard, { timeoutMs: SIGN_OF_LIFE_MS });
 }
 
 async function surveyEndpoints({ endpoints, ask, hosts }: Surveyed, timeoutMs: number): Promise<EndpointRow[]> {
@@ -91,7 +125,7 @@ export function hasTold(row: EndpointRow): boolean {
 }
 
 /** Whether the rows say more than the member list: there is no leader, or the endpoints do not agree with it. */
-export function isWorthShowing({ list, rows }: Look): boolean {
+export function isWorthShowing({ list, rows }: Pick<Look, 'list' | 'rows'>): boolean {
   if (rows.length === 0) return false;
   if (list?.leader == null) return true;
   const clusters = new Set(rows.flatMap(({ clusterId }) => clusterId ?? []));

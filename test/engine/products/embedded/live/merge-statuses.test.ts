@@ -106,6 +106,11 @@ describe('what members say, as one list', () => {
     );
   });
 
+  it('does not call a leader healthy on the word of its followers if a given endpoint does not answer', () => {
+    const [leader] = mergeStatuses([status('n2'), status('n3')], true).members;
+    assert.deepEqual([leader?.id, leader?.healthy, leader?.problem], ['n1', false, 'it does not answer']);
+  });
+
   it('without a leader, who answers is up', () => {
     const list = mergeStatuses([status('n2', { role: 'pre-candidate', leader: null })]);
     assert.equal(list.leader, null);
