@@ -29,6 +29,7 @@ export interface ScenarioCluster {
   /** Asks the servers, and not the tool. */
   leader(): Promise<number | null>;
   isRunning(at: number): boolean;
+  pid(at: number): number | undefined;
   kill(at: number): Promise<void>;
   /** Starts the current build on the member's data, after stopping what runs there. A sealed member is unsealed. */
   restart(at: number): Promise<void>;
@@ -36,7 +37,7 @@ export interface ScenarioCluster {
   afterUpgrade?(): Promise<void>;
   /** Starts a member that was removed. It may end at once, or never serve. */
   startRemoved(at: number): Promise<void>;
-  /** Null if the product has no seal. */
+  /** Resolves once the server says that it is sealed. Null if the product has no seal. */
   readonly seal: ((at: number) => Promise<void>) | null;
   /** Makes a running member show a certificate that has expired. */
   expire(at: number): Promise<void>;

@@ -64,6 +64,11 @@ export const MATRIX = {
     ability: 'names it, still saves a snapshot, refuses an upgrade',
     always: ['consul', 'native'],
   },
+  'member-frozen': {
+    state: 'one member frozen',
+    ability: 'does not call it healthy, even if only the leader is asked',
+    always: ALL,
+  },
   'needless-recovery': {
     state: 'one member down',
     ability: 'refuses to recover it while the others serve',

@@ -8,6 +8,7 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { adviceIn, commandOf, shellWords } from './advice.ts';
 import type { ScenarioCluster, Task } from './cluster.ts';
 import { Tool } from './tool.ts';
+import { assertNoFalseHealth, FalseHealthError, type Trouble } from './trouble.ts';
 
 export type Answer<T = unknown> = Envelope<T> & { readonly words: readonly string[] };
 
@@ -45,6 +46,8 @@ export class Operator {
   endpoints: readonly string[];
   /** Further flags for `upgrade plan`. */
   planFlags: readonly string[] = [];
+  /** What the servers have shown to be wrong. While it is set, the first answer that denies it fails the test. */
+  trouble: Trouble | null = null;
   private readonly tool = new Tool(this.home);
   private files = 0;
   private hasRehearsed = false;
@@ -82,6 +85,7 @@ export class Operator {
     if (SHOWS_COMMANDS) console.error(`$ ${words.join(' ')}\n${JSON.stringify(JSON.parse(ran.stdout))}`);
     assert.notEqual(answer.exit.code, 1, ran.stdout);
     if (given !== null) assert.ok(!`${ran.stdout}${ran.stderr}`.includes(given), 'the secret was printed');
+    if (this.trouble !== null) assertNoFalseHealth(commandOf(words).id, answer, this.trouble);
     return answer;
   }
 
@@ -197,19 +201,29 @@ export class Operator {
   }
 }
 
-/** Repeats a command until its answer passes. The failure shows the last answer. */
+/**
+ * Repeats a command until its answer passes, and prints each kind of wrong answer that it has let go. The failure shows
+ * the last answer. A false "healthy" is never repeated.
+ */
 export async function judged(run: () => Promise<Answer<never>>, judge: Judge, withinMs = RETRY_MS): Promise<Answer> {
-  const endsAt = performance.now() + withinMs;
+  const startedAt = performance.now();
+  const printed = new Set<string>();
   for (;;) {
     const answer = await run();
     try {
       await judge(answer);
+      if (printed.size > 0) console.log(`      right after ${Math.round(performance.now() - startedAt)} ms`);
       return answer;
     } catch (cause) {
+      if (cause instanceof FalseHealthError) throw cause;
       const { words, exit, error, data, findings } = answer;
       const shown = JSON.stringify({ exit, error, data, findings });
-      if (performance.now() >= endsAt)
-        throw new Error(`${words.join(' ')}: ${(cause as Error).message}\n${shown}`, { cause });
+      const { message } = cause as Error;
+      if (performance.now() >= startedAt + withinMs)
+        throw new Error(`${words.join(' ')}: ${message}\n${shown}`, { cause });
+      const line = `${commandOf(words).id}, exit ${exit.code}: ${message.replaceAll(/\s+/g, ' ').slice(0, 200)}`;
+      if (!printed.has(line)) console.log(`      repeated after a wrong answer: ${line}`);
+      printed.add(line);
     }
     await pause(1000);
   }

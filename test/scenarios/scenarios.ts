@@ -10,6 +10,7 @@ import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { expiredValidity } from './cluster.ts';
 import type { ScenarioId } from './matrix.ts';
 import { type Answer, judged, type Truth } from './operator.ts';
+import { type Handshake, handshake } from './trouble.ts';
 import { allFail, checkOf, exits, healthy, namesIn, noLeader, oneDown, refuses, said, type Stage } from './truths.ts';
 
 export interface Scene extends Stage {
@@ -42,8 +43,39 @@ async function aFollower(stage: Stage): Promise<number> {
   return at;
 }
 
+/** Waits until a server meets a client in this way. */
+async function confirm({ certificates }: Scene, endpoint: string, wanted: Handshake): Promise<void> {
+  const client = await certificates.client('witness');
+  const withinMs = wanted === 'silent' ? 300 : undefined;
+  await until(`${endpoint} to be ${wanted}`, async () => (await handshake(endpoint, client, withinMs)) === wanted);
+}
+
+/** From now on, no command may call these members healthy. */
+function noteDown({ cluster, operator }: Stage, members: readonly number[], how: string): void {
+  const down = members.map((at) => cluster.names[at] ?? '');
+  operator.trouble = { what: `these members are ${how}: ${down.join(', ')}`, down };
+}
+
+async function kill(stage: Scene, ...members: number[]): Promise<void> {
+  await Promise.all(members.map((at) => stage.cluster.kill(at)));
+  for (const at of members) await confirm(stage, stage.cluster.endpoints[at] ?? '', 'refused');
+  noteDown(stage, members, 'dead');
+}
+
+async function seal(stage: Scene, ...members: number[]): Promise<void> {
+  await Promise.all(members.map(async (at) => stage.cluster.seal?.(at)));
+  noteDown(stage, members, 'sealed');
+}
+
+/** Waits until the servers admit that they have no leader. From then on, no command may name one. */
+async function confirmNoLeader({ cluster, operator }: Stage): Promise<void> {
+  await until('the loss of the leader', async () => (await cluster.leader()) === null);
+  operator.trouble = { ...operator.trouble, what: 'the servers have no leader', hasNoLeader: true };
+}
+
 /** Does what the tool asks for in words: it brings back the members that are down. */
 export async function bringBack(stage: Stage, members = MEMBERS.filter((at) => !stage.cluster.isRunning(at))) {
+  stage.operator.trouble = null;
   await Promise.all(members.map((at) => stage.cluster.restart(at)));
   await stage.operator.settle(healthy(stage));
 }
@@ -52,6 +84,8 @@ async function halfUpgraded(stage: Scene): Promise<void> {
   const { cluster, operator } = stage;
   const first = await aFollower(stage);
   await cluster.restart(first);
+  await confirm(stage, cluster.endpoints[first] ?? '', 'valid');
+  operator.trouble = { what: 'the members run two versions' };
   const truth: Truth = {
     ...healthy(stage),
     'member list'(answer: Answer<MemberList>) {
@@ -76,6 +110,7 @@ async function halfUpgraded(stage: Scene): Promise<void> {
   };
   await operator.examine(truth);
 
+  operator.trouble = null;
   const agent = await RestartAgent.start((name) => cluster.restart(cluster.names.indexOf(name)));
   try {
     operator.planFlags = ['--hook-restart', agent.hook()];
@@ -122,17 +157,34 @@ async function stepdown(stage: Scene): Promise<void> {
 async function memberDown(stage: Scene): Promise<void> {
   const ill = await leaderOf(stage);
   nameFirst(stage, ill);
-  await stage.cluster.kill(ill);
+  await kill(stage, ill);
   // The servers need a while to notice. Until then, the tool may be unsure, but it may not call the cluster well.
   for (const look of ['member list', 'doctor'] as const) exits(await stage.operator.look(look), 3, 6, 11);
   await stage.operator.examine(oneDown(stage, ill), { ill });
+}
+
+/** A frozen server keeps its ports open, and its leader needs a while to miss it. */
+async function memberFrozen(stage: Scene): Promise<void> {
+  const { cluster, operator } = stage;
+  const leader = await leaderOf(stage);
+  const ill = (leader + 1) % 3;
+  const pid = cluster.pid(ill) ?? assert.fail('the member has no process');
+  process.kill(pid, 'SIGSTOP');
+  try {
+    await confirm(stage, cluster.endpoints[ill] ?? '', 'silent');
+    noteDown(stage, [ill], 'frozen');
+    operator.endpoints = cluster.endpoints.slice(leader, leader + 1);
+    for (const look of ['member list', 'doctor'] as const) exits(await operator.look(look), 3, 6, 11);
+  } finally {
+    process.kill(pid, 'SIGCONT');
+  }
 }
 
 /** A member that is down is no reason for a recovery, which would split the cluster. */
 async function needlessRecovery(stage: Scene): Promise<void> {
   const { cluster, operator } = stage;
   const down = await aFollower(stage);
-  await cluster.kill(down);
+  await kill(stage, down);
   const directory = cluster.directory(down);
   const before = treeFingerprint(directory, 'bytes');
   const recover = <T>(...words: string[]) => operator.type<T>(['recover', ...words]);
@@ -165,13 +217,16 @@ async function needlessRecovery(stage: Scene): Promise<void> {
 async function majorityDown(stage: Scene): Promise<void> {
   const ill = await leaderOf(stage);
   nameFirst(stage, ill);
-  await Promise.all([ill, (ill + 1) % 3].map((at) => stage.cluster.kill(at)));
+  await kill(stage, ill, (ill + 1) % 3);
+  // The survivor still believes in its leader for a moment.
+  exits(await stage.operator.look('member list'), 3, 6, 11);
+  await confirmNoLeader(stage);
   await stage.operator.examine(noLeader(stage), { ill });
   await stage.operator.detect(noLeader(stage));
 }
 
 async function allDown(stage: Scene): Promise<void> {
-  await Promise.all(MEMBERS.map((at) => stage.cluster.kill(at)));
+  await kill(stage, ...MEMBERS);
   const truth = allFail(stage, (answer) => {
     exits(answer, 6);
     if (answer.command === 'doctor')
@@ -182,13 +237,14 @@ async function allDown(stage: Scene): Promise<void> {
 
 async function oneSealed(stage: Scene): Promise<void> {
   const ill = await aFollower(stage);
-  await stage.cluster.seal?.(ill);
+  await seal(stage, ill);
   await stage.operator.examine(oneDown(stage, ill, /sealed/), { ill });
   await bringBack(stage, [ill]);
 }
 
 async function allSealed(stage: Scene): Promise<void> {
-  await Promise.all(MEMBERS.map(async (at) => stage.cluster.seal?.(at)));
+  await seal(stage, ...MEMBERS);
+  await confirmNoLeader(stage);
   await stage.operator.examine(noLeader(stage, /sealed/));
   await bringBack(stage, MEMBERS);
 }
@@ -199,6 +255,8 @@ async function twoClusters(stage: Scene): Promise<void> {
   const isSymmetric = cluster.strangerRule === 'mixed-clusters';
   const stranger = await cluster.startStranger();
   try {
+    await confirm(stage, stranger.endpoint, 'valid');
+    operator.trouble = { what: 'the endpoints belong to two clusters' };
     const truth = allFail(stage, (answer) => {
       refuses(answer, cluster.strangerRule);
       const named = operator.endpoints.filter((endpoint) => answer.error?.message.includes(endpoint));
@@ -225,6 +283,8 @@ async function memberCertificate(stage: Scene): Promise<void> {
   const { cluster, operator } = stage;
   const ill = await aFollower(stage);
   await cluster.expire(ill);
+  await confirm(stage, cluster.endpoints[ill] ?? '', 'expired');
+  operator.trouble = { what: `the certificate of ${cluster.names[ill]} has expired` };
   // Open connections outlive a certificate, so the leader may or may not count the member as healthy.
   const namesIt = (answer: Answer): void => {
     exits(answer, 3, 11);
@@ -251,6 +311,7 @@ async function memberCertificate(stage: Scene): Promise<void> {
 
 async function ownCertificate(stage: Scene): Promise<void> {
   stage.operator.useCertificate(await stage.certificates.client('operator', expiredValidity()));
+  stage.operator.trouble = { what: "the operator's certificate has expired" };
   const truth = allFail(stage, (answer) => {
     exits(answer, 2, 4, 6);
     assert.match(answer.error?.message ?? '', /expired/i);
@@ -268,8 +329,9 @@ async function removed(stage: Scene): Promise<void> {
     const remove = () => operator.run('member', 'remove', name, '--execute', '--confirm', clusterId);
     await judged(remove, (answer) => refuses(answer, 'still-running'));
   }
-  await cluster.kill(gone);
+  await kill(stage, gone);
   await operator.settle(oneDown(stage, gone));
+  operator.trouble = null;
 
   const listsTwo = (answer: Answer<MemberList>): void => {
     assert.deepEqual(
@@ -320,6 +382,7 @@ export const SCENARIOS: Readonly<Record<ScenarioId, Scenario>> = {
   keys,
   stepdown,
   'member-down': memberDown,
+  'member-frozen': memberFrozen,
   'needless-recovery': needlessRecovery,
   'majority-down': majorityDown,
   'all-down': allDown,

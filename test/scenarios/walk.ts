@@ -24,6 +24,7 @@ export function walk(product: ProductName, maker: ClusterMaker): void {
       operator.useCertificate(await certificates.client('operator'));
       operator.endpoints = cluster.endpoints;
       operator.planFlags = [];
+      operator.trouble = null;
     }
 
     before(ensureBuilt);

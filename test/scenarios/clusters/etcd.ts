@@ -79,6 +79,7 @@ export const etcd: ClusterMaker = {
       },
       afterUpgrade: requireUsers,
       isRunning,
+      pid: (at) => trio.server(name(at))?.pid,
       kill: (at) => trio.kill(name(at)),
       restart,
       // It ends when its peers tell it that it was removed.

@@ -122,6 +122,7 @@ export function hashicorp(product: HashicorpProduct): ClusterMaker {
         },
         afterUpgrade: () => issueTokens(olderPolicies === undefined ? {} : policies),
         isRunning,
+        pid: (at) => servers.server(at)?.pid,
         kill: (at) => servers.stop(at),
         restart: (at) => servers.restart(at, current),
         async startRemoved(at) {
@@ -134,6 +135,7 @@ export function hashicorp(product: HashicorpProduct): ClusterMaker {
             ? async (at) => {
                 await servers.stop(at);
                 await servers.run(at, current);
+                await until('the seal', async () => (await servers.call(at, '/v1/sys/seal-status'))['sealed'] === true);
               }
             : null,
         expire: (at) => install(at, expiredValidity()),

@@ -60,6 +60,7 @@ export const native: ClusterMaker = {
         return leader === null ? null : names.indexOf(leader);
       },
       isRunning: (at) => trio.server(name(at))?.hasEnded === false,
+      pid: (at) => trio.server(name(at))?.pid,
       kill: async (at) => trio.server(name(at))?.kill(),
       restart: (at) => trio.restart(name(at), BIN),
       startRemoved: (at) => trio.run(name(at), BIN).catch(() => undefined),
