@@ -30,11 +30,12 @@ export const SLOW = [
   /^test\/engine\/live\/servers\//,
   ...named('engine/workflows/rehearsal/', 'circumstances', 'rehearse-etcd', 'start-consul'),
   ...named('commands/', 'encrypted-members', 'not-permitted', 'pick-replay', 'recover-verify'),
-  ...named('cli/', 'commands-end'),
+  ...named('cli/', 'commands-end', 'host-paths', 'remote-files', 'supervise', 'without-proc'),
   ...named('engine/workflows/recover/apply/', 'on-host'),
   ...named('repository/', 'model'),
   // The embedded engine on real sockets and processes.
   /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,
+  ...named('engine/raft/adapters/', 'grpc-security', 'grpc-transport'),
   ...named('engine/products/embedded/recover/', 'salvage'),
 ];
 
