@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { useBed, waitFor } from '../bed/bed.ts';
+import { useBed, waitFor } from './bed/bed.ts';
 import {
   assertControlPlaneWorks,
   controlPlanePids,
@@ -8,8 +8,8 @@ import {
   reinstall,
   restartedHosts,
   revisionOf,
-} from '../kubeadm-helpers.ts';
-import { previewAndExecute } from '../run-helpers.ts';
+} from './kubeadm-helpers.ts';
+import { previewAndExecute } from './run-helpers.ts';
 
 describe('recover run on a kubeadm control plane', function () {
   this.timeout(900_000);
