@@ -5,7 +5,8 @@ import { handOver as transfer, longestGap, startProbing } from '../../live/leade
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { claimCluster } from './claim.ts';
 import { readCommandState, forgetCommand, readOutputTail, runOnce } from '../steps/command-once.ts';
-import { waitUntilRestarted, waitUntilStable, waitForReplication } from './waits.ts';
+import { waitUntilRestarted } from './wait-for-restart.ts';
+import { waitUntilStable, waitForReplication } from './waits.ts';
 import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { restartOrder, preflight, type UpgradePlan } from './upgrade-plan.ts';
@@ -210,7 +211,9 @@ async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): 
         journal.add({ event: 'stopped', member: member.id });
         await run.services.start(member.id);
       }
-      return waitUntilRestarted(upgrade, member, {
+      return waitUntilRestarted(upgrade, {
+        id: member.id,
+        by: plan.hookRestart !== null ? 'hook' : run.services === undefined ? 'operator' : 'service',
         name,
         mark: list.commitIndex,
         presence,

@@ -6,12 +6,10 @@ import { type MemberList, memberOf, type LiveMember, nameOf } from '../../live/m
 import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
 import type { UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
-import { upgradeRules, isTargetVersion } from './version-rules.ts';
+import { upgradeRules } from './version-rules.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { type Clock, retry, waitUntil } from '../../system/wait.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
-import { forgetCommand } from '../steps/command-once.ts';
-import type { Presence, ProcessSign } from './watch-presence.ts';
 import { isDenied, mayPass } from '../../live/failures.ts';
 import { trialKey } from './claim.ts';
 import { majorMinor } from '../../model/version.ts';
@@ -20,79 +18,6 @@ import { listAfterElection } from '../../live/election.ts';
 const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
-/** A restart may happen some time after its command has ended, as with a static pod. */
-const LATE_RESTART_MS = 30_000;
-
-export interface Restarting {
-  readonly name: string;
-  /** The last entry that was committed before the restart. */
-  readonly mark: number;
-  /** Null where the new version proves the restart, or where the process was seen to end. */
-  readonly presence: Presence | null;
-  /** Whether the operator has said that the member was restarted. */
-  readonly isConfirmed: () => boolean;
-}
-
-/**
- * Waits until a member is healthy in a new process and has every entry that was committed before it stopped.
- * @returns False if it is healthy, but nothing shows that its process is a new one.
- */
-export async function waitUntilRestarted(
-  { cluster, plan, run }: Upgrade,
-  { id }: LiveMember,
-  { name, mark, presence, isConfirmed }: Restarting,
-): Promise<boolean> {
-  const startedAt = run.nowMs();
-  let wasDown = false;
-  let problem = '';
-  const check = async (): Promise<{ isRestarted: boolean } | null> => {
-    const list = await cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null);
-    const member = list === null ? undefined : memberOf(list, id);
-    const isHealthy = member?.healthy === true;
-    wasDown ||= list !== null && list.leader !== null && !isHealthy;
-    const sign = isHealthy ? await (presence?.sign() ?? judgeByVersion(member, plan)) : null;
-    const waitedMs = run.nowMs() - startedAt;
-    const isOverdue = plan.hookRestart !== null && waitedMs > Math.min(LATE_RESTART_MS, run.restartMs);
-    const isTakenOnTrust = isConfirmed() || (sign === 'unknown' && (plan.hookRestart === null ? wasDown : isOverdue));
-    const isOver = isHealthy && (sign === 'restarted' || isTakenOnTrust);
-    const isSilent = isOver && (await presence?.isBack()) === false;
-    if (isOver && !isSilent && (member.matchIndex ?? 0) >= mark) return { isRestarted: sign === 'restarted' };
-    if (sign === 'same' && isOverdue && waitedMs > LATE_RESTART_MS) {
-      forgetCommand(run.journal.restartFile(id));
-      throw presence === null
-        ? new CheckFailedError(
-            `${name} runs ${member?.version ?? 'its old version'} after its restart command, not ${plan.to}`,
-            'The restart command has to install the new version first: RAFT_INSPECTOR_TO_VERSION',
-          )
-        : new CheckFailedError(
-            `the restart command has ended, and ${name} was not restarted`,
-            'The command has to restart the member that RAFT_INSPECTOR_MEMBER names',
-          );
-    }
-    if (sign === 'same' && run.services !== undefined && waitedMs > LATE_RESTART_MS)
-      throw new CheckFailedError(
-        `${name} runs ${member?.version ?? 'its old version'} after its restart, not ${plan.to}`,
-        `Make its service start ${plan.to}, then run the same command again`,
-      );
-    const unchanged =
-      presence === null ? `it runs ${member?.version ?? 'an unknown version'}` : 'it was not seen to stop';
-    const reason = isSilent ? 'nothing listens at its address' : isOver ? 'it has not caught up' : unchanged;
-    problem = member === undefined ? 'the cluster does not report on it' : (member.problem ?? reason);
-    const still = presence === null ? `still ${member?.version ?? 'the old version'}` : 'not restarted yet';
-    run.progress(`waiting for ${name}: ${isHealthy ? still : 'it is restarting'}`);
-    return null;
-  };
-  const back = await waitUntil(check, { timeoutMs: run.restartMs, clock: run });
-  if (back !== null) return back.isRestarted;
-  throw new UnreachableError(
-    `${name} did not come back in ${plan.to} within ${Math.round(run.restartMs / 1000)} s: ${problem}`,
-    'Read its log. When it is up, run the same command again',
-  );
-}
-
-function judgeByVersion({ version }: LiveMember, plan: UpgradePlan): ProcessSign {
-  return version !== null && isTargetVersion(version, plan) ? 'restarted' : 'same';
-}
 
 /**
  * Waits until it is safe to stop a member.
