@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { openRunbook } from '../../src/cli/runbook/file.ts';
 import { readPem } from '../../src/engine/system/pem-file.ts';
-import { readOutputTail, runOnce } from '../../src/engine/workflows/steps/command-once.ts';
+import { explainFailure, runOnce } from '../../src/engine/workflows/steps/command-once.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('files as people write them', () => {
@@ -45,6 +45,6 @@ describe('files as people write them', () => {
     const once = { env: { F: wrote('out', text) }, file: path.join(work, 'step'), timeoutMs: 60_000 };
     await runOnce({ ...once, command: 'cat "$F"', onOutput: (piece) => pieces.push(piece) });
     assert.ok(pieces.join('') === text && pieces.length > 1);
-    assert.equal(readOutputTail(once.file), 'end');
+    assert.equal(explainFailure(once.file, null), 'end');
   });
 });

@@ -43,6 +43,9 @@ describe('live: a rolling upgrade between versions', function () {
       const [from, to] = [versionOf(old), versionOf(recent)];
       const hook = ['--hook-restart', agent.hook(), '--snapshot', snapshot, '-o', file];
       await run('upgrade', 'plan', '--to', to, ...words, ...hook);
+      const { forecast } = await run<UpgradeReport>('upgrade', 'run', file);
+      const sealed = forecast?.warnings.filter((warning) => warning.includes('is sealed after its start'));
+      assert.deepEqual([forecast?.obstacles, sealed?.length], [[], product === 'vault' ? 1 : 0]);
       const { state, members, wayBack, longestGapMs } = await run<UpgradeReport>('upgrade', 'run', file, '--execute');
       assert.equal(state, 'done');
       console.log(`    ${product} ${from} to ${to}: longest gap ${longestGapMs} ms`);

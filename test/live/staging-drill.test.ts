@@ -86,6 +86,12 @@ describe("live: a drill on the operator's own etcd", function () {
     assert.ok(fs.existsSync(path.join(trio.root, 'results/junit.xml')));
   });
 
+  it('stops nobody if the command that would start it again is missing', async () => {
+    const { exit, error } = await drill(clusterId, '--hook-stop', hook('stop'), '--hook-start', './start.sh').ended;
+    assert.deepEqual([exit.code, asked], [4, []]);
+    assert.match(error?.message ?? '', /^command-unusable: the start command cannot start \.\/start\.sh/);
+  });
+
   it('where both hooks fail nothing was stopped, and no member is called down', async () => {
     const hooks = ['--hook-stop', 'echo no route >&2; exit 255', '--hook-start', 'exit 5'];
     const { data, exit, findings, next } = await drill(clusterId, ...hooks).ended;

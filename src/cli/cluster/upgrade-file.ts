@@ -89,18 +89,10 @@ export function upgradeAnswer(
   plan: UpgradePlan,
   list: MemberList | null,
   next: Command[],
-  {
-    hasHosts,
-    warnings = [],
-    connection = {},
-  }: { hasHosts: boolean; warnings?: readonly Finding[]; connection?: ConnectionFlags },
+  { hasHosts, connection = {} }: { hasHosts: boolean; connection?: ConnectionFlags },
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
-  const findings = [
-    ...warnings,
-    ...unobserved(shown),
-    ...(list === null ? [unanswered(connection)] : unreadFindings(list)),
-  ];
+  const findings = [...unobserved(shown), ...(list === null ? [unanswered(connection)] : unreadFindings(list))];
   return {
     data: shown,
     findings,

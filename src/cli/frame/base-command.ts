@@ -12,6 +12,7 @@ import {
   strongestExit,
 } from '../../engine/errors.ts';
 import { hideSecretsIn } from '../../engine/model/secrets.ts';
+import { takeOutcomeFile, writeOutcome } from '../../engine/system/outcome-file.ts';
 import { toJson, holdsLazy, jsonPieces, toYaml } from './serialize.ts';
 import {
   presentFailure,
@@ -139,6 +140,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
   private display: ProgressDisplay | undefined;
   private runLog: RunLog = () => {};
   private readonly startedAt = new Date();
+  private readonly outcomeFile = takeOutcomeFile();
   private liftTimeout: (() => void) | undefined;
   /** False for a command that must not be ended from outside, and so handles `--timeout` itself. */
   protected readonly isEndedByTimeout: boolean = true;
@@ -242,12 +244,17 @@ export abstract class BaseCommand<T> extends OclifCommand {
     this.display?.clear();
     const failure = toFailure(error, run.command);
     this.runLog('error', 'failed', { ...failure.body, stack: failure.stack });
-    this.end(await presentFailure(failure, run, manner()));
+    this.end(await presentFailure(failure, run, manner()), undefined, failure.body.message);
   }
 
-  private end(exit: ExitCode, answer?: Answer<unknown>): void {
+  private end(exit: ExitCode, answer?: Answer<unknown>, problem?: string): void {
     for (const finding of answer?.findings ?? []) this.runLog(finding.severity, 'finding', { ...finding });
     this.runLog('info', 'ended', { exit, name: exitName(exit) });
+    if (this.outcomeFile !== null) {
+      const found = answer?.findings?.find(({ severity }) => severity === 'error')?.message;
+      const cause = problem ?? found ?? `${this.thisRun.command} ended as ${exitName(exit)}`;
+      writeOutcome(this.outcomeFile, hideSecretsIn({ exit, cause }));
+    }
     process.exitCode = exit;
   }
 

@@ -15,9 +15,11 @@ import { givenFlags } from '../flags/common.ts';
 import { phaseLines, toolProgram, supervisorScript } from './lab-frame.ts';
 import { showDuration } from '../flags/measure.ts';
 import { writeError } from '../frame/output.ts';
-import { drillScreen, describeRegression } from '../render/drill.ts';
+import { showOnStderr } from '../frame/output-options.ts';
+import { drillScreen, describeRegression, storedValueLines } from '../render/drill.ts';
 import { findingLines } from '../render/screen.ts';
-import type { HostJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
+import type { DrillHosts } from '../../engine/workflows/drill/staging/drill-hosts.ts';
+import { describeStopped } from '../../engine/workflows/steps/stopped-servers.ts';
 import type { HostDrillRequest } from './host-drill.ts';
 import type { StagingFlags } from './staging-drill.ts';
 
@@ -49,8 +51,10 @@ export class DrillSession {
   /** Records the members that a drill on the operator's own cluster has stopped. */
   private journal: StagingJournal | null = null;
   /** The same for a drill on hosts, with the command that brings them back. */
-  private onHosts: { readonly journal: HostJournal; readonly again: Command } | null = null;
+  private onHosts: { readonly hosts: DrillHosts; readonly again: Command } | null = null;
   private hasBegun = false;
+  /** Finds the copies of the cluster's data that are on this machine now. */
+  private storedValues = (): Finding[] => [];
 
   /** If true, the process must not simply exit at `--timeout`: there may be members to stop or to restart first. */
   get handlesTimeout(): boolean {
@@ -71,11 +75,33 @@ export class DrillSession {
     const onJournal = (journal: StagingJournal): void => void (this.journal = journal);
     const { again, hosts } = request;
     const record = await (hosts !== null
-      ? (await import('./host-drill.ts')).onHosts(source, run, hosts, (journal) => (this.onHosts = { journal, again }))
+      ? this.runOnHosts(source, run, hosts, again)
       : request.isStaging
         ? onStagingCluster(source, run, { flags, command: formatCommand(again), isQuiet, onJournal })
         : run(source));
     return this.answer(record, history.keepRecord(flags.history, record), past, request);
+  }
+
+  private async runOnHosts(
+    source: DrillSource,
+    run: (drill: DrillSource, staging: DrillOptions['staging']) => Promise<DrillRecord>,
+    request: HostDrillRequest,
+    again: Command,
+  ): Promise<DrillRecord> {
+    const { onHosts } = await import('./host-drill.ts');
+    const { findStoredValues } = await import('../../engine/workflows/drill/staging/left-cases.ts');
+    this.storedValues = () => findStoredValues(request.history);
+    try {
+      return await onHosts(source, run, request, (hosts) => (this.onHosts = { hosts, again }));
+    } catch (error) {
+      this.showStoredValues();
+      throw error;
+    }
+  }
+
+  /** For a run that ends without an answer. */
+  private showStoredValues(): void {
+    showOnStderr((style) => storedValueLines(this.storedValues(), style));
   }
 
   /**
@@ -94,6 +120,7 @@ export class DrillSession {
       const hosts = this.hostsDown();
       // Before the drill has begun, it only reads or finishes an earlier one, which the journal allows to be cut short.
       if (hosts !== null && (this.stop.signal.aborted || !this.hasBegun)) {
+        this.showStoredValues();
         writeError(`Exiting without waiting. ${hosts.problem}. To bring it back:\n  ${formatCommand(hosts.again)}\n`);
         process.exit(EXIT.partial);
       }
@@ -112,9 +139,15 @@ export class DrillSession {
   }
 
   private hostsDown(): { readonly problem: string; readonly again: Command } | null {
-    const changes = this.onHosts?.journal.changes() ?? null;
+    const changes = this.onHosts?.hosts.journal.changes() ?? null;
     if (this.onHosts === null || changes === null) return null;
     return { problem: `The cluster on ${showList(changes.hosts)} is not at full strength`, again: this.onHosts.again };
+  }
+
+  /** Says which servers are stopped, as their hosts show it now, and how to start them. */
+  private async adviseOnHosts(): Promise<string> {
+    const stopped = (await this.onHosts?.hosts.observeStopped()) ?? [];
+    return `${describeStopped(stopped)} ${PUT_RIGHT}`;
   }
 
   private async runWithinTimeout(
@@ -146,7 +179,9 @@ export class DrillSession {
       if (!(error instanceof InterruptedError)) throw error;
       const hosts = this.hostsDown();
       if (hosts !== null)
-        throw new PartlyDoneError(`the drill was ended. ${hosts.problem}`, PUT_RIGHT, { next: [hosts.again] });
+        throw new PartlyDoneError(`the drill was ended. ${hosts.problem}`, await this.adviseOnHosts(), {
+          next: [hosts.again],
+        });
       const down = this.stillDown();
       if (down.length > 0)
         throw new PartlyDoneError(
@@ -167,28 +202,36 @@ export class DrillSession {
     }
   }
 
-  private answer(
+  private async answer(
     record: DrillRecord,
     recordFile: string,
     past: { readonly records: readonly DrillRecord[]; readonly findings: readonly Finding[] },
     { flags, again }: DrillRequest,
-  ): Answer<DrillRecord> {
+  ): Promise<Answer<DrillRecord>> {
     const down = this.stillDown();
     const stillDown = (name: string, fix: string): Finding =>
-      finding('still-down', 'error', `${name} is still down: its start command failed`, { fix });
+      finding('still-down', 'error', `${name} was not seen to come back after its start command`, { fix });
     const hosts = this.hostsDown();
-    const onHosts = hosts === null ? [] : [finding('still-down', 'error', hosts.problem, { fix: PUT_RIGHT })];
+    const onHosts =
+      hosts === null ? [] : [finding('still-down', 'error', hosts.problem, { fix: await this.adviseOnHosts() })];
     const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, flags));
     const regressions = history
       .findRegressions(record, past.records)
       .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
+    const stored = this.storedValues();
     const openReport =
       flags.output === undefined
         ? command('drill report', [recordFile], { o: `report-${record.drillId}.html` })
         : shellCommand('open', path.join(flags.output, 'report.html'));
     return {
       data: record,
-      findings: [...past.findings, ...onHosts, ...down.map(({ name, line }) => stillDown(name, line)), ...regressions],
+      findings: [
+        ...past.findings,
+        ...onHosts,
+        ...down.map(({ name, line }) => stillDown(name, line)),
+        ...regressions,
+        ...stored,
+      ],
       findingsDecide: false,
       exits: [history.drillExitCode(record), ...(down.length > 0 || hosts !== null ? [EXIT.partial] : [])],
       next: down.length > 0 ? down : [record.verdict === 'could-not-run' || hosts !== null ? again : openReport],
@@ -199,6 +242,7 @@ export class DrillSession {
           [...past.findings, ...onHosts, ...down.map(({ name }) => stillDown(name, 'Start it by hand'))],
           style,
         );
+        yield* storedValueLines(stored, style);
       },
     };
   }

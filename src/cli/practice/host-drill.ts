@@ -16,13 +16,15 @@ import {
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
 import { findUnfinishedDrill, HostJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
 import { planHostDrill, refuseOnHosts } from '../../engine/workflows/drill/staging/host-plan.ts';
-import { tryKey } from '../../engine/workflows/drill/staging/staging-plan.ts';
+import { findStoredValues } from '../../engine/workflows/drill/staging/left-cases.ts';
+import { claimForDrill } from '../../engine/workflows/drill/staging/staging-plan.ts';
 import { newSeed } from '../../engine/workflows/drill/traffic.ts';
-import { claimCluster } from '../../engine/workflows/upgrade/claim.ts';
+import { describeStopped } from '../../engine/workflows/steps/stopped-servers.ts';
+import { withPartialResult } from '../frame/failure.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { consentTo, executeFlags, PartlyDoneError } from '../frame/change-command.ts';
 import { showOnStderr } from '../frame/output-options.ts';
-import { hostDrillScreen } from '../render/drill.ts';
+import { hostDrillScreen, storedValueLines } from '../render/drill.ts';
 import { head, paragraphs } from '../render/screen.ts';
 
 export interface HostDrillRequest {
@@ -47,7 +49,7 @@ type Work<T> = (source: DrillSource, staging: NonNullable<DrillOptions['staging'
 /** Shows what a drill would do on the hosts, and changes nothing. */
 export async function previewHostDrill(
   source: DrillSource,
-  { options, history, confirm, command }: HostDrillRequest,
+  { options, history, confirm, command, isQuiet }: HostDrillRequest,
 ): Promise<Answer<HostDrillPlan | InterruptedDrill>> {
   const scenario = scenarioNamed(source.file.scenario);
   refuseOnHosts(scenario);
@@ -56,18 +58,28 @@ export async function previewHostDrill(
     refuseOtherHosts(earlier, options);
     const message = `an earlier drill on ${showList(earlier)} is still running, or was interrupted`;
     const fix = 'With --execute, the cluster is first brought back to full strength';
+    const stored = findStoredValues(history);
     return {
       data: { state: 'interrupted', hosts: earlier },
-      findings: [finding('still-down', 'error', message, { fix })],
+      findings: [finding('still-down', 'error', message, { fix }), ...stored],
       findingsDecide: false,
       exits: [EXIT.partial],
       next: [withFlags(command, { execute: true })],
-      screen: (style) => [...head(style, 'UNFINISHED', message, ''), ...paragraphs(style, [['next', fix]])],
+      screen: (style) => [
+        ...head(style, 'UNFINISHED', message, ''),
+        ...paragraphs(style, [['next', fix]]),
+        ...storedValueLines(stored, style),
+      ],
     };
   }
   const seed = source.file.seed ?? newSeed();
   const servers = await findAllServers(options.hosts, options.hints);
-  const { plan } = await planHostDrill(servers, scenario, { ...source.file, seed }, '<run>', options);
+  const planned = await planHostDrill(servers, scenario, { ...source.file, seed }, '<run>', { ...options, history });
+  const { plan, obstacle } = planned;
+  if (obstacle !== null) {
+    if (!isQuiet) showOnStderr((style) => hostDrillScreen(plan, true, style));
+    throw withPartialResult(obstacle, { data: plan, next: obstacle.next });
+  }
   await consentTo({
     execute: false,
     confirm,
@@ -86,24 +98,24 @@ export async function previewHostDrill(
 
 /**
  * Locks the hosts, puts right what an earlier drill has left, asks for the cluster's id, and then calls `work`.
- * @param onJournal Receives the journal before any host is changed.
+ * @param onOpen Receives the hosts before any of them is changed.
  */
 export async function onHosts<T>(
   source: DrillSource,
   work: Work<T>,
   request: HostDrillRequest,
-  onJournal: (journal: HostJournal) => void,
+  onOpen: (hosts: DrillHosts) => void,
 ): Promise<T> {
   refuseOnHosts(scenarioNamed(source.file.scenario));
   const journal = new HostJournal(request.history);
   try {
     const hosts = await DrillHosts.open(request.options, journal);
-    onJournal(journal);
+    onOpen(hosts);
     try {
       await hosts
         .finishEarlier((line) => showOnStderr(() => [line]))
-        .catch((error: unknown) => {
-          throw journal.changes() === null ? error : notPutRight(error, request);
+        .catch(async (error: unknown) => {
+          throw journal.changes() === null ? error : await notPutRight(error, hosts, request);
         });
       return await planAndRun(source, hosts, work, request);
     } finally {
@@ -114,11 +126,15 @@ export async function onHosts<T>(
   }
 }
 
-function notPutRight(error: unknown, { command, recoverCommand }: HostDrillRequest): unknown {
+async function notPutRight(
+  error: unknown,
+  hosts: DrillHosts,
+  { command, recoverCommand }: HostDrillRequest,
+): Promise<unknown> {
   if (!(error instanceof InspectorError) || error.exitCode === EXIT.usage) return error;
   return new PartlyDoneError(
     `an earlier drill could not be put right: ${error.message}`,
-    'Fix that and run the same command again, or let recover run show what the hosts hold',
+    `${describeStopped(await hosts.observeStopped())}\nFix that and run the same command again, or let recover run show what the hosts hold`,
     { cause: error, next: [withFlags(command, { execute: true }), recoverCommand] },
   );
 }
@@ -129,23 +145,23 @@ async function planAndRun<T>(
   work: Work<T>,
   request: HostDrillRequest,
 ): Promise<T> {
-  const { options, confirm, isQuiet } = request;
+  const { options, history, confirm, isQuiet } = request;
   const { journal } = hosts;
   const runId = `drill-${new Date().toISOString().slice(0, 10)}-${randomBytes(3).toString('hex')}`;
   const file = { ...source.file, seed: source.file.seed ?? newSeed() };
-  const { plan, list } = await planHostDrill(hosts.servers, scenarioNamed(file.scenario), file, runId, options);
+  const scenario = scenarioNamed(file.scenario);
+  const { plan, list, obstacle } = await planHostDrill(hosts.servers, scenario, file, runId, { ...options, history });
   const { clusterId, product: kind } = plan;
   if (!isQuiet) showOnStderr((style) => hostDrillScreen(plan, false, style));
+  if (obstacle !== null) throw withPartialResult(obstacle, { data: plan, next: obstacle.next });
   const severe = `the drill ${plan.isRecovery ? 'takes this cluster down and rebuilds it' : 'stops members of this cluster'}`;
   await consentTo({ execute: true, confirm, clusterId, isLab: false, severe, preview: () => [] });
   const routes: LiveCluster[] = [];
   try {
     journal.add({ event: 'begin', runId, hosts: plan.hosts.map(({ host }) => host) });
-    await hosts.live(async (cluster) => {
-      if (plan.prefix !== null) await tryKey(cluster, plan.prefix);
-      journal.noteKeys({ kind, clusterId, runId, prefix: plan.prefix ?? '', upTo: 0 });
-      await claimCluster(cluster, runId);
-    });
+    await hosts.live((cluster) =>
+      claimForDrill(cluster, journal, { kind, clusterId, runId, prefix: plan.prefix ?? '' }),
+    );
     for (const server of hosts.servers) routes.push(await options.access.open([server]));
     const confirmed = executeFlags(clusterId, true);
     const command = formatCommand(withFlags(request.command, { execute: true }));

@@ -9,9 +9,13 @@ import { writesKeys } from '../../engine/workflows/drill/engines.ts';
 import { newSeed } from '../../engine/workflows/drill/traffic.ts';
 import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
 import { StagingJournal } from '../../engine/workflows/drill/staging/staging-journal.ts';
-import { planStaging, refuseScenario, tryKey } from '../../engine/workflows/drill/staging/staging-plan.ts';
+import { claimForDrill, planStaging, refuseScenario } from '../../engine/workflows/drill/staging/staging-plan.ts';
 import { startEarlier, removeDrillKeys, undoEarlier } from '../../engine/workflows/drill/staging/staging-keys.ts';
-import { claimCluster } from '../../engine/workflows/upgrade/claim.ts';
+import { forecastCluster } from '../../engine/workflows/drill/staging/forecast-drill.ts';
+import { reportForecast, runChecks } from '../../engine/workflows/steps/forecasts.ts';
+import { forecastHooks } from '../../engine/workflows/steps/hook-service.ts';
+import { withPartialResult } from '../frame/failure.ts';
+import { obstacleLines } from '../render/obstacles.ts';
 import { consentTo } from '../frame/change-command.ts';
 import { withCluster, type LiveFlagValues, type OpenedCluster } from '../cluster/live-command.ts';
 import { showOnStderr } from '../frame/output-options.ts';
@@ -87,14 +91,22 @@ async function planAndRun<T>(
   const runId = `drill-${randomBytes(4).toString('hex')}`;
   const seed = source.file.seed ?? newSeed();
   const plan = planStaging(cluster, list, scenario, { load: source.file.load, runId, seed });
-  if (!request.isQuiet) showOnStderr((style) => stagingPlanScreen(plan, hooks, endpoints, style));
+  const hasKeys = writesKeys(cluster.kind);
+  const needs = { runId, writesKeys: hasKeys, isRecovery: false, checks: source.file.checks };
+  const found = await runChecks([
+    () => forecastHooks(hooks),
+    () => forecastCluster(cluster, { ...needs, unsealer: { by: 'hook' } }),
+  ]);
+  const forecast = reportForecast(found);
+  if (!request.isQuiet)
+    showOnStderr((style) => [...stagingPlanScreen(plan, hooks, endpoints, style), ...obstacleLines(forecast, style)]);
+  const [obstacle] = found.obstacles;
+  if (obstacle !== undefined) throw withPartialResult(obstacle, { data: { forecast }, next: obstacle.next });
   const severe = 'the drill stops members of this cluster';
   await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
-  if (writesKeys(cluster.kind)) await tryKey(cluster, plan.prefix);
   const routes: Staging['cluster'][] = [];
   try {
-    journal.noteKeys({ kind: cluster.kind, clusterId, runId, prefix: plan.prefix, upTo: 0 });
-    await claimCluster(cluster, runId);
+    await claimForDrill(cluster, journal, { kind: cluster.kind, clusterId, runId, prefix: hasKeys ? plan.prefix : '' });
     for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) routes.push(await through(route));
     const onStop = (name: string, line: string): void => {
       if (!request.isQuiet) showOnStderr(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);

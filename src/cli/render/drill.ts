@@ -1,10 +1,12 @@
 import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
+import type { Finding } from '../../engine/model/finding.ts';
 import { drillName, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
 import { showDuration } from '../flags/measure.ts';
-import { capitals, checks, grid, head, paragraphs, table } from './screen.ts';
+import { obstacleLines } from './obstacles.ts';
+import { capitals, checks, grid, head, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted, listOf } from './words.ts';
 import {
@@ -283,6 +285,12 @@ export function* hostDrillScreen(plan: HostDrillPlan, isPreview: boolean, style:
     prefix === null
       ? ['writes', `nothing: ${rate} requests a second check availability, and lost writes are not counted`]
       : ['writes', `${rate} operations a second, on keys under ${prefix} only; removed at the end`],
+    [
+      'copy',
+      isRecovery
+        ? 'The surviving data is copied into the history directory on this machine, and removed after a successful recovery'
+        : null,
+    ],
     ['old data', isRecovery ? 'stays on each host until you delete it' : null],
     [
       'way back',
@@ -290,6 +298,15 @@ export function* hostDrillScreen(plan: HostDrillPlan, isPreview: boolean, style:
         'If the drill is killed, run the same command again',
     ],
   ]);
+  yield* obstacleLines(plan.forecast, style);
+}
+
+/** The command that removes the values has a line of its own, so that it can be pasted. */
+export function* storedValueLines(findings: readonly Finding[], style: Style): Lines {
+  for (const { message, fix } of findings) {
+    yield* paragraphs(style, [['left here', message, style.caution]]);
+    yield* paragraphs(unwrapped(style), [['remove', fix]]);
+  }
 }
 
 function describeStoppedRole({ stops }: StagingStep): string {

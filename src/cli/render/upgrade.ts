@@ -1,8 +1,11 @@
 import type { Finding } from '../../engine/model/finding.ts';
+import { showList } from '../../engine/model/measure-words.ts';
+import { describeStopped } from '../../engine/workflows/steps/stopped-servers.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { showDuration, showSize } from '../flags/measure.ts';
+import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, findingLines, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';
@@ -79,13 +82,27 @@ export function* upgradeReportLines(
     },
   ]);
   yield* findingLines(findings, style);
+  if (report.forecast !== undefined) yield* obstacleLines(report.forecast, style);
   yield* paragraphs(style, [
+    ['now', describeAftermath(report), style.caution],
     ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan, hasHosts)] as const]),
     // Where nothing is under way there is nothing to stop.
     [isOver ? 'left as is' : 'pausing', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
     ['rollback', report.wayBack],
     ...(plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
+}
+
+/** Says which members do not run after a failure, and who starts them. */
+function describeAftermath({ stopped }: UpgradeReport): string | null {
+  if (stopped === undefined) return null;
+  const own = stopped.find(({ isStartedByRun }) => isStartedByRun);
+  const others = stopped.filter((server) => server !== own && server.state !== 'unknown').map(({ name }) => name);
+  return [
+    describeStopped(stopped),
+    ...(own === undefined ? [] : [`The command below continues with the start of ${own.name}.`]),
+    ...(others.length === 0 ? [] : [`Start ${showList(others)} yourself before you continue.`]),
+  ].join(' ');
 }
 
 function describeSnapshot({ snapshot }: UpgradePlan): string {

@@ -5,7 +5,11 @@ import { ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/fram
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { unsealFlags } from '../../cli/flags/join.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
-import { type ClusterHosts, withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
+import { type ClusterHosts, type OpenedCluster, withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
+import { withClusterNamed } from '../../cli/cluster/name-cluster.ts';
+import { withPartialResult } from '../../cli/frame/failure.ts';
+import { showOnStderr } from '../../cli/frame/output-options.ts';
+import { obstacleLines } from '../../cli/render/obstacles.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
 import { showDuration } from '../../cli/flags/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
@@ -18,34 +22,57 @@ import {
 } from '../../cli/cluster/upgrade-file.ts';
 import { counted } from '../../cli/render/words.ts';
 import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
-import { finding, type Finding } from '../../engine/model/finding.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
+import { finding } from '../../engine/model/finding.ts';
+import { type ForecastReport, reportForecast, runChecks } from '../../engine/workflows/steps/forecasts.ts';
+import { checkJournalPlace, runPlace } from '../../engine/workflows/steps/run-journal.ts';
+import { reportAftermath } from '../../engine/workflows/upgrade/aftermath.ts';
+import { forecastUpgrade } from '../../engine/workflows/upgrade/forecast-upgrade.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';
-import { checkServices, runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
+import { runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
 import { readMembersAtStart, readMembersAtEnd } from '../../engine/workflows/upgrade/waits.ts';
-import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import { type UpgradeEvent, UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import type { ServiceRestarts } from '../../engine/workflows/upgrade/upgrade-run.ts';
+import type { ServiceRestarts, UpgradeRun as Run } from '../../engine/workflows/upgrade/upgrade-run.ts';
 import type { HostLock } from '../../engine/hosts/lock.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
-import { command, commandText, placeholder, withFlags } from '../../engine/model/command.ts';
+import { command, type Command, commandText, placeholder, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { type Style } from '../../cli/render/style.ts';
 
-const ASK_MS = 10_000;
 const SETTLE_MS = 3 * 60_000;
 const HOOK_MS = 10 * 60_000;
 /** A manual restart includes installing a package, and the operator may be busy. */
 const PEOPLE_MS = 4 * 3_600_000;
 
+/** An upgrade as the command found it, before it is previewed or continued. */
+interface Request {
+  /** The file of the plan. */
+  readonly file: string;
+  readonly plan: UpgradePlan;
+  readonly opened: OpenedCluster;
+  readonly list: MemberList;
+  readonly events: readonly UpgradeEvent[];
+  readonly shown: UpgradeReport;
+  readonly extent: Pick<Run, 'services' | 'oneStep' | 'mostMembers' | 'restartMs' | 'connection'>;
+  /** The command that continues after this run, and the one that repeats it. */
+  readonly onward: Command;
+  readonly again: Command;
+}
+
 export default class UpgradeRun extends ChangeCommand<UpgradeReport> {
   static override summary = 'Run a planned upgrade, one member at a time';
-  static override description = `Without --execute, it only shows the progress of the upgrade. A member is stopped only
-after all others have been healthy for a few seconds. The next member follows when this one is running the new version,
-has caught up, and has received a new write. The leadership moves once, and the old leader is restarted last.
+  static override description = `Without --execute, it shows the progress of the upgrade and every obstacle that it can
+find. With --execute, the same checks run before the first member is stopped.
+
+A member is stopped only after all others have been healthy for a few seconds. The next member follows when this one is
+running the new version, has caught up, and has received a new write. The leadership moves once, and the old leader is
+restarted last.
 
 With hosts and without a restart command in the plan, each member is restarted through its service. Install the new
 version on the hosts first. Refusals (exit 4), before any member is stopped: no-host, no-service, wrong-program.
+A restart command or --unseal-command that cannot be started is refused as command-unusable.
 
 Otherwise, when the version stays the same, a restart is detected from the member's uptime or from a refused connection.
 If neither can be observed from this host, the run continues and ends as UNVERIFIED (exit 11).
@@ -88,8 +115,7 @@ with the cluster id.`;
     });
     const again = withFlags(onward, { members: flags.members });
     return withCluster(await planConnection(plan, flags), async (opened) => {
-      const { cluster, endpoints, isLab, through, connection, hosts } = opened;
-      const hasHosts = hosts !== null;
+      const { cluster, isLab, connection, hosts } = opened;
       const events = UpgradeJournal.read(args.plan, plan.planId);
       const list = await readMembersAtStart(cluster, events, REAL_CLOCK);
       refuseOtherCluster(plan, list, cluster);
@@ -104,90 +130,108 @@ with the cluster id.`;
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const severe =
         voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
-      const isByHand = plan.hookRestart === null && !hasHosts;
+      const isByHand = plan.hookRestart === null && hosts === null;
       const restartMs = flags['restart-timeout'] ?? (isByHand ? PEOPLE_MS : HOOK_MS);
       const services = await this.openServices(plan, hosts, flags['unseal-command'], restartMs);
-      const extent = { services, oneStep: flags.step === true, mostMembers: flags.members };
-      const preview = (style: Style) => upgradeReportLines(shown, plan, style, { hasHosts });
+      const extent = { services, oneStep: flags.step === true, mostMembers: flags.members, restartMs, connection };
+      const request = { file: args.plan, plan, opened, list, events, shown, extent, onward, again };
+      const preview = (style: Style) => upgradeReportLines(shown, plan, style, { hasHosts: hosts !== null });
       const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
-      if (consent === 'preview') {
-        const warnings = await checkServices(plan, list, events, extent).then(() => [], asWarning);
-        return upgradeAnswer(shown, plan, list, isOver(shown) ? [] : [again], { hasHosts, warnings });
-      }
+      return consent === 'preview' ? previewUpgrade(request) : this.upgrade(request);
+    });
+  }
 
-      const journal = UpgradeJournal.open(args.plan, plan.planId);
-      let lock: HostLock | null = null;
-      const unobserved: string[] = [];
-      let failure: InspectorError | null = null;
-      const answers: { open?: Interface | null } = {};
-      this.changing(again);
-      try {
-        if (services !== undefined && hosts !== null) lock = await this.lock(hosts);
-        journal.add({ event: 'run' });
-        await runUpgrade(cluster, plan, {
-          ...REAL_CLOCK,
-          journal,
-          connection,
-          ...extent,
-          restartMs,
-          settleMs: this.globals.timeout ?? SETTLE_MS,
-          progress: (text) => this.progress(0, 0, text),
-          askPeople: (member, name, onDone) => {
-            this.clearProgress();
-            askPeople(plan, name, member.addresses[0] ?? '');
-            answers.open?.close();
-            answers.open = plan.from === plan.to ? onEnter(onDone) : null;
-          },
-          onDone: (name, gapMs, isObserved) => {
-            if (!isObserved) unobserved.push(name);
-            this.clearProgress();
-            const gap = gapMs === null ? '' : `, gap ${showDuration(gapMs)}`;
-            const outcome = isObserved ? `is back in ${plan.to}` : 'is healthy, but its restart was not observed';
-            if (!this.globals.quiet) writeError(`  ${escapeControl(name)} ${outcome}${gap}\n`);
-          },
-          passNoReturn: (name) => this.passNoReturn(name, plan),
-          watchPresence: (member, now, earlier) => watchPresence({ cluster, list: now, endpoints }, member, earlier),
-          through: async (members) => {
-            const urls = members.flatMap(({ clientUrls }) => clientUrls?.[0] ?? []);
-            return urls.length === 0 ? null : through(urls);
-          },
-        });
-      } catch (error) {
-        if (!(error instanceof InspectorError)) throw error;
-        failure = error;
-      } finally {
-        answers.open?.close();
-        await lock?.release();
-        // A restart command that is still running may stop a member at any time, so no other plan may start.
-        if (journal.restartUnderWay(plan.members) === null)
-          await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
-        journal.close();
-      }
-      const after = await (failure === null
-        ? readMembersAtEnd(cluster, REAL_CLOCK)
-        : cluster.memberList({ timeoutMs: ASK_MS }).catch(() => null));
-      const report = upgradeReport(plan, after ?? list, journal.events);
-      if (failure === null) {
-        const next = isOver(report) ? command('member list', [], connection) : onward;
-        const answer = upgradeAnswer(report, plan, after, [next], { hasHosts, connection });
-        return unobserved.length === 0 ? answer : { ...answer, exits: [EXIT.unverifiable] };
-      }
+  private async upgrade(request: Request): Promise<Answer<UpgradeReport>> {
+    const { file, plan, opened, list, shown, extent, onward, again } = request;
+    const { cluster, connection } = opened;
+    const hasHosts = opened.hosts !== null;
+    const journal = UpgradeJournal.open(file, plan.planId);
+    const { events } = journal;
+    const earlier = events.length;
+    const found: Pick<UpgradeReport, 'forecast'> = {};
+    this.changing(again);
+    try {
+      await this.restartMembers(request, journal, (forecast) => Object.assign(found, { forecast }));
+    } catch (error) {
+      if (!(error instanceof InspectorError)) throw error;
       // Nothing was stopped yet: it is a refusal like any other.
-      if (!journal.events.some(({ event }) => event === 'restart')) throw failure;
-      const isDeclined = failure.exitCode === EXIT.declined;
-      const findings = [
-        finding('upgrade-stopped', isDeclined ? 'warn' : 'error', failure.message, { fix: failure.hint }),
-      ];
-      const stopped: UpgradeReport = { ...report, state: 'partial' };
+      if (!events.some(({ event }) => event === 'restart'))
+        throw found.forecast === undefined
+          ? error
+          : withPartialResult(error, { data: { ...shown, ...found }, next: error.next });
+      const report = await reportAftermath(cluster, plan, { before: list, journal, services: extent.services });
+      const severity = error.exitCode === EXIT.declined ? 'warn' : 'error';
+      const findings = [finding('upgrade-stopped', severity, error.message, { fix: error.hint })];
       return {
-        data: stopped,
+        data: { ...report, ...found },
         next: [again],
         findings,
-        screen: (style) => upgradeReportLines(stopped, plan, style, { findings, hasHosts }),
+        screen: (style) => upgradeReportLines(report, plan, style, { findings, hasHosts }),
         findingsDecide: false,
         exits: [EXIT.partial],
       };
-    });
+    }
+    const after = await readMembersAtEnd(cluster, REAL_CLOCK);
+    const report = upgradeReport(plan, after ?? list, events);
+    const next = isOver(report) ? command('member list', [], connection) : onward;
+    const answer = upgradeAnswer(report, plan, after, [next], { hasHosts, connection });
+    const isUnobserved = events.slice(earlier).some(({ isObserved }) => isObserved === false);
+    return { ...answer, data: { ...answer.data, ...found }, ...(isUnobserved && { exits: [EXIT.unverifiable] }) };
+  }
+
+  /** Runs the upgrade under its locks, and closes the journal. */
+  private async restartMembers(
+    { plan, opened, extent }: Request,
+    journal: UpgradeJournal,
+    onForecast: (forecast: ForecastReport) => void,
+  ): Promise<void> {
+    const { cluster, endpoints, through, hosts } = opened;
+    let lock: HostLock | null = null;
+    const answers: { open?: Interface | null } = {};
+    try {
+      if (extent.services !== undefined && hosts !== null) lock = await this.lock(hosts);
+      journal.add({ event: 'run' });
+      await runUpgrade(cluster, plan, {
+        ...REAL_CLOCK,
+        ...extent,
+        journal,
+        settleMs: this.globals.timeout ?? SETTLE_MS,
+        onForecast: (forecast) => {
+          const report = reportForecast(forecast);
+          onForecast(report);
+          this.clearProgress();
+          // The first obstacle ends the run, and is shown as its error.
+          const others = { ...report, obstacles: report.obstacles.slice(1) };
+          if (!this.globals.quiet) showOnStderr((style) => obstacleLines(others, style));
+        },
+        progress: (text) => this.progress(0, 0, text),
+        askPeople: (member, name, onDone) => {
+          this.clearProgress();
+          askPeople(plan, name, member.addresses[0] ?? '');
+          answers.open?.close();
+          answers.open = plan.from === plan.to ? onEnter(onDone) : null;
+        },
+        onDone: (name, gapMs, isObserved) => {
+          this.clearProgress();
+          const gap = gapMs === null ? '' : `, gap ${showDuration(gapMs)}`;
+          const outcome = isObserved ? `is back in ${plan.to}` : 'is healthy, but its restart was not observed';
+          if (!this.globals.quiet) writeError(`  ${escapeControl(name)} ${outcome}${gap}\n`);
+        },
+        passNoReturn: (name) => this.passNoReturn(name, plan),
+        watchPresence: (member, now, earlier) => watchPresence({ cluster, list: now, endpoints }, member, earlier),
+        through: async (members) => {
+          const urls = members.flatMap(({ clientUrls }) => clientUrls?.[0] ?? []);
+          return urls.length === 0 ? null : through(urls);
+        },
+      });
+    } finally {
+      answers.open?.close();
+      await lock?.release();
+      // A restart command that is still running may stop a member at any time, so no other plan may start.
+      if (journal.restartUnderWay(plan.members) === null)
+        await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
+      journal.close();
+    }
   }
 
   /** A restart command in the plan may install the new version, so it is preferred to the services. */
@@ -230,10 +274,22 @@ with the cluster id.`;
   }
 }
 
-/** A preview may come before the new version is installed, so it only warns. */
-function asWarning(error: unknown): Finding[] {
-  if (!(error instanceof RefusedError)) throw error;
-  return [finding(error.rule, 'warn', error.reason, { fix: error.hint })];
+/** A preview may come before the new version is installed, so an obstacle does not change its exit code. */
+async function previewUpgrade(request: Request): Promise<Answer<UpgradeReport>> {
+  const { file, plan, opened, list, events, shown, extent, again } = request;
+  const hasHosts = opened.hosts !== null;
+  if (isOver(shown)) return upgradeAnswer(shown, plan, list, [], { hasHosts });
+  const journal = { events, place: runPlace(file) };
+  const forecast = await runChecks([
+    async () => checkJournalPlace(file),
+    () => forecastUpgrade(opened.cluster, plan, list, { ...REAL_CLOCK, ...extent, journal, settleMs: 0 }),
+  ]);
+  for (const obstacle of forecast.obstacles) withClusterNamed(obstacle, opened.connection);
+  const answer = upgradeAnswer({ ...shown, forecast: reportForecast(forecast) }, plan, list, [again], { hasHosts });
+  const refusals = forecast.obstacles
+    .filter((obstacle) => obstacle instanceof RefusedError)
+    .map(({ rule, reason, hint }) => finding(rule, 'warn', reason, { fix: hint }));
+  return { ...answer, findings: [...refusals, ...(answer.findings ?? [])] };
 }
 
 function isOver({ state }: UpgradeReport): boolean {

@@ -209,6 +209,8 @@ export interface LiveCluster {
    * @throws {RefusedError} When the caller may not transfer the leadership.
    */
   checkMayOperate?(options: CallOptions): Promise<void>;
+  /** How many keys a server needs after a start: 0 if it unseals itself or has no seal, and null if none answers. */
+  unsealKeysNeeded?(options: CallOptions): Promise<number | null>;
   /** Has a member take a snapshot now. */
   takeSnapshot(options: CallOptions): Promise<SnapshotOffer>;
   /**

@@ -78,6 +78,10 @@ export const UPGRADES = {
       cause: "A restart would not start the planned version, because the program on the member's host is another one.",
       remedy: 'Install the planned version on the host, without restarting the server.',
     },
+    'command-unusable': {
+      cause: 'A hook or `--unseal-command` has a syntax error, or its program is missing or not executable.',
+      remedy: 'Correct the command, or run the tool in the directory in which its program is found.',
+    },
     'upgrade-running': {
       cause: 'Another upgrade of the cluster, or a restart command that it started, is still running.',
       remedy: 'Wait for it, or end it with `upgrade abort`.',

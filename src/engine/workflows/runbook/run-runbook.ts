@@ -1,6 +1,7 @@
+import path from 'node:path';
 import { CheckFailedError, DeclinedError, RefusedError, UnreachableError } from '../../errors.ts';
 import { showDuration } from '../../model/measure-words.ts';
-import { outputTail, readOutputTail, runOnce, readCommandState } from '../steps/command-once.ts';
+import { expectOutcome, explainFailure, runOnce, readCommandState } from '../steps/command-once.ts';
 import { runShell } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
@@ -128,7 +129,7 @@ async function takeCommand(step: FileStep, command: string, key: string, run: Ru
   if (end.state !== 'ended') throw cutOff(step);
   if (end.code !== 0) {
     journal.add({ event: 'failed', step: id, detail: `exit ${end.code}` });
-    throw failed(step, `exit ${end.code}`, readOutputTail(file));
+    throw failed(step, `exit ${end.code}`, explainFailure(file, end.code));
   }
   journal.add({ event: 'ran', step: id, command, key });
 }
@@ -155,13 +156,15 @@ function failed({ id, otherwise = 'see what it printed' }: FileStep, how: string
 async function check(step: FileStep, commands: readonly string[], run: RunbookRun): Promise<void> {
   for (const command of commands) {
     run.command(command);
-    const { code, output } = await runShell(command, { ...shellOptions(run), timeoutMs: step.timeout ?? CHECK_MS });
+    const [{ env, cwd }, file] = [shellOptions(run), path.join(run.journal.directory, 'check')];
+    const options = { env: { ...env, ...expectOutcome(file) }, cwd, timeoutMs: step.timeout ?? CHECK_MS };
+    const { code, output } = await runShell(command, options);
     run.output(output);
     if (code !== 0)
       throw failed(
         step,
         `the check ${command} ${code === null ? 'took too long' : `ended with ${code}`}`,
-        outputTail(output),
+        explainFailure(file, code, output),
       );
   }
 }

@@ -1,9 +1,12 @@
 import { once as nextEvent } from 'node:events';
 import fs from 'node:fs';
+import path from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
 import { orElse } from '../../system/or-else.ts';
+import { OUTCOME_VARIABLE, readOutcome } from '../../system/outcome-file.ts';
 import { startDetached } from '../../system/process.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 
 /** An operator's command that must not run twice, however often this process is killed. */
@@ -28,26 +31,7 @@ export type CommandState =
   | { readonly state: 'ended'; readonly code: number };
 
 const TAIL_CHARS = 200;
-const CAUSE_CHARS = 500;
 const CHUNK_BYTES = 65_536;
-
-/**
- * The wrapper first creates the state file with its pid and start time, and appends the exit code at the end. The file
- * is created atomically and by one wrapper only, so a wrapper left by a killed run and that of the next run cannot both
- * proceed. It is synced before the command begins, so that a power cut cannot hide the start. `dd` does that, because
- * some versions of `sync` wait for every file system of the host.
- */
-const WRAPPER = `
-began=$(cut -d ' ' -f 22 "/proc/$$/stat" 2>/dev/null)
-echo "$$ $began" >"$1.$$" && ln "$1.$$" "$1" 2>/dev/null
-taken=$?
-rm -f "$1.$$"
-[ "$taken" -eq 0 ] || exit 0
-dd if=/dev/null of="$1" conv=notrunc,fsync 2>/dev/null
-sh -c "$2"
-code=$?
-echo "$code" >>"$1"
-exit "$code"`;
 
 /** Starts the command unless an earlier run did, and waits for it to end. The command outlives this process. */
 export async function runOnce(once: OnceCommand): Promise<CommandState> {
@@ -106,7 +90,9 @@ function readAt(file: string, position: number, chunk: Buffer): Buffer {
 
 async function start({ command, env, cwd, file }: OnceCommand): Promise<() => boolean> {
   fs.rmSync(`${file}.log`, { force: true });
-  const child = startDetached('sh', ['-c', WRAPPER, 'sh', file, command], `${file}.log`, { env, cwd });
+  const wrapper = shellScript('workflows/steps/shell/run-once.sh');
+  const options = { env: { ...env, ...expectOutcome(file) }, cwd };
+  const child = startDetached('sh', ['-c', wrapper, 'sh', file, command], `${file}.log`, options);
   await nextEvent(child, 'spawn');
   return () => child.exitCode !== null || child.signalCode !== null;
 }
@@ -128,24 +114,26 @@ export function forgetCommand(file: string): void {
   fs.rmSync(file, { force: true });
 }
 
-/** The end of what a command printed. */
-export function readOutputTail(file: string): string {
+/** The last 64 KB of what a command printed. */
+export function readOutput(file: string): string {
   const log = `${file}.log`;
-  return outputTail(readAt(log, Math.max(0, sizeOf(log) - CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)).toString());
+  return readAt(log, Math.max(0, sizeOf(log) - CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)).toString();
+}
+
+/** Returns the variable with which a command that calls this tool gets its outcome recorded beside `file`. */
+export function expectOutcome(file: string): Record<string, string> {
+  fs.rmSync(`${file}.outcome`, { force: true });
+  return { [OUTCOME_VARIABLE]: path.resolve(`${file}.outcome`) };
 }
 
 /**
- * Says in one line why a command failed. That is its last error, with the lines that continue it, because a table or
- * advice may follow. Otherwise it is the last lines, without the suggested commands that this tool prints at the end.
+ * Says in one line why a command failed. If its exit code is that of this tool, the tool has recorded the cause.
+ * Otherwise it is the last lines of the output.
  */
-export function outputTail(output: string): string {
-  const errors = [...output.slice(-65_536).matchAll(/^( *)(?:ERROR|REFUSED) {2}.*(?:\n\1 {2,}\S.*)*/gm)];
-  const cause = errors.at(-1)?.[0].trim().replaceAll(/\s+/g, ' ');
-  if (cause !== undefined) return cause.length > CAUSE_CHARS ? `${cause.slice(0, CAUSE_CHARS)}…` : cause;
-  const lines = output
-    .replace(/^Next: [^]*$/m, '')
-    .split('\n')
-    .map((line) => line.trim().replaceAll(/\s+/g, ' '));
+export function explainFailure(file: string, code: number | null, output = readOutput(file)): string {
+  const outcome = readOutcome(`${file}.outcome`);
+  if (outcome?.exit === code) return outcome.cause;
+  const lines = output.split('\n').map((line) => line.trim().replaceAll(/\s+/g, ' '));
   let words = '';
   for (const line of lines.filter((text) => text !== '').toReversed()) {
     if (words !== '' && line.length + words.length > TAIL_CHARS) break;

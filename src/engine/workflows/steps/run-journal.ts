@@ -41,7 +41,7 @@ export class RunJournal<Event extends RunEvent> {
     this.directory = runDirectory(planFile);
     try {
       fs.mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-      this.place = `${thisHost.host}:${fs.realpathSync(this.directory)}`;
+      this.place = runPlace(planFile);
       this.lock = DataLock.take(this.directory);
       this.log = readLog(planFile, planId);
       this.events = this.log.lines;
@@ -77,6 +77,25 @@ function notWritable(directory: string, cause: unknown): UsageError {
       : 'Make room there and run it again. To continue elsewhere, copy this directory with the plan, because it records what is done',
     { cause },
   );
+}
+
+/** The `place` that a run of this plan has, or will have. It creates nothing. */
+export function runPlace(planFile: string): string {
+  const directory = runDirectory(planFile);
+  const real = fs.existsSync(directory)
+    ? fs.realpathSync(directory)
+    : path.join(fs.realpathSync(path.dirname(directory)), path.basename(directory));
+  return `${thisHost.host}:${real}`;
+}
+
+/** Checks that a run could keep its journal, and creates nothing. @throws {UsageError} */
+export function checkJournalPlace(planFile: string): void {
+  const directory = runDirectory(planFile);
+  try {
+    fs.accessSync(fs.existsSync(directory) ? directory : path.dirname(directory), fs.constants.W_OK);
+  } catch (cause) {
+    throw notWritable(directory, cause);
+  }
 }
 
 /** Returns the events of this plan, which are none if it was never run. */

@@ -30,23 +30,40 @@ export async function claimCluster(
   await cluster.checkMayOperate?.({ timeoutMs });
   try {
     const claim = await cluster.kv().cas(key, { kind: 'absent' }, own, { timeoutMs });
-    const holder = claim.swapped ? own : Buffer.from(claim.found?.value ?? own);
-    const [plan, elsewhere] = holder.toString().split(ON);
-    if (!own.equals(holder) && plan === planId && elsewhere !== undefined)
-      throw new RefusedError(
-        'upgrade-running',
-        `this upgrade is already run with a copy of its plan: ${elsewhere}`,
-        `Continue there. If that run is over: ${commandText('kv delete', [KEY], connection)}`,
-      );
-    if (!own.equals(holder))
-      throw new RefusedError(
-        'upgrade-running',
-        `another upgrade of this cluster is under way: plan ${holder.toString()}`,
-        `Wait for it, or end it with upgrade abort. If that plan is lost: ${commandText('kv delete', [KEY], connection)}`,
-      );
+    if (!claim.swapped && claim.found != null)
+      refuseOtherHolder(Buffer.from(claim.found.value).toString(), own.toString(), connection);
   } catch (error) {
     if (!isKvUnavailable(error)) throw error;
   }
+}
+
+/** Refuses as `claimCluster` would, without writing. @throws {RefusedError} */
+export async function checkClaim(
+  cluster: LiveCluster,
+  planId: string,
+  place?: string,
+  connection: ConnectionFlags = {},
+): Promise<void> {
+  await cluster.checkMayOperate?.({ timeoutMs: ASK_MS });
+  const holder = await readClaim(cluster, ASK_MS);
+  if (holder !== null) refuseOtherHolder(holder, claimValue(planId, place).toString(), connection);
+}
+
+function refuseOtherHolder(holder: string, own: string, connection: ConnectionFlags): void {
+  if (holder === own) return;
+  const [plan, elsewhere] = holder.split(ON);
+  const release = commandText('kv delete', [KEY], connection);
+  if (plan === own.split(ON)[0] && elsewhere !== undefined)
+    throw new RefusedError(
+      'upgrade-running',
+      `this upgrade is already run with a copy of its plan: ${elsewhere}`,
+      `Continue there. If that run is over: ${release}`,
+    );
+  throw new RefusedError(
+    'upgrade-running',
+    `another upgrade of this cluster is under way: plan ${holder}`,
+    `Wait for it, or end it with upgrade abort. If that plan is lost: ${release}`,
+  );
 }
 
 /** The key that a run writes to check replication. */

@@ -46,7 +46,7 @@ export type Verdict =
  */
 export function judgeRestart(restart: Restart, seen: Observation, previous: Verdict | null): Verdict {
   const { member, process } = seen;
-  const wasDown = (previous?.state === 'waiting' && previous.wasDown) || (seen.hasLeader && member?.healthy !== true);
+  const wasDown = (previous?.state === 'waiting' && previous.wasDown) || isMissed(seen);
   const waitFor = (awaited: Awaited): Verdict => ({ state: 'waiting', awaited, wasDown });
   if (member === null) return waitFor('report');
   if (!member.healthy) return waitFor('health');
@@ -61,6 +61,11 @@ export function judgeRestart(restart: Restart, seen: Observation, previous: Verd
   if (process?.isListening === false) return waitFor('listener');
   if ((member.matchIndex ?? 0) < restart.mark) return waitFor('log');
   return { state: 'back', isObserved: sign === 'restarted' };
+}
+
+/** Only a leader can tell that one member is away, and not the whole cluster or the way to it. */
+function isMissed({ hasLeader, member }: Observation): boolean {
+  return hasLeader && member?.healthy !== true;
 }
 
 function readVersion(restart: Restart, version: string | null): ProcessSign {

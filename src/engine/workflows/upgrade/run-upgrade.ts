@@ -1,16 +1,18 @@
-import { DeclinedError, InspectorError, RefusedError, CheckFailedError } from '../../errors.ts';
+import { DeclinedError, InspectorError, RefusedError } from '../../errors.ts';
+import type { Service } from '../../hosts/service.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { mayPass } from '../../live/failures.ts';
 import { handOver as transfer, longestGap, startProbing } from '../../live/leader-gap.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { claimCluster } from './claim.ts';
-import { readCommandState, forgetCommand, readOutputTail, runOnce } from '../steps/command-once.ts';
+import { forecastUpgrade } from './forecast-upgrade.ts';
+import { HookService } from '../steps/hook-service.ts';
 import { waitUntilRestarted } from './wait-for-restart.ts';
 import { waitUntilStable, waitForReplication } from './waits.ts';
-import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
+import { findUnfinishedMember, isUnfinished, isUpgraded, type UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
-import { restartOrder, preflight, type UpgradePlan } from './upgrade-plan.ts';
-import { isTargetVersion, judgeWayBack, upgradeRules } from './version-rules.ts';
+import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
+import { judgeWayBack, upgradeRules } from './version-rules.ts';
 import { type Clock, retry } from '../../system/wait.ts';
 
 const ASK_MS = 5000;
@@ -19,12 +21,8 @@ const PROBE_EVERY_MS = 10;
 const HAND_OVER_MS = 15_000;
 /** An answer that takes longer than this came from a person. */
 const ANSWER_MS = 500;
-
-/** A member's version shows whether it is done. For a plain restart, or a member that is down, the journal does. */
-export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  if (plan.from === plan.to || member.version === null) return restartRecord(plan, member.id, events) !== undefined;
-  return isTargetVersion(member.version, plan);
-}
+/** A member list of this age is read again before a member is stopped. */
+const STALE_MS = 5000;
 
 /**
  * Restarts the members one at a time in the new version. Progress is read from the cluster before each member, so an
@@ -52,8 +50,10 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     const [next] = rest;
     if (next === undefined || list.members.length - rest.length >= mostMembers) return;
     if (!isJudged) {
-      await retry(() => repeatPreflight(upgrade, list), { timeoutMs: run.settleMs, clock: run, retryOn: mayPass });
-      await checkServices(plan, list, events, run);
+      const checkedAt = run.nowMs();
+      await refuseObstacles(upgrade, list);
+      // Asking the hosts can take a while, in which another member may have failed.
+      if (run.nowMs() - checkedAt > STALE_MS) list = await waitUntilStable(upgrade);
     }
     isJudged = true;
     const atEnd = judgeWayBack(plan.kind, plan.from, plan.to, list.members.length, list.members.length);
@@ -77,18 +77,11 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
   }
 }
 
-/** @throws {RefusedError} If a member that is not done cannot be restarted in the new version through its service. */
-export async function checkServices(
-  plan: UpgradePlan,
-  list: MemberList,
-  events: readonly UpgradeEvent[],
-  { services, oneStep, mostMembers = Infinity }: Pick<UpgradeRun, 'services' | 'oneStep' | 'mostMembers'>,
-): Promise<void> {
-  const left = restartOrder(list)
-    .filter((member) => !isUpgraded(plan, member, events))
-    .map(({ id }) => id);
-  const count = Math.min(oneStep ? 1 : Infinity, mostMembers - (list.members.length - left.length));
-  await services?.check(left, left.slice(0, Math.max(0, count)));
+/** @throws {InspectorError} The first obstacle. */
+async function refuseObstacles({ cluster, plan, run }: Upgrade, list: MemberList): Promise<void> {
+  const forecast = await forecastUpgrade(cluster, plan, list, run);
+  run.onForecast?.(forecast);
+  if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
 }
 
 /**
@@ -97,26 +90,53 @@ export async function checkServices(
  */
 async function repeatFailedRestart(upgrade: Upgrade, list: MemberList | null): Promise<boolean> {
   const { plan, run } = upgrade;
-  const { journal, services } = run;
-  const last = journal.events.findLast(({ event }) => event === 'restart');
-  const member = plan.members.find(({ id }) => id === last?.member);
-  if (member === undefined || !isUnfinished(member, journal.events)) return false;
+  const { journal } = run;
+  const member = findUnfinishedMember(plan, journal.events);
+  if (member === undefined) return false;
   const { id, name } = member;
   if (list !== null && memberOf(list, id)?.healthy === true) return false;
-  if (plan.hookRestart !== null) {
+  const service = serviceOf(upgrade, { id, name, version: plan.from });
+  if (service === null) return false;
+  if (service instanceof HookService) {
     // Without an answer from the cluster, it is not known that this member is the one that is down.
-    const hook = readCommandState(journal.restartFile(id));
+    const hook = service.stateOf('restart');
     if (list === null || hook.state === 'running' || (hook.state === 'ended' && hook.code === 0)) return false;
-    forgetCommand(journal.restartFile(id));
-  } else if (services === undefined) return false;
+  }
   run.progress(`starting ${name} again`);
   journal.add({ event: 'restart', member: id });
   await noteFailure(run, id, async () => {
-    if (plan.hookRestart !== null) return restartByHook(upgrade, plan.hookRestart, { id, name, version: plan.from });
-    if ((await services?.isRunning(id)) === false) journal.add({ event: 'stopped', member: id });
-    return services?.start(id);
+    if (service.kind !== 'hooks' && !(await service.isRunning())) journal.add({ event: 'stopped', member: id });
+    await service.start();
   });
   return true;
+}
+
+/** The service that restarts a member, or null if the operator does. A hook may install the new version, so it comes first. */
+function serviceOf(
+  { cluster, plan, run }: Upgrade,
+  member: Pick<LiveMember, 'id' | 'name' | 'version'>,
+): Service | null {
+  if (plan.hookRestart === null) return run.services?.serviceOf(member.id) ?? null;
+  return new HookService({
+    member,
+    commands: { restart: plan.hookRestart },
+    env: { RAFT_INSPECTOR_FROM_VERSION: member.version ?? plan.from, RAFT_INSPECTOR_TO_VERSION: plan.to },
+    stateFile: () => run.journal.restartFile(member.id),
+    timeoutMs: run.restartMs,
+    cluster,
+  });
+}
+
+async function restartService(service: Service, id: string, { journal }: UpgradeRun): Promise<void> {
+  if (service instanceof HookService) return service.restart();
+  await service.stop();
+  journal.add({ event: 'stopped', member: id });
+  await service.start();
+}
+
+/** Whether a member's restart command is running or has run to its end. */
+function hasHookRun(service: Service | null): service is HookService {
+  return service instanceof HookService && ['running', 'ended'].includes(service.stateOf('restart').state);
 }
 
 async function noteFailure<T>({ journal }: UpgradeRun, id: string, attempt: () => Promise<T>): Promise<T> {
@@ -132,34 +152,20 @@ function wasStopped({ id }: LiveMember, events: readonly UpgradeEvent[]): boolea
   return events.some(({ event, member }) => event === 'stopped' && member === id);
 }
 
-/** Whether an earlier run began to restart this member and did not finish. */
-function isUnfinished({ id }: Pick<LiveMember, 'id'>, events: readonly UpgradeEvent[]): boolean {
-  const last = events.findLast(({ event, member }) => member === id && event !== 'hand-over');
-  return last !== undefined && last.event !== 'upgraded';
-}
-
 /**
  * Completes an interrupted restart of a member that already runs the new version. It waits for the restart command,
  * which may have more to do, and checks that a write arrives.
  */
 async function finishRestart(upgrade: Upgrade, member: LiveMember, name: string): Promise<void> {
   const { plan, run } = upgrade;
-  if (plan.hookRestart !== null && hasHookRun(run, member)) {
+  const service = plan.hookRestart === null ? null : serviceOf(upgrade, { name, id: member.id, version: plan.from });
+  if (hasHookRun(service)) {
     run.progress(`waiting for the restart command of ${name}`);
-    await restartByHook(upgrade, plan.hookRestart, { name, id: member.id, version: plan.from });
+    await service.restart();
   }
   await waitForReplication(upgrade, member, name);
   run.journal.add({ event: 'upgraded', member: member.id, isObserved: true });
   run.onDone(name, null, true);
-}
-
-/** The plan may have been edited, and may be days old. @throws {RefusedError} */
-async function repeatPreflight({ cluster, plan, run }: Upgrade, list: MemberList): Promise<void> {
-  const { obstacles } = await preflight(cluster, list, plan.to, ASK_MS, run.connection);
-  const obstacle = obstacles.find(({ rule, canLift }) => !canLift || !plan.overrides.includes(rule));
-  if (obstacle === undefined) return;
-  const lift = obstacle.canLift ? `. To do it anyway, plan again with --override ${obstacle.rule}` : '';
-  throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
 }
 
 /** Moves the leadership to a member in the new version, once, where the product allows it. */
@@ -186,9 +192,10 @@ async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   const { cluster, plan, run } = upgrade;
   const { journal } = run;
   const name = nameOf(list, member.id);
+  const service = serviceOf(upgrade, { ...member, name });
   const begun = journal.events.findLast(({ event, member: id }) => event === 'restart' && id === member.id);
   // A command that an earlier run began, or the operator, may have restarted the member already.
-  const mayBeDone = begun !== undefined && (plan.hookRestart === null || hasHookRun(run, member));
+  const mayBeDone = begun !== undefined && (plan.hookRestart === null || hasHookRun(service));
   // A run that was killed before it started the command has already journaled the restart.
   const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
   if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
@@ -203,17 +210,14 @@ async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   let isConfirmed = false;
   try {
     isObserved = await noteFailure(run, member.id, async () => {
-      if (plan.hookRestart !== null || run.services !== undefined) run.progress(`restarting ${name}`);
-      if (plan.hookRestart !== null) await restartByHook(upgrade, plan.hookRestart, { ...member, name });
-      else if (run.services === undefined) run.askPeople(member, name, () => (isConfirmed = presence !== null));
+      if (service === null) run.askPeople(member, name, () => (isConfirmed = presence !== null));
       else {
-        await run.services.stop(member.id);
-        journal.add({ event: 'stopped', member: member.id });
-        await run.services.start(member.id);
+        run.progress(`restarting ${name}`);
+        await restartService(service, member.id, run);
       }
       return waitUntilRestarted(upgrade, {
         id: member.id,
-        by: plan.hookRestart !== null ? 'hook' : run.services === undefined ? 'operator' : 'service',
+        service,
         name,
         mark: list.commitIndex,
         presence,
@@ -251,41 +255,4 @@ function measureGap(cluster: LiveCluster, { nowMs, pause }: Clock): () => Promis
     const endedAt = nowMs(); // A gap that lasts until now counts too.
     return Math.round(longestGap([startedAt, ...answers, endedAt], startedAt, endedAt));
   };
-}
-
-/** Whether a member's restart command is running or has run to its end. */
-function hasHookRun({ journal }: UpgradeRun, { id }: LiveMember): boolean {
-  return ['running', 'ended'].includes(readCommandState(journal.restartFile(id)).state);
-}
-
-/**
- * Runs the operator's restart command once for a member, through `sh -c`.
- * @throws {CheckFailedError} When it fails, or takes longer than `restartMs`.
- */
-async function restartByHook(
-  { plan, run }: Upgrade,
-  hook: string,
-  { name, id, version }: Pick<LiveMember, 'name' | 'id' | 'version'>,
-): Promise<void> {
-  const [file, timeoutMs] = [run.journal.restartFile(id), run.restartMs];
-  const env = {
-    RAFT_INSPECTOR_MEMBER: name,
-    RAFT_INSPECTOR_MEMBER_ID: id,
-    RAFT_INSPECTOR_FROM_VERSION: version ?? plan.from,
-    RAFT_INSPECTOR_TO_VERSION: plan.to,
-  };
-  const end = await runOnce({ command: hook, env, file, timeoutMs });
-  if (end.state === 'ended' && end.code === 0) return;
-  if (end.state === 'running')
-    throw new CheckFailedError(
-      `the restart command for ${name} is still running after ${Math.round(timeoutMs / 1000)} s`,
-      `Its output is in ${file}.log. Run the same command again to keep waiting, or end it first: kill -- -${end.pid}`,
-    );
-  forgetCommand(file); // the next run tries again
-  const words = readOutputTail(file);
-  const how = end.state === 'ended' ? `ended with ${end.code}` : 'was killed';
-  throw new CheckFailedError(
-    `the restart command for ${name} ${how}${words === '' ? '' : `: ${words}`}`,
-    'Fix it, or restart the member by hand, then run the same command again',
-  );
 }

@@ -1,9 +1,16 @@
-import { RefusedError } from '../../errors.ts';
+import { RefusedError, UnreachableError } from '../../errors.ts';
+import type { Service } from '../../hosts/service.ts';
+import type { EndpointState } from '../../live/endpoint-state.ts';
+import { refusalHint } from '../../live/failures.ts';
+import type { LiveMember } from '../../live/member-list.ts';
+import type { Forecast } from '../../model/forecast.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { HostServer } from '../hosts/find-server.ts';
 import { kindNamed } from '../hosts/find/kinds.ts';
+import { forecastServer } from '../hosts/forecast.ts';
 import { configuredIdentity, type StartOptions, startServers } from '../hosts/join.ts';
 import type { FoundServers } from '../hosts/usable-servers.ts';
+import { runChecks } from '../steps/forecasts.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { ServiceRestarts } from './upgrade-run.ts';
 
@@ -42,15 +49,57 @@ export async function serviceRestarts(
       );
     return server;
   };
-  return {
-    async check(left, next) {
-      for (const id of left) serverOf(id);
-      await Promise.all(next.map((id) => checkProgram(serverOf(id), plan)));
-    },
-    stop: (id) => serverOf(id).service.stop(),
-    start: (id) => startServers([serverOf(id)], options),
-    isRunning: (id) => serverOf(id).service.isRunning(),
+  const withStart = (server: HostServer): Service => {
+    const { service } = server;
+    return {
+      kind: service.kind,
+      title: service.title,
+      isRunning: () => service.isRunning(),
+      stop: (onKill) => service.stop(onKill),
+      kill: () => service.kill(),
+      start: () => startServers([server], options),
+      readLog: (lines) => service.readLog(lines),
+    };
   };
+  const forecastMember = (member: LiveMember): Promise<Forecast> => {
+    const server = serverOf(member.id);
+    return runChecks([
+      () => checkProgram(server, plan),
+      () => forecastServer(server, 'restart', options),
+      async () => (member.healthy ? checkAnswers(server, options) : undefined),
+    ]);
+  };
+  return {
+    unsealer: { by: 'flag', command: options.unsealCommand },
+    forecast: (left, next) =>
+      runChecks(
+        left.map((member) => async () => (next.includes(member) ? forecastMember(member) : void serverOf(member.id))),
+      ),
+    serviceOf: (id) => withStart(serverOf(id)),
+    findService(id) {
+      const [server, other] = servers.filter((_, at) => owners[at]?.id === id);
+      return server === undefined || other !== undefined ? null : withStart(server);
+    },
+  };
+}
+
+/**
+ * After its start, a server is asked directly whether it serves. That can fail for one server alone, for example if its
+ * host does not forward connections and a firewall is in front of it.
+ */
+async function checkAnswers(server: HostServer, { access }: StartOptions): Promise<void> {
+  const isUseless = ({ state }: EndpointState): boolean => ['denied', 'closed', 'silent'].includes(state);
+  if (!isUseless(await access.ask(server, ASK_MS))) return;
+  const answer = await access.ask(server, 3 * ASK_MS);
+  if (!isUseless(answer)) return;
+  const where = `${server.product.title} on ${server.host.name}`;
+  const problem = `${where} cannot be asked at ${answer.endpoint}, so its restart could not be checked: ${answer.problem}`;
+  throw answer.state === 'denied'
+    ? new RefusedError('not-authorized', problem, refusalHint('not-authorized'))
+    : new UnreachableError(
+        problem,
+        'Let sshd there forward connections, or run the tool where that address is reachable',
+      );
 }
 
 /** A server that runs says which member it is. For any other, its settings have to tell. */

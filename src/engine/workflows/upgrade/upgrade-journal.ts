@@ -1,10 +1,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
+import type { LiveMember } from '../../live/member-list.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../steps/command-once.ts';
 import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
+import { isTargetVersion } from './version-rules.ts';
 
 export interface UpgradeEvent extends RunEvent {
   /** `stopped`: the member's process was seen to be gone, so any that runs later is a new one. */
@@ -28,6 +30,27 @@ export function restartRecord(
   const last = events.findLast(({ event, member }) => event === 'upgraded' && member === id);
   const wasSkipped = hookRestart !== null && last?.isObserved === undefined && firstWithCutName(id, events) !== id;
   return wasSkipped ? undefined : last;
+}
+
+/** A member's version shows whether it is done. For a plain restart, or a member that is down, the journal does. */
+export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
+  if (plan.from === plan.to || member.version === null) return restartRecord(plan, member.id, events) !== undefined;
+  return isTargetVersion(member.version, plan);
+}
+
+/** Whether an earlier run began to restart this member and did not finish. */
+export function isUnfinished({ id }: Pick<LiveMember, 'id'>, events: readonly UpgradeEvent[]): boolean {
+  const last = events.findLast(({ event, member }) => member === id && event !== 'hand-over');
+  return last !== undefined && last.event !== 'upgraded';
+}
+
+/** The member whose restart was begun last, if that restart is not finished. */
+export function findUnfinishedMember(
+  { members }: UpgradePlan,
+  events: readonly UpgradeEvent[],
+): UpgradePlan['members'][number] | undefined {
+  const last = events.findLast(({ event }) => event === 'restart');
+  return members.find((member) => member.id === last?.member && isUnfinished(member, events));
 }
 
 /** The member that the file with the shortened name belongs to. */

@@ -1,7 +1,8 @@
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
-import { isUpgraded } from './run-upgrade.ts';
+import type { ForecastReport } from '../steps/forecasts.ts';
+import type { StoppedServer } from '../steps/stopped-servers.ts';
 import { isAllWell } from './waits.ts';
-import { restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
+import { isUpgraded, restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
 import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
 import { judgeWayBack } from './version-rules.ts';
 
@@ -33,6 +34,10 @@ export interface UpgradeReport {
   /** A sentence that says whether the upgrade can be paused now. */
   readonly safeToStop: string;
   readonly isSafeToStop: boolean;
+  /** What `upgrade run` found before it stopped a member, or in its preview. */
+  readonly forecast?: ForecastReport;
+  /** After a run has failed, the members that were not seen to run, and whether the same command starts them. */
+  readonly stopped?: readonly (StoppedServer & { readonly isStartedByRun: boolean })[];
 }
 
 export function upgradeReport(

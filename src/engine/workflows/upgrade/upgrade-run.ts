@@ -1,23 +1,27 @@
+import type { Service } from '../../hosts/service.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { ConnectionFlags } from '../../model/command.ts';
+import type { Forecast } from '../../model/forecast.ts';
+import type { Unsealer } from '../steps/forecasts.ts';
 import type { UpgradeJournal } from './upgrade-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { EarlierMoment, Presence } from './watch-presence.ts';
 import type { Clock } from '../../system/wait.ts';
 
-/** Restarts members through the services on their hosts. Members are given by their ids. */
+/** The services on the hosts of the members, which are given by their ids. */
 export interface ServiceRestarts {
   /**
+   * Finds what would keep the members from being restarted. It only reads.
    * @param left The members that are not done, each of which needs a host and a service.
    * @param next Those of them that this run restarts, whose hosts must have the new program.
-   * @throws {RefusedError}
    */
-  check(left: readonly string[], next: readonly string[]): Promise<void>;
-  isRunning(id: string): Promise<boolean>;
-  stop(id: string): Promise<void>;
-  /** Resolves once the server is unsealed and knows a leader. */
-  start(id: string): Promise<void>;
+  forecast(left: readonly LiveMember[], next: readonly LiveMember[]): Promise<Forecast>;
+  /** Its `start` resolves once the server is unsealed and knows a leader. @throws {RefusedError} If it has none. */
+  serviceOf(id: string): Service;
+  /** The same, or null if the member is not found on exactly one host. */
+  findService(id: string): Service | null;
+  readonly unsealer: Unsealer;
 }
 
 export interface UpgradeRun extends Clock {
@@ -33,6 +37,8 @@ export interface UpgradeRun extends Clock {
   readonly mostMembers?: number | undefined;
   /** Set if there are hosts, and the plan has no restart command. */
   readonly services?: ServiceRestarts | undefined;
+  /** Receives the forecast before the first member is stopped. The run then ends with its first obstacle, if any. */
+  readonly onForecast?: (forecast: Forecast) => void;
   readonly progress: (text: string) => void;
   /**
    * Asks the operator to restart a member, if there is no restart command. `onDone` lets the operator confirm it,

@@ -1,16 +1,19 @@
 import { CheckFailedError, UnreachableError } from '../../errors.ts';
+import type { Service } from '../../hosts/service.ts';
 import { type LiveMember, memberOf } from '../../live/member-list.ts';
 import { waitUntil } from '../../system/wait.ts';
-import { forgetCommand } from '../steps/command-once.ts';
+import { HookService } from '../steps/hook-service.ts';
 import { type Awaited, judgeRestart, type Observation, type Restart, type Verdict } from './restart-verdict.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import type { Presence } from './watch-presence.ts';
 
 const ASK_MS = 5000;
 
-export interface Restarting extends Pick<Restart, 'by' | 'mark'> {
+export interface Restarting extends Pick<Restart, 'mark'> {
   readonly id: string;
   readonly name: string;
+  /** Null if the operator restarts the member. */
+  readonly service: Service | null;
   /** Null where the new version proves the restart, or where the process was seen to end. */
   readonly presence: Presence | null;
   /** Whether the operator has said that the member was restarted. */
@@ -25,8 +28,9 @@ type Seen = Observation & { readonly member: LiveMember | null };
  */
 export async function waitUntilRestarted(upgrade: Upgrade, restarting: Restarting): Promise<boolean> {
   const { plan, run } = upgrade;
-  const { name, by, mark } = restarting;
-  const restart = { kind: plan.kind, from: plan.from, to: plan.to, by, mark, timeoutMs: run.restartMs };
+  const { name, service, mark } = restarting;
+  const by = service === null ? 'operator' : service.kind === 'hooks' ? 'hook' : 'service';
+  const restart: Restart = { kind: plan.kind, from: plan.from, to: plan.to, by, mark, timeoutMs: run.restartMs };
   const startedAt = run.nowMs();
   let verdict: Verdict | null = null;
   let problem = '';
@@ -35,7 +39,7 @@ export async function waitUntilRestarted(upgrade: Upgrade, restarting: Restartin
     verdict = judgeRestart(restart, seen, verdict);
     if (verdict.state === 'back') return verdict;
     if (verdict.state === 'failed') {
-      if (by === 'hook') forgetCommand(run.journal.restartFile(restarting.id)); // The next run repeats the command.
+      if (service instanceof HookService) service.forget('restart'); // The next run repeats the command.
       throw describeFailure(verdict.cause, restart, name, seen.member?.version);
     }
     problem = describeAwaited(verdict.awaited, seen.member);

@@ -100,7 +100,11 @@ export function isAllWell({ members, unreadEndpoints }: MemberList): boolean {
  * and restore its vote some time after it is back.
  * @throws {RefusedError} `membership-moved`, for any other difference from the plan.
  */
-function findMissingMember(list: MemberList, plan: UpgradePlan, connection: ConnectionFlags = {}): string | null {
+export function findMissingMember(
+  list: MemberList,
+  plan: UpgradePlan,
+  connection: ConnectionFlags = {},
+): string | null {
   const { joinsByItself } = productNamed(plan.kind).membership;
   const moved = plan.members.find(({ id, role }) => {
     const now = memberOf(list, id)?.role;

@@ -20,7 +20,7 @@ import {
   type Measured,
   judgeObjectives,
   decideVerdict,
-} from '../../../../src/engine/workflows/drill/run.ts';
+} from '../../../../src/engine/workflows/drill/record.ts';
 import { seededRandom } from '../../../../src/engine/workflows/drill/traffic.ts';
 import type { FollowUp } from '../../../../src/engine/model/drill-record.ts';
 import { drillRecord } from '../../../helpers/drill-record.ts';

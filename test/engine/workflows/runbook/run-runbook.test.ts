@@ -12,6 +12,8 @@ import {
   runbookReport,
 } from '../../../../src/engine/workflows/runbook/runbook-journal.ts';
 import { runRunbook, type RunbookRun } from '../../../../src/engine/workflows/runbook/run-runbook.ts';
+import { shellQuote } from '../../../../src/engine/model/shell-quote.ts';
+import { BUILT_PROGRAM, ensureBuilt } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 describe('a runbook that runs', function () {
@@ -54,15 +56,21 @@ describe('a runbook that runs', function () {
     assert.equal(ran(), 'abc', 'nothing is done twice');
   });
 
-  it('keeps the cause of a failure that a table follows', async () => {
-    const screen = [
-      'STOPPED  upgrade',
-      '  ERROR  n3 did not start:',
-      '         no disk',
-      `  restart  ${'x '.repeat(150)}`,
-    ];
-    const runbook = made({ id: 'a', run: `printf '%s\\n' '${screen.join("' '")}'; exit 8` });
-    await assert.rejects(run(runbook), { message: 'a: exit 8: ERROR n3 did not start: no disk' });
+  it('takes the cause of a failure of this tool from the tool, whatever is printed after it', async () => {
+    ensureBuilt();
+    const tool = `${BUILT_PROGRAM.map(shellQuote).join(' ')} upgrade status missing.yaml`;
+    const noisy = `${tool}; code=$?; echo '${'x '.repeat(150)}'; exit $code`;
+    await assert.rejects(run(made({ id: 'a', run: noisy })), {
+      message: /^a: exit 3: missing\.yaml: [^x]*(?:exist)?$/,
+    });
+    await assert.rejects(run(made({ id: 'a', run: 'true', after: noisy })), { message: /with 3: missing\.yaml: / });
+  });
+
+  it('does not blame this tool for the failure of a later command, or read a cause from a screen', async () => {
+    ensureBuilt();
+    const tool = `${BUILT_PROGRAM.map(shellQuote).join(' ')} upgrade status missing.yaml 2>/dev/null`;
+    const runbook = made({ id: 'a', run: `${tool}; echo 'ERROR  only a word'; echo no disk; exit 9` });
+    await assert.rejects(run(runbook), { message: 'a: exit 9: ERROR only a word no disk' });
   });
 
   it('checks before and after, and waits', async () => {

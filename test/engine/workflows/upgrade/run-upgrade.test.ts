@@ -6,6 +6,10 @@ import type { KvAccess } from '../../../../src/engine/live/cluster.ts';
 import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
 import type { KvExpectation, KvFound } from '../../../../src/engine/raft/native/kv-messages.ts';
+import { CLEAR_FORECAST, type Forecast } from '../../../../src/engine/model/forecast.ts';
+import { reportForecast } from '../../../../src/engine/workflows/steps/forecasts.ts';
+import { reportAftermath } from '../../../../src/engine/workflows/upgrade/aftermath.ts';
+import { forecastUpgrade } from '../../../../src/engine/workflows/upgrade/forecast-upgrade.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
 import { readMembersAtStart } from '../../../../src/engine/workflows/upgrade/waits.ts';
 import type { UpgradeRun } from '../../../../src/engine/workflows/upgrade/upgrade-run.ts';
@@ -378,6 +382,70 @@ describe('a rolling upgrade', () => {
     await run(planned(), { through, oneStep: true, askPeople: () => void (looks = 10) });
     const gapMs = journal?.events.find(({ event }) => event === 'upgraded')?.gapMs ?? Infinity;
     assert.ok(gapMs < 2000, `${gapMs} ms`);
+  });
+
+  describe('before the first member is stopped', () => {
+    const forecast = (plan: UpgradePlan) => {
+      const own = { events: journal?.events ?? [], place: 'here' };
+      return forecastUpgrade(cluster, plan, cluster.list, {
+        ...cluster.time,
+        journal: own,
+        oneStep: false,
+        settleMs: 0,
+      });
+    };
+    const rules = ({ obstacles }: Forecast) =>
+      reportForecast({ ...CLEAR_FORECAST, obstacles }).obstacles.map(({ rule }) => rule);
+
+    it('finds all obstacles at once, and writes nothing', async () => {
+      const snapshot = { file: path.join(root, 'gone.snap'), bytes: 1, sha256: '', takenAt: null };
+      const plan = planned({ to: '0.9.0', hookRestart: `${root}/missing.sh`, snapshot });
+      const keys = new Map([['raft-inspector/upgrade', Buffer.from('another')]]);
+      cluster.keys = new Map(keys);
+      cluster.list = listOf([...cluster.list.members, down('n4', { version: OLD })]);
+      const found = await forecast(plan);
+      assert.deepEqual(rules(found), [
+        'upgrade-running',
+        'version-older',
+        'member-down',
+        'command-unusable',
+        'membership-moved',
+      ]);
+      assert.match(found.warnings.join(), /gone\.snap is no longer there/);
+      assert.deepEqual(cluster.keys, keys);
+    });
+
+    it('refuses a restart command that cannot start, and records no restart', async () => {
+      await assert.rejects(run(planned({ hookRestart: `${root}/missing.sh` })), { rule: 'command-unusable' });
+      assert.deepEqual(journal?.events, []);
+    });
+
+    it('does not call the member of an unfinished restart an obstacle, but any other', async () => {
+      const plan = planned({ hookRestart: 'exit 1' });
+      await assert.rejects(run(plan), /the restart command for n2 ended with 1/);
+      cluster.change('n2', down('n2'));
+      const midway = await forecast(plan);
+      assert.deepEqual([rules(midway), midway.warnings.length], [[], 1]);
+      cluster.change('n3', down('n3'));
+      assert.deepEqual(rules(await forecast(plan)), ['member-down']);
+    });
+  });
+
+  it('reports after a failure what it sees, and nothing from before', async () => {
+    const [plan, before] = [planned({ hookRestart: 'exit 1' }), cluster.list];
+    await assert.rejects(run(plan), /the restart command for n2 ended with 1/);
+    const look = () => reportAftermath(cluster, plan, { before, journal: journal as UpgradeJournal });
+    assert.deepEqual((await look()).stopped, [], 'the command has stopped nothing');
+    for (const id of ['n2', 'n3']) cluster.change(id, down(id));
+    assert.deepEqual((await look()).stopped, [
+      { name: 'n2', state: 'down', isStartedByRun: true },
+      { name: 'n3', state: 'down', isStartedByRun: false },
+    ]);
+    cluster.onLook = () => {
+      throw new UnreachableError('no answer', '');
+    };
+    const { stopped = [], isSafeToStop } = await look();
+    assert.deepEqual([stopped.map(({ state }) => state), isSafeToStop], [['unknown', 'unknown', 'unknown'], false]);
   });
 
   it('refuses a version that was written into the plan by hand', async () => {

@@ -36,6 +36,8 @@ export interface HashicorpApi {
   readonly leader: Question<string>;
   /** The calls that may show whether the servers run an Enterprise edition. */
   readonly edition: readonly Question<boolean>[];
+  /** How many keys a server needs after a start. Absent if the servers have no seal. */
+  readonly unsealKeys?: Question<number>;
   /** The settings of autopilot. */
   readonly autopilot: string;
   /** Asks whether the token may hand over the leadership. Null if listing the members or upgrading needs no less. */
@@ -55,6 +57,8 @@ const byId = (path: string, id: MemberId): string => `${path}?id=${encodeURIComp
 
 const STATUS_LEADER: Question<string> = { path: '/v1/status/leader?stale', read: (address) => stringAt(address) };
 const ALLOWED = z.tuple([z.object({ allow: z.boolean() })]);
+/** A server with a recovery seal unseals itself. */
+const VAULT_SEAL = z.object({ recoveryseal: z.boolean(), t: z.number() });
 const VAULT_EDITION = z.object({ enterprise: z.boolean().optional(), version: z.string() });
 
 function consulRight({ path, method = 'GET' }: Call): string {
@@ -162,6 +166,13 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
         },
       },
     ],
+    unsealKeys: {
+      path: '/v1/sys/seal-status',
+      read(status) {
+        const { data } = VAULT_SEAL.safeParse(status);
+        return data === undefined ? null : data.recoveryseal ? 0 : data.t;
+      },
+    },
     autopilot: '/v1/sys/storage/raft/autopilot/configuration',
     mayHandOver: null,
     anonymous: { path: '/v1/sys/health', tells: 'id' },

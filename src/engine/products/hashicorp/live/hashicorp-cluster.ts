@@ -256,6 +256,11 @@ export class HashicorpCluster implements LiveCluster {
     if (canHandOver && members.length > 1) throw toDenial('move the leader', '', product, product.handOver(''));
   }
 
+  async unsealKeysNeeded(options: CallOptions): Promise<number | null> {
+    const { unsealKeys } = this.product;
+    return unsealKeys === undefined ? 0 : this.firstFact('seal', [unsealKeys], options);
+  }
+
   voteMigration(): VoteMigration {
     const { edition, autopilot } = this.product;
     return {

@@ -1,33 +1,26 @@
 import fs from 'node:fs';
-import { InspectorError } from '../../../errors.ts';
-import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
 import type { EndpointState } from '../../../live/endpoint-state.ts';
-import type { MemberList } from '../../../live/member-list.ts';
 import { type ReportHost, STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { ReportPage } from '../../../model/report-page.ts';
 import type { RunEvent, RunReport } from '../../../model/run-report.ts';
-import { productNamed } from '../../../products/index.ts';
 import { sleep } from '../../../system/wait.ts';
 import { buildRunPage } from '../../recover/report/run-page.ts';
 import { listRunEvents } from '../../recover/report/run-timeline.ts';
 import { settleAll } from '../../recover/run/disks.ts';
 import type { DrillHosts } from '../staging/drill-hosts.ts';
 import type { HostDrillPlan } from '../staging/host-drill-plan.ts';
-import { MOST_KEYS, probePort, StagingKeys } from '../staging/staging-keys.ts';
+import { MOST_KEYS } from '../staging/staging-keys.ts';
 import type { Stretch } from '../timeline.ts';
 import type { KvPort, ProbePort } from '../traffic.ts';
-import { ClusterStage, CouldNotRunError, type MemberStatus, type Signal, type StageOptions } from './stage.ts';
+import { blameSetup, type OwnCluster, OwnClusterStage } from './own-cluster-stage.ts';
+import type { MemberStatus, Signal, StageOptions } from './stage.ts';
 
-/** The operator's own cluster, and the hosts that it runs on. */
-export interface HostCluster {
+/** The operator's own cluster, and the hosts that it runs on. `list` has the members under the names of their hosts. */
+export interface HostCluster extends OwnCluster {
   readonly hosts: DrillHosts;
   readonly plan: HostDrillPlan;
-  /** The members when the drill was planned, under the names of their hosts. */
-  readonly list: MemberList;
-  /** One connection for each server, so that clients continue while one is down. */
-  readonly routes: readonly LiveCluster[];
-  readonly runId: string;
   /** The `recover run` command for these hosts. */
   readonly recoverCommand: string;
 }
@@ -37,17 +30,9 @@ const ASK_MS = 2000;
 const RETRY_MS = 200;
 
 /** The operator's own cluster, whose servers are stopped and started through their hosts. Members have the hosts' names. */
-export class HostStage extends ClusterStage {
-  readonly kind: ClusterKind;
-  readonly environment = {};
-  override readonly isShared = true;
-  override readonly hasKeys: boolean;
+export class HostStage extends OwnClusterStage {
   protected override readonly sampleMs = 400;
-  private readonly keys: StagingKeys;
   private readonly parts = new Map<string, string>();
-  /** The changes that are still running. The clean-up waits for them. */
-  private readonly underWay = new Set<Promise<unknown>>();
-  private ended: Promise<void> | null = null;
   private putBackFailure: string | null = null;
   private isRecovered = false;
 
@@ -55,19 +40,9 @@ export class HostStage extends ClusterStage {
     options: StageOptions,
     private readonly own: HostCluster,
   ) {
-    super(options);
-    const { plan, routes, hosts, runId } = own;
-    this.kind = plan.product;
-    this.hasKeys = plan.prefix !== null;
-    const keys = { kind: this.kind, clusterId: plan.clusterId, runId, prefix: plan.prefix ?? '' };
-    this.keys = new StagingKeys(routes, hosts.journal, keys);
-    this.members = plan.hosts.map(({ host }) => host);
-    this.voting = new Set(this.members);
-  }
-
-  get software(): string {
-    const versions = [...new Set(this.own.plan.hosts.flatMap(({ version }) => version ?? []))];
-    return [productNamed(this.kind).title.toLowerCase().replace(/^the /, ''), versions.join(', ')].join(' ').trim();
+    const { product: kind, prefix, order, hosts } = own.plan;
+    super(options, { ...own, kind, prefix, order, journal: own.hosts.journal });
+    this.members = hosts.map(({ host }) => host);
   }
 
   /** The hosts that the operator was told would be killed. */
@@ -88,13 +63,6 @@ export class HostStage extends ClusterStage {
 
   live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
     return this.own.hosts.live(work);
-  }
-
-  /** Follows the order that was shown to the operator. */
-  override pickVoterExcept(others: readonly string[]): string {
-    const found = this.own.plan.order.find((name) => !others.includes(name));
-    if (found === undefined) throw new Error('no other voter');
-    return found;
   }
 
   ask(name: string): Promise<EndpointState> {
@@ -171,19 +139,13 @@ export class HostStage extends ClusterStage {
 
   override describeShutdown(): string {
     const changes = this.own.hosts.journal.changes();
-    if (changes === null) return this.hasKeys ? 'removing the keys of the drill ...' : 'ending the drill ...';
+    if (changes === null) return super.describeShutdown();
     if (changes.isRecovering && !changes.isPuttingBack) return 'finishing the recovery first ...';
     return `bringing ${showList(changes.stopped)} back ...`;
   }
 
   protected async create(): Promise<void> {
     if (this.own.plan.isRecovery) await this.restartEach().catch(blameSetup);
-  }
-
-  /** Brings the cluster back, however the run ended. Whatever cannot be done stays in the journal. */
-  protected destroy(): Promise<void> {
-    this.ended ??= this.cleanUp();
-    return this.ended;
   }
 
   protected async end(ids: readonly string[], signal: Signal): Promise<void> {
@@ -195,8 +157,8 @@ export class HostStage extends ClusterStage {
     await settleAll(ids.map((id) => this.onHost(id, what, () => this.own.hosts.stop(id, how)))).catch(blameSetup);
   }
 
-  protected clients(): KvPort | ProbePort {
-    if (!this.hasKeys) return probePort(this.own.routes);
+  protected override clients(): KvPort | ProbePort {
+    if (!this.hasKeys) return super.clients();
     const port = this.keys.port();
     const append: KvPort['append'] = (...call) => {
       // The clients of a very long recovery stop early. What they have written is still checked.
@@ -207,15 +169,6 @@ export class HostStage extends ClusterStage {
       });
     };
     return { ...port, append };
-  }
-
-  /** Starts a change unless the run has ended. */
-  private async change<T>(start: () => Promise<T>): Promise<T> {
-    this.checkSignal();
-    if (this.ended !== null) throw new CouldNotRunError('the drill has ended');
-    const work = start();
-    this.underWay.add(work);
-    return work.finally(() => this.underWay.delete(work));
   }
 
   private onHost(host: string, what: string, work: () => Promise<string | void>): Promise<void> {
@@ -262,27 +215,15 @@ export class HostStage extends ClusterStage {
     }).catch((error: unknown) => (this.putBackFailure = (error as Error).message));
   }
 
-  private async cleanUp(): Promise<void> {
+  protected async cleanUp(): Promise<void> {
     const { hosts, runId } = this.own;
-    await Promise.allSettled(this.underWay);
     await this.traffic.stop();
     await this.tryPutBack();
     const failure = this.putBackFailure;
     this.recorder.check(STARTED_AGAIN, failure === null, failure ?? `${this.members.length} healthy voters`);
     if (failure !== null) return;
-    const removal = await hosts.removeKeys(this.keys.count);
-    if (this.hasKeys)
-      this.recorder.check(
-        'the keys of the drill are removed',
-        removal === null,
-        removal ?? `${this.keys.count} removed`,
-      );
+    this.noteKeyRemoval(await hosts.removeKeys(this.keys.count));
     // The case holds a copy of the cluster's data. After a failure it is needed to find the cause.
     if (this.isRecovered) fs.rmSync(hosts.journal.caseDir(runId), { recursive: true, force: true });
   }
-}
-
-/** A service that cannot be controlled says nothing about the cluster's ability to recover. */
-function blameSetup(error: unknown): never {
-  throw error instanceof InspectorError ? new CouldNotRunError(error.message, { cause: error }) : error;
 }

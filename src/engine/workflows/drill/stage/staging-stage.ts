@@ -1,37 +1,23 @@
-import { CheckFailedError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
-import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
 import { STARTED_AGAIN } from '../../../model/drill-record.ts';
-import { type LiveMember, memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
+import { type LiveMember, memberOf, nameOf } from '../../../live/member-list.ts';
 import type { ReportHost } from '../../../model/report-page.ts';
-import { productNamed } from '../../../products/index.ts';
+import { type HookedMember, hookLine } from '../../steps/hook-service.ts';
 import { type Presence, watchPresence } from '../../upgrade/watch-presence.ts';
-import { type HookedMember, hookLine, type Hooks, type StagingJournal } from '../staging/staging-journal.ts';
+import type { Hooks, StagingJournal } from '../staging/staging-journal.ts';
 import type { StagingPlan } from '../staging/staging-plan.ts';
 import { writesKeys } from '../engines.ts';
-import { probePort, StagingKeys, removeDrillKeys, waitUntilAllHealthy } from '../staging/staging-keys.ts';
-import type { KvPort, ProbePort } from '../traffic.ts';
-import {
-  ClusterStage,
-  CouldNotRunError,
-  type Signal,
-  type StageOptions,
-  type MemberStatus,
-  TooLateError,
-} from './stage.ts';
+import { removeDrillKeys, waitUntilAllHealthy } from '../staging/staging-keys.ts';
+import { blameSetup, type OwnCluster, OwnClusterStage } from './own-cluster-stage.ts';
+import { CouldNotRunError, type Signal, type StageOptions, type MemberStatus, TooLateError } from './stage.ts';
 
 /** The connection to the operator's own cluster, and the commands that stop and start its members. */
-export interface StagingCluster {
+export interface StagingCluster extends OwnCluster {
   readonly cluster: LiveCluster;
-  /** Further connections, each of which tries another member first, so that clients continue while one is down. */
-  readonly routes: readonly LiveCluster[];
   readonly endpoints: readonly string[];
-  /** The members at the time when the drill was planned. */
-  readonly list: MemberList;
   readonly hooks: Hooks;
   readonly journal: StagingJournal;
-  /** Identifies this run in the cluster. */
-  readonly runId: string;
   readonly plan: Pick<StagingPlan, 'prefix' | 'order'>;
   /** Called before a member is stopped, with the command that starts it by hand. */
   readonly onStop: (name: string, line: string) => void;
@@ -41,16 +27,8 @@ const ASK_MS = 5000;
 const GONE_MS = 30_000;
 
 /** The operator's own cluster, whose members are stopped and started with the operator's commands. */
-export class StagingStage extends ClusterStage {
-  readonly kind: ClusterKind;
-  readonly environment = {};
-  override readonly isShared = true;
+export class StagingStage extends OwnClusterStage {
   override readonly stopKind = 'command';
-  override readonly hasKeys: boolean;
-  private readonly keys: StagingKeys;
-  /** The commands that are still running. The clean-up waits for them. */
-  private readonly underWay = new Set<Promise<void>>();
-  private ended: Promise<void> | null = null;
   /** Members that were seen to be down. */
   private readonly wereGone = new Set<string>();
   /** The processes of members that were stopped and are not known to be back, by name. */
@@ -60,19 +38,8 @@ export class StagingStage extends ClusterStage {
     options: StageOptions,
     private readonly staging: StagingCluster,
   ) {
-    super(options);
-    const { cluster, list, routes, journal, runId, plan } = staging;
-    const { kind } = cluster;
-    this.kind = kind;
-    this.hasKeys = writesKeys(kind);
-    this.keys = new StagingKeys(routes, journal, { kind, clusterId: list.clusterId, runId, prefix: plan.prefix });
-    this.members = list.members.map(({ id }) => nameOf(list, id));
-    this.voting = new Set(list.members.flatMap(({ id, role }) => (role === 'voter' ? [nameOf(list, id)] : [])));
-  }
-
-  get software(): string {
-    const versions = [...new Set(this.staging.list.members.flatMap(({ version }) => version ?? []))];
-    return [productNamed(this.kind).title.toLowerCase().replace(/^the /, ''), versions.join(', ')].join(' ').trim();
+    const [{ kind }, { prefix, order }] = [staging.cluster, staging.plan];
+    super(options, { ...staging, kind, order, prefix: writesKeys(kind) ? prefix : null });
   }
 
   override describeHosts(): ReportHost[] {
@@ -128,13 +95,6 @@ export class StagingStage extends ClusterStage {
     }
   }
 
-  /** Follows the order that was shown to the operator. */
-  override pickVoterExcept(others: readonly string[]): string {
-    const found = this.staging.plan.order.find((name) => !others.includes(name));
-    if (found === undefined) throw new Error('no other voter');
-    return found;
-  }
-
   async statuses(): Promise<MemberStatus[]> {
     const list = await this.staging.cluster.memberList({ timeoutMs: ASK_MS });
     // Use the names from the start of the drill, because a server that is down may be listed by its id only.
@@ -154,26 +114,18 @@ export class StagingStage extends ClusterStage {
   }
 
   async start(id: string): Promise<void> {
-    this.checkSignal();
     const member = this.member(id);
     const { journal, hooks } = this.staging;
-    await this.recorder.step(hookLine(member, hooks.start), () => this.track(journal.start(member)));
+    await this.runHook(member, hooks.start, () => journal.start(member));
   }
 
   override describeShutdown(): string {
     const down = this.staging.journal.stopped().map(({ member }) => member.name);
-    if (down.length > 0) return `starting ${down.join(', ')} again ...`;
-    return this.hasKeys ? 'removing the keys of the drill ...' : 'ending the drill ...';
+    return down.length > 0 ? `starting ${down.join(', ')} again ...` : super.describeShutdown();
   }
 
   /** The cluster is already running. */
   protected async create(): Promise<void> {}
-
-  /** Undoes all changes, however the run ended. Whatever cannot be undone stays in the journal. */
-  protected destroy(): Promise<void> {
-    this.ended ??= this.takeBack();
-    return this.ended;
-  }
 
   /** Stops the members one after the other. The operator's command decides how. */
   protected async end(ids: readonly string[], _signal: Signal): Promise<void> {
@@ -184,33 +136,22 @@ export class StagingStage extends ClusterStage {
       const live = memberOf(list, member.id);
       if (live !== undefined) this.watched.set(id, await watchPresence({ cluster, list, endpoints }, live));
       onStop(id, hookLine(member, hooks.start));
-      try {
-        await this.recorder.step(hookLine(member, hooks.stop), () => this.track(journal.stop(member, hooks)));
-      } catch (error) {
-        if (!(error instanceof CheckFailedError)) throw error;
-        throw new CouldNotRunError(error.message, { cause: error }); // not the cluster's fault
-      }
+      await this.runHook(member, hooks.stop, () => journal.stop(member, hooks)).catch(blameSetup);
     }
   }
 
-  protected clients(): KvPort | ProbePort {
-    return this.hasKeys ? this.keys.port() : probePort(this.staging.routes);
+  private runHook(member: HookedMember, command: string, work: () => Promise<void>): Promise<void> {
+    return this.change(() => this.recorder.step(hookLine(member, command), work));
   }
 
-  private async track(work: Promise<void>): Promise<void> {
-    this.underWay.add(work);
-    await work.finally(() => this.underWay.delete(work));
-  }
-
-  private async takeBack(): Promise<void> {
+  protected async cleanUp(): Promise<void> {
     const { cluster, journal } = this.staging;
-    await Promise.allSettled(this.underWay);
     for (const presence of this.watched.values()) presence.close();
     const down = journal.stopped();
     const failures = (await Promise.allSettled(down.map(({ member }) => journal.start(member)))).flatMap((result) =>
       result.status === 'rejected' ? [String((result.reason as Error).message)] : [],
     );
-    if (failures.length > 0) await this.noteUnharmed();
+    if (failures.length > 0) await this.noteRunning();
     else if (this.watched.size > 0) failures.push(...(await this.findStillDown(down.length > 0 ? undefined : ASK_MS)));
     const left = journal.stopped().map(({ member }) => member.name);
     this.recorder.check(
@@ -218,13 +159,7 @@ export class StagingStage extends ClusterStage {
       left.length === 0,
       left.length === 0 ? 'none is left down' : failures.join('; '),
     );
-    const removal = await removeDrillKeys(cluster, journal, this.keys.count);
-    if (this.hasKeys)
-      this.recorder.check(
-        'the keys of the drill are removed',
-        removal === null,
-        removal ?? `${this.keys.count} removed`,
-      );
+    this.noteKeyRemoval(await removeDrillKeys(cluster, journal, this.keys.count));
   }
 
   /**
@@ -241,14 +176,11 @@ export class StagingStage extends ClusterStage {
     return down.map(({ name }) => `the start command for ${name} ended with 0, but ${name} is not back`);
   }
 
-  /** If both commands failed, the member may have been running all along. */
-  private async noteUnharmed(): Promise<void> {
-    const { cluster, journal } = this.staging;
-    const doubtful = journal.stopped().filter(({ member }) => !this.wereGone.has(member.name));
-    if (doubtful.length === 0) return;
-    const list = await unlessFailed(cluster.memberList({ timeoutMs: ASK_MS }));
-    for (const { member } of doubtful)
-      if (list !== null && memberOf(list, member.id)?.healthy === true) journal.noteStarted(member);
+  /** A member may run although its start command has failed, for example because its stop command failed too. */
+  private async noteRunning(): Promise<void> {
+    const { cluster, journal, hooks } = this.staging;
+    for (const { member, cwd } of journal.stopped())
+      if (await unlessFailed(journal.serviceOf(member, hooks, cwd, cluster).isRunning())) journal.noteStarted(member);
   }
 
   private member(name: string): HookedMember {

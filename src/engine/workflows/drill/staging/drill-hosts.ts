@@ -17,6 +17,7 @@ import { operatorName } from '../../recover/plan/operator.ts';
 import { settleAll } from '../../recover/run/disks.ts';
 import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
 import { undoRun } from '../../recover/run/undo.ts';
+import { observeStopped, type StoppedServer } from '../../steps/stopped-servers.ts';
 import type { HostJournal } from './host-journal.ts';
 import { removeDrillKeys } from './staging-keys.ts';
 
@@ -90,6 +91,11 @@ export class DrillHosts {
     const report = await this.run(this.journal.caseDir(runId), ['recover'], onEvent);
     this.journal.add({ event: 'settled' });
     return report;
+  }
+
+  /** Asks the hosts which servers do not run. */
+  observeStopped(): Promise<StoppedServer[]> {
+    return observeStopped(this.servers.map(({ host, service }) => ({ name: host.name, service })));
   }
 
   /** Whether every host has a healthy voter of one cluster. */

@@ -1,5 +1,6 @@
 import type { ClusterKind } from '../../../live/cluster.ts';
 import type { ReportHost } from '../../../model/drill-record.ts';
+import type { ForecastReport } from '../../steps/forecasts.ts';
 
 /** What a drill will do on the operator's hosts. It is the answer of a preview. */
 export interface HostDrillPlan {
@@ -20,4 +21,5 @@ export interface HostDrillPlan {
   /** The prefix of the drill's keys, or null if it writes none. */
   readonly prefix: string | null;
   readonly rate: number;
+  readonly forecast: ForecastReport;
 }

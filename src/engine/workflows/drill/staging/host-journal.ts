@@ -1,15 +1,11 @@
-import fs from 'node:fs';
 import path from 'node:path';
-import { RefusedError } from '../../../errors.ts';
-import { readRunEvents, type RunEvent, RunJournal } from '../../steps/run-journal.ts';
-import type { DrillKeys } from './staging-journal.ts';
+import { readRunEvents } from '../../steps/run-journal.ts';
+import { type DrillEvent, DrillJournal, keysIn } from './drill-journal.ts';
 
 /** Each event is written before the change that it names, except `settled` and `removed`. */
-interface HostEvent extends RunEvent {
-  readonly event: 'begin' | 'stop' | 'aside' | 'recovering' | 'putting-back' | 'settled' | 'keys' | 'removed';
+interface HostEvent extends DrillEvent<'begin' | 'stop' | 'aside' | 'recovering' | 'putting-back' | 'settled'> {
   readonly runId?: string;
   readonly hosts?: readonly string[];
-  readonly keys?: DrillKeys;
 }
 
 /** What a drill has done to its hosts since they last were a healthy cluster. */
@@ -27,19 +23,13 @@ export interface HostChanges {
 const PLAN_ID = 'hosts';
 
 /** Records what a drill does to the operator's hosts, so that the next run can put things right if it is killed. */
-export class HostJournal extends RunJournal<HostEvent> {
-  /** @throws {RefusedError} `drill-running`. @throws {UsageError} When the directory cannot be written. */
+export class HostJournal extends DrillJournal<HostEvent> {
   constructor(private readonly history: string) {
-    super(
-      path.join(history, PLAN_ID),
-      PLAN_ID,
-      (holder) =>
-        new RefusedError(
-          'drill-running',
-          `another drill is already running on hosts (${holder})`,
-          'Wait for it, or end it with Ctrl-C, which brings its cluster back',
-        ),
-    );
+    super(history, PLAN_ID);
+  }
+
+  hasChanges(): boolean {
+    return this.changes() !== null;
   }
 
   /** Null if the hosts were left as a healthy cluster. */
@@ -56,25 +46,6 @@ export class HostJournal extends RunJournal<HostEvent> {
   caseDir(runId: string): string {
     return path.join(this.history, `${runId}.case`);
   }
-
-  keys(): DrillKeys | null {
-    return keysIn(this.events);
-  }
-
-  noteKeys(keys: DrillKeys): void {
-    this.add({ event: 'keys', keys });
-  }
-
-  noteRemoved(): void {
-    this.add({ event: 'removed' });
-  }
-
-  /** Removes the journal if nothing is left to do. */
-  override close(): void {
-    const isDone = this.unfinished() === null;
-    super.close();
-    if (isDone) fs.rmSync(this.directory, { recursive: true, force: true });
-  }
 }
 
 /** Like `unfinished`, without writing anything. */
@@ -85,10 +56,6 @@ export function findUnfinishedDrill(history: string): readonly string[] | null {
 function unfinishedIn(events: readonly HostEvent[]): readonly string[] | null {
   if (changesIn(events) === null && keysIn(events) === null) return null;
   return events.findLast(({ event }) => event === 'begin')?.hosts ?? [];
-}
-
-function keysIn(events: readonly HostEvent[]): DrillKeys | null {
-  return events.findLast(({ event }) => event === 'keys' || event === 'removed')?.keys ?? null;
 }
 
 function changesIn(events: readonly HostEvent[]): HostChanges | null {

@@ -1,13 +1,10 @@
-import { RefusedError, UsageError } from '../../../errors.ts';
-import { unknownServiceError } from '../../../hosts/command-service.ts';
-import { measureData } from '../../../hosts/data.ts';
+import { type InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { commandText } from '../../../model/command.ts';
-import { counted, showList, showSize } from '../../../model/measure-words.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { installedServer } from '../../hosts/installed-server.ts';
-import { checkNewIdentity } from '../../hosts/join.ts';
 import type { RunOptions } from '../../recover/run/run.ts';
 import { isConfiguredAs } from '../../recover/run/survey.ts';
 import type { DrillFile } from '../drill-file.ts';
@@ -16,6 +13,8 @@ import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { orderVoters, planStaging, refuseUnhealthy } from './staging-plan.ts';
 import { STAGING_PREFIX } from './staging-keys.ts';
+import { reportForecast, runChecks } from '../../steps/forecasts.ts';
+import { forecastCluster, forecastRecovery, forecastRestarts } from './forecast-drill.ts';
 import { listMembers } from './drill-hosts.ts';
 import type { HostDrillPlan } from './host-drill-plan.ts';
 
@@ -32,19 +31,27 @@ export function refuseOnHosts(scenario: Scenario): void {
   );
 }
 
+export interface PlannedDrill {
+  readonly plan: HostDrillPlan;
+  /** The members, under the names of their hosts. */
+  readonly list: MemberList;
+  /** The first obstacle of the plan's forecast, with which the drill has to end. */
+  readonly obstacle: InspectorError | null;
+}
+
 /**
- * Checks that the hosts are exactly the voters of one healthy cluster, and that the drill can bring it back. It changes
- * nothing.
- * @throws {RefusedError} `no-leader`, `not-settled`, `margin-lost`, `alarm` or `no-space`.
- * @throws {UsageError} If hosts and members do not match, or a service cannot be controlled.
+ * Checks that the hosts are exactly the voters of one healthy cluster, and finds what would keep the drill from bringing
+ * it back. It changes nothing.
+ * @throws {RefusedError} `no-leader`, `not-settled`, `margin-lost` or `alarm`.
+ * @throws {UsageError} If hosts and members do not match.
  */
 export async function planHostDrill(
   servers: readonly HostServer[],
   scenario: Scenario,
   file: DrillFile & { readonly seed: string },
   runId: string,
-  options: Pick<RunOptions, 'access' | 'authorityKey'>,
-): Promise<{ plan: HostDrillPlan; list: MemberList }> {
+  options: Pick<RunOptions, 'access' | 'authorityKey' | 'unsealCommand'> & { readonly history: string },
+): Promise<PlannedDrill> {
   const { product } = servers[0] as HostServer;
   const isRecovery = scenario.stops === undefined;
   const found = await listMembers(servers, options.access);
@@ -57,10 +64,27 @@ export async function planHostDrill(
       name: hosts.find(({ id }) => id === member.id)?.row.host ?? '',
     })),
   };
-  for (const server of servers) await refuseUncontrolled(server);
-  const { seed, load } = file;
+  if (isRecovery && servers.length < scenario.nodes)
+    throw new UsageError(
+      `${scenario.name} needs ${scenario.nodes} members, and this cluster has ${servers.length}`,
+      'Run quorum-loss-3, which takes the majority of any cluster away',
+    );
+  const { seed, load, checks } = file;
   const order = orderVoters(list, seed);
-  const shared = {
+  const majority = [...new Set([nameOf(list, list.leader ?? ''), ...order])].slice(0, Math.ceil(order.length / 2));
+  const steps = isRecovery
+    ? [{ stops: 'majority' as const, members: majority }]
+    : planStaging({ kind: product.name }, list, scenario, { load, runId, seed }).steps;
+  const hasKeys = isRecovery || writesKeys(product.name);
+  const survivors = servers.filter(({ host }) => !majority.includes(host.name));
+  const unsealer = { by: 'flag', command: options.unsealCommand } as const;
+  const cluster = await options.access.open(servers);
+  const forecast = await runChecks([
+    () => forecastRestarts(servers, options),
+    async () => (isRecovery ? forecastRecovery(servers, survivors, options) : undefined),
+    () => forecastCluster(cluster, { runId, writesKeys: hasKeys, isRecovery, unsealer, checks }),
+  ]).finally(() => cluster.close());
+  const plan: HostDrillPlan = {
     state: 'preview',
     scenario: scenario.name,
     product: product.name,
@@ -68,25 +92,12 @@ export async function planHostDrill(
     hosts: hosts.map(({ row }) => row),
     isRecovery,
     order,
-    prefix: isRecovery || writesKeys(product.name) ? `${STAGING_PREFIX}${runId}/` : null,
+    prefix: hasKeys ? `${STAGING_PREFIX}${runId}/` : null,
     rate: load.rate,
-  } as const;
-  if (!isRecovery) {
-    const { steps } = planStaging({ kind: product.name }, list, scenario, { load, runId, seed });
-    return { list, plan: { ...shared, steps } };
-  }
-  if (servers.length < scenario.nodes)
-    throw new UsageError(
-      `${scenario.name} needs ${scenario.nodes} members, and this cluster has ${servers.length}`,
-      'Run quorum-loss-3, which takes the majority of any cluster away',
-    );
-  await Promise.all(servers.map(refuseFullDisk));
-  const risks = await Promise.all(servers.map((server) => checkNewIdentity(server, options)));
-  const risk = risks.find((text) => text !== null);
-  if (risk !== undefined)
-    throw new UsageError('the recovery of this cluster would stop halfway, so the drill would fail', risk);
-  const members = [...new Set([nameOf(list, list.leader ?? ''), ...order])].slice(0, Math.ceil(order.length / 2));
-  return { list, plan: { ...shared, steps: [{ stops: 'majority', members }] } };
+    steps,
+    forecast: reportForecast(forecast),
+  };
+  return { plan, list, obstacle: forecast.obstacles[0] ?? null };
 }
 
 /** Finds the member of each host. A member without a host could not be stopped before the cluster is rebuilt. */
@@ -134,24 +145,4 @@ async function matchMembers(servers: readonly HostServer[], list: MemberList, ac
   if (matched.length > list.members.length)
     throw new UsageError(`${matched.length} hosts are named for ${counted(list.members.length, 'member')}`, nameAll);
   return matched;
-}
-
-async function refuseUncontrolled({ host, service }: HostServer): Promise<void> {
-  if (service.kind === 'unknown') throw unknownServiceError(host, service.title);
-  if (!(await service.isRunning()))
-    throw new UsageError(
-      `the server on ${host.name} answers, but ${service.title} does not run there, so the drill could not stop it`,
-      'Name the settings of the running server with --from',
-    );
-}
-
-/** Each host keeps its old data beside the new. */
-async function refuseFullDisk({ host, data }: HostServer): Promise<void> {
-  const { bytes, freeBytes } = await measureData(data);
-  if (freeBytes < bytes)
-    throw new RefusedError(
-      'no-space',
-      `${data.dataDir} on ${host.name} has ${showSize(freeBytes)} free, and a second copy of its data needs ${showSize(bytes)}`,
-      'Free some space there, for example the data that earlier drills have set aside',
-    );
 }

@@ -2,7 +2,9 @@ import { InspectorError, RefusedError, UnreachableError, UsageError } from '../.
 import type { LiveCluster, ClusterKind, DrillKeyStore } from '../../../live/cluster.ts';
 import type { KvRead } from '../../../raft/client/kv-client.ts';
 import { type KvPort, parseMarks, type ProbePort } from '../traffic.ts';
-import { type DrillKeys, type StagingJournal, hookLine } from './staging-journal.ts';
+import { hookLine } from '../../steps/hook-service.ts';
+import type { DrillKeys, KeyJournal } from './drill-journal.ts';
+import type { StagingJournal } from './staging-journal.ts';
 import { productNamed } from '../../../products/index.ts';
 import { memberOf, type MemberList, nameOf } from '../../../live/member-list.ts';
 import { waitUntil } from '../../../system/wait.ts';
@@ -99,7 +101,7 @@ export async function waitUntilAllHealthy(cluster: LiveCluster, timeoutMs = WELL
  */
 export async function removeDrillKeys(
   cluster: LiveCluster,
-  journal: Pick<StagingJournal, 'keys' | 'noteRemoved'>,
+  journal: KeyJournal,
   count?: number,
 ): Promise<string | null> {
   const keys = journal.keys();
@@ -142,7 +144,7 @@ export class StagingKeys {
   /** @param routes Connections to the cluster, each of which tries another member first. */
   constructor(
     routes: readonly LiveCluster[],
-    private readonly journal: Pick<StagingJournal, 'noteKeys'>,
+    private readonly journal: Pick<KeyJournal, 'noteKeys'>,
     private readonly of: Omit<DrillKeys, 'upTo'>,
   ) {
     this.call = withFailover(routes);

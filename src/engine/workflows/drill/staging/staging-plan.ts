@@ -6,6 +6,8 @@ import { seededRandom } from '../traffic.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
 import { AWAY_MS } from '../scenarios/stops.ts';
+import { claimCluster } from '../../upgrade/claim.ts';
+import type { DrillKeys, KeyJournal } from './drill-journal.ts';
 import { drillKeyStore, STAGING_PREFIX } from './staging-keys.ts';
 import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
@@ -122,8 +124,21 @@ export function orderVoters(list: MemberList, seed: string): string[] {
     .map(({ name }) => name);
 }
 
-/** Checks for permission to write and delete keys, before any member is stopped. */
-export async function tryKey(cluster: LiveCluster, prefix: string): Promise<void> {
+/**
+ * Checks that the drill can write its keys, and records in the cluster that it runs. No member is stopped before this.
+ * @param keys Their prefix is empty if the drill writes none.
+ */
+export async function claimForDrill(
+  cluster: LiveCluster,
+  journal: KeyJournal,
+  keys: Omit<DrillKeys, 'upTo'>,
+): Promise<void> {
+  if (keys.prefix !== '') await tryKey(cluster, keys.prefix);
+  journal.noteKeys({ ...keys, upTo: 0 });
+  await claimCluster(cluster, keys.runId);
+}
+
+async function tryKey(cluster: LiveCluster, prefix: string): Promise<void> {
   const [kv, key] = [drillKeyStore(cluster), `${prefix}0`];
   await kv.put(Buffer.from(key), Buffer.from('drill'), { timeoutMs: PERMISSION_CHECK_MS });
   await kv.delete(Buffer.from(key), { timeoutMs: PERMISSION_CHECK_MS }).catch((error: unknown) => {

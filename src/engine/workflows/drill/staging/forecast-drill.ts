@@ -1,0 +1,158 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { measureData } from '../../../hosts/data.ts';
+import type { LiveCluster } from '../../../live/cluster.ts';
+import { isDenied } from '../../../live/failures.ts';
+import type { Issuing } from '../../../live/join-rules.ts';
+import { CLEAR_FORECAST, type Forecast } from '../../../model/forecast.ts';
+import { showSize } from '../../../model/measure-words.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import type { HostServer } from '../../hosts/find-server.ts';
+import { forecastServer, type ServerChange } from '../../hosts/forecast.ts';
+import { checkNewIdentity } from '../../hosts/join.ts';
+import { checkCommand } from '../../steps/check-command.ts';
+import { forecastUnsealing, runChecks, type Unsealer } from '../../steps/forecasts.ts';
+import { checkClaim } from '../../upgrade/claim.ts';
+import { drillKeyStore, STAGING_PREFIX } from './staging-keys.ts';
+
+const ASK_MS = 10_000;
+
+export interface ClusterNeeds {
+  readonly runId: string;
+  readonly writesKeys: boolean;
+  /** Whether the drill removes and adds members. */
+  readonly isRecovery: boolean;
+  readonly unsealer: Unsealer;
+  /** The operator's commands that check the cluster at the end. */
+  readonly checks: readonly string[];
+}
+
+/** Finds what a drill needs from a running cluster and does not get. It only reads. */
+export function forecastCluster(cluster: LiveCluster, needs: ClusterNeeds): Promise<Forecast> {
+  return runChecks([
+    () => checkClaim(cluster, needs.runId),
+    async () => (needs.writesKeys ? checkKeys(cluster) : undefined),
+    async () => (needs.isRecovery ? checkMayRebuild(cluster) : undefined),
+    () => forecastUnsealing(cluster, needs.unsealer),
+    // The rest of the drill is of use even if such a check fails.
+    ...needs.checks.map((command, at) => async () => {
+      const { obstacles, warnings } = await checkCommand(command, { what: `the drill file's check ${at + 1}` });
+      const failing = obstacles.filter((obstacle) => obstacle instanceof RefusedError);
+      return { warnings: [...warnings, ...failing.map(({ reason }) => `The drill will fail, because ${reason}.`)] };
+    }),
+  ]);
+}
+
+/** The right to write can only be tried by writing, which `tryKey` does after the confirmation. */
+async function checkKeys(cluster: LiveCluster): Promise<void> {
+  const key = Buffer.from(`${STAGING_PREFIX}preview/0`);
+  try {
+    await drillKeyStore(cluster).get(key, { level: { kind: 'linearizable' }, timeoutMs: ASK_MS });
+  } catch (cause) {
+    if (!isDenied(cause)) throw cause;
+    const hint = `Use credentials that may read, write and delete the keys under ${STAGING_PREFIX}`;
+    throw new RefusedError('not-authorized', `the keys of the drill cannot be read: ${cause.reason}`, hint, { cause });
+  }
+}
+
+/** Where a cluster has users, those who may change its members are the ones who may ask for the hashes of its state. */
+async function checkMayRebuild(cluster: LiveCluster): Promise<void> {
+  if ((await cluster.hasUsers?.({ timeoutMs: ASK_MS })) !== true) return;
+  await cluster.stateHashes?.(null, { timeoutMs: ASK_MS }).catch((cause: unknown) => {
+    if (!isDenied(cause)) throw cause;
+    const problem = 'this user may not add members, so the recovery would end with a cluster of one';
+    throw new RefusedError('not-authorized', problem, 'Use a user who has the root role', { cause });
+  });
+}
+
+/** Finds what would keep the servers from being stopped and started. */
+export function forecastRestarts(servers: readonly HostServer[], issuing: Issuing): Promise<Forecast> {
+  const checkRuns = async ({ host, service }: HostServer): Promise<void> => {
+    if (service.kind !== 'unknown' && !(await service.isRunning()))
+      throw new UsageError(
+        `the server on ${host.name} answers, but ${service.title} does not run there, so the drill could not stop it`,
+        'Name the settings of the running server with --from',
+      );
+  };
+  return runChecks(
+    servers.flatMap((server) => [() => forecastServer(server, 'restart', issuing), () => checkRuns(server)]),
+  );
+}
+
+/**
+ * Finds what would keep the cluster from being rebuilt from the survivors.
+ * @param history The directory on this machine into which their data is copied.
+ */
+export async function forecastRecovery(
+  servers: readonly HostServer[],
+  survivors: readonly HostServer[],
+  { history, ...issuing }: Issuing & { readonly history: string },
+): Promise<Forecast> {
+  // It is not known yet which of several survivors becomes the source.
+  const changesOf = (server: HostServer): ServerChange[] =>
+    !survivors.includes(server) ? ['join'] : survivors.length === 1 ? ['first'] : ['first', 'join'];
+  const sizes = new Map<HostServer, number>();
+  const risks = new Set<string>();
+  const checkRoom = async (server: HostServer): Promise<void> => {
+    const { bytes, freeBytes } = await measureData(server.data);
+    sizes.set(server, bytes);
+    if (freeBytes >= bytes) return;
+    throw new RefusedError(
+      'no-space',
+      `${server.data.dataDir} on ${server.host.name} has ${showSize(freeBytes)} free, and a second copy of its data needs ${showSize(bytes)}`,
+      'Free some space there, for example the data that earlier drills have set aside',
+    );
+  };
+  // What is a risk in an outage is a reason not to begin a drill.
+  const checkIdentity = async (server: HostServer): Promise<void> => {
+    const risk = await checkNewIdentity(server, issuing);
+    if (risk === null) return;
+    risks.add(risk);
+    throw new UsageError('the recovery of this cluster would stop halfway, so the drill would fail', risk);
+  };
+  const onHosts = await runChecks([
+    ...servers.map((server) => () => checkRoom(server)),
+    ...servers.map((server) => () => checkIdentity(server)),
+    () => forecastRehearsal(servers[0] as HostServer),
+    ...servers.flatMap((server) => changesOf(server).map((change) => () => forecastServer(server, change, issuing))),
+  ]);
+  const here = forecastCopies(
+    survivors.map((server) => sizes.get(server) ?? 0),
+    history,
+    REAL_FILES.freeBytes(nearestDirectory(history)) ?? Infinity,
+  );
+  return {
+    ...onHosts,
+    obstacles: [...onHosts.obstacles, ...here.obstacles],
+    warnings: [...onHosts.warnings.filter((warning) => !risks.has(warning)), ...here.warnings],
+  };
+}
+
+/** The recovery is rehearsed on this machine, with the program that a drill on a practice cluster would start. */
+async function forecastRehearsal({ product: { server, title } }: HostServer): Promise<Partial<Forecast>> {
+  if (server?.openDrill == null || (await server.openDrill()) !== null) return CLEAR_FORECAST;
+  const remedy = `Put it in PATH, or name it in ${server.binaryVariable}.`;
+  return { warnings: [`The rehearsal will be skipped, because ${title} is not installed on this machine. ${remedy}`] };
+}
+
+/**
+ * The recovery copies the data of each survivor to this machine. It needs up to two more copies of one of them, for the
+ * rehearsal and for the result, unless their files can be linked.
+ */
+export function forecastCopies(sizes: readonly number[], history: string, freeBytes: number): Forecast {
+  const least = sizes.reduce((sum, bytes) => sum + bytes, 0);
+  const most = least + 2 * Math.max(0, ...sizes);
+  if (freeBytes >= most) return CLEAR_FORECAST;
+  const free = `${history} on this machine has ${showSize(freeBytes)} free`;
+  if (freeBytes >= least)
+    return { ...CLEAR_FORECAST, warnings: [`${free}, and the recovery may need up to ${showSize(most)}.`] };
+  const problem = `${free}, and the copy of the surviving data needs ${showSize(least)}`;
+  const hint = 'Free some space, or name a directory on a larger disk with --history';
+  return { ...CLEAR_FORECAST, obstacles: [new RefusedError('no-space', problem, hint)] };
+}
+
+function nearestDirectory(directory: string): string {
+  const absolute = path.resolve(directory);
+  return fs.existsSync(absolute) ? absolute : nearestDirectory(path.dirname(absolute));
+}
