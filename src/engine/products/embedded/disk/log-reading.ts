@@ -146,15 +146,13 @@ export function* readRecords(
   directory: NativeDir,
   keys: Keyring,
   transaction: number,
-  range: EntryRange = {},
+  range: EntryRange,
 ): Generator<LogRecord, void, void> {
   const to = range.to ?? Number.MAX_SAFE_INTEGER;
   let from = range.from ?? 0;
   for (let attempt = 1; attempt <= RESTARTS; attempt++) {
     using source = FileSource.open(path.join(directory.root, directory.log), directory.log);
-    const { views } = openLmdb(source);
-    const stored =
-      (attempt === 1 ? views.find((view) => view.meta.transaction === transaction) : undefined) ?? views[0];
+    const stored = chooseView(openLmdb(source).views, attempt === 1 ? transaction : null);
     if (stored === undefined) return;
     const view = new LogView(stored, directory.root, directory.log);
     let isMoved = false;
@@ -177,6 +175,11 @@ export function* readRecords(
     if (view.walCut !== null && from <= to) yield lostEnd(view.walCut, directory.log, newestTail(records));
     return;
   }
+}
+
+/** The view of a transaction if that still exists, and otherwise the newest one. */
+function chooseView(views: ReturnType<typeof openLmdb>['views'], transaction: number | null) {
+  return views.find((view) => view.meta.transaction === transaction) ?? views[0];
 }
 
 /** Reports the commits that are lost from a write-ahead file. */

@@ -57,39 +57,22 @@ function listConfigurations({ log, snapshots }: Pick<MemberParts, 'log' | 'snaps
 
 function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'> {
   const { place, directory, log, snapshots, state, running } = parts;
-  const identity = log?.records.identity.value ?? null;
-  const hardState = readHardState(log);
-  const newest = snapshots.find((snapshot) => isUsable(snapshot, areNamesKnown(log)))?.position ?? null;
-  const run = log?.survey.log ?? emptyLog(1);
-  const lastEntry = latestPosition(run, newest);
-  const commitFloor = Math.max(hardState.commitIndex ?? 0, state.appliedIndex ?? 0, newest?.index ?? 0);
+  const { hardState, run, lastEntry, commitFloor } = readPositions(parts);
   const configuration = listConfigurations(parts).at(-1);
   const end = log && findLogEnd(log);
   const findings = [...parts.findings];
-  if (running === null && (state.appliedIndex ?? 0) > Math.max(lastEntry.index, end?.index ?? 0)) {
-    const message =
-      `the state has applied ${state.appliedIndex}, the log ends at ${lastEntry.index}: ` +
-      'not copied at one moment, or the log lost its end';
-    const fix = 'Do not start this member: what it applied is missing in its log';
-    findings.push(finding('applied-beyond-log', 'error', message, { file: directory.state, fix }));
-  }
+  if (running === null) findings.push(...appliedFindings(parts, lastEntry, end));
   const used = log?.records.format.value?.keys;
   const encryption = used && { keys: [...used], missing: parts.keys.lacking(used) };
   if (used !== undefined) findings.push(...encryptionFindings(used, parts));
   const whyNotStartable = findStartFault(parts, findings, configuration, lastEntry);
   const [salvage] = whyNotStartable === null ? [] : salvagesOf(parts);
-  const lineage = readLineage(parts, lastEntry);
   const report = memberReport({
     place,
     mtimes: [log?.mtimeMs ?? 0, state.mtimeMs, ...snapshots.map((snapshot) => snapshot.mtimeMs)],
     store: 'native',
     software: { name: 'raft-inspector', version: null },
-    memberId: identity?.memberId ?? null,
-    clusterId: identity?.clusterId ?? null,
-    generation: identity?.generation ?? null,
-    ...(lineage && { lineage }),
-    machine: identity?.machine ?? null,
-    ...(isServiceUnderBuiltInName(parts) && { isServiceMachine: true }),
+    ...identityFields(parts, lastEntry),
     ...(encryption && { encryption }),
     hardState,
     log: run.entries > 0 ? run : emptyLog(lastEntry.index + 1, lastEntry.term),
@@ -101,7 +84,6 @@ function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'
     state: state.state,
     damage: listDamage(directory.log, log, end),
     health: judgeHealth(log, findings),
-    name: identity?.name || null,
     running,
     whyNotStartable,
     ...(salvage && { salvage: toSalvageReport(salvage) }),
@@ -109,6 +91,43 @@ function assemble(parts: MemberParts): Pick<MemberReading, 'report' | 'findings'
   });
   findings.push(...startableFindings(report));
   return { report, findings };
+}
+
+function readPositions({ log, snapshots, state }: MemberParts) {
+  const hardState = readHardState(log);
+  const newest = snapshots.find((snapshot) => isUsable(snapshot, areNamesKnown(log)))?.position ?? null;
+  const run = log?.survey.log ?? emptyLog(1);
+  const lastEntry = latestPosition(run, newest);
+  const commitFloor = Math.max(hardState.commitIndex ?? 0, state.appliedIndex ?? 0, newest?.index ?? 0);
+  return { hardState, run, lastEntry, commitFloor };
+}
+
+/** The fields of the report that say whose data this is. */
+function identityFields(parts: MemberParts, lastEntry: LogPosition) {
+  const identity = parts.log?.records.identity.value ?? null;
+  const lineage = readLineage(parts, lastEntry);
+  return {
+    memberId: identity?.memberId ?? null,
+    clusterId: identity?.clusterId ?? null,
+    generation: identity?.generation ?? null,
+    ...(lineage && { lineage }),
+    machine: identity?.machine ?? null,
+    ...(isServiceUnderBuiltInName(parts) && { isServiceMachine: true as const }),
+    name: identity?.name || null,
+  };
+}
+
+function appliedFindings(
+  { state, directory }: MemberParts,
+  lastEntry: LogPosition,
+  end: LogPosition | null,
+): Finding[] {
+  if ((state.appliedIndex ?? 0) <= Math.max(lastEntry.index, end?.index ?? 0)) return [];
+  const message =
+    `the state has applied ${state.appliedIndex}, the log ends at ${lastEntry.index}: ` +
+    'not copied at one moment, or the log lost its end';
+  const fix = 'Do not start this member: what it applied is missing in its log';
+  return [finding('applied-beyond-log', 'error', message, { file: directory.state, fix })];
 }
 
 /** Prefers the hard state of a lost commit if it can still be read, because a vote in it is binding. */

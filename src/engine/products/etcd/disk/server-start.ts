@@ -63,22 +63,11 @@ function startIndex({ usable, log: { survey } }: MemberParts, minor: number): nu
 
 /** There must be no gap between the snapshot, the log and the db. */
 function joinRefusal(parts: MemberParts, minor: number): Judgement {
-  const { directory, backend, log, usable, snaps } = parts;
+  const { directory, backend, log, snaps } = parts;
   const { run, hardState, termFall } = log.survey;
   const start = startIndex(parts, minor);
   const applied = backend.db?.consistentIndex ?? 0;
-  if (start > applied) {
-    // A directory of etcd 2 has no db, and does not need one.
-    if (minor < 0 && backend.name === null) return null;
-    const snap = usable.find(({ position }) => position.index === start);
-    const has = backend.name === null ? 'there is no db' : `the db has applied only ${applied}`;
-    return {
-      why: `the snapshot covers entry ${start}, ${has}, and there is no ${hex(start)}.snap.db`,
-      says: minor >= 0 && minor <= 3 ? NO_SNAP_DB_33 : NO_SNAP_DB,
-      file: snap?.file ?? null,
-      rule: 'db-behind-snapshot',
-    };
-  }
+  if (start > applied) return dbBehindRefusal(parts, minor, start, applied);
   const oldest = directory.segments[0];
   if (oldest && oldest.firstIndex > start) {
     const lost = snaps.length > 0 ? 'no snapshot that can be used covers' : 'there is no snapshot that covers';
@@ -112,6 +101,19 @@ function joinRefusal(parts: MemberParts, minor: number): Judgement {
         says: null,
         rule: 'db-ahead-of-log',
       };
+}
+
+function dbBehindRefusal({ backend, usable }: MemberParts, minor: number, start: number, applied: number): Judgement {
+  // A directory of etcd 2 has no db, and does not need one.
+  if (minor < 0 && backend.name === null) return null;
+  const snap = usable.find(({ position }) => position.index === start);
+  const has = backend.name === null ? 'there is no db' : `the db has applied only ${applied}`;
+  return {
+    why: `the snapshot covers entry ${start}, ${has}, and there is no ${hex(start)}.snap.db`,
+    says: minor >= 0 && minor <= 3 ? NO_SNAP_DB_33 : NO_SNAP_DB,
+    file: snap?.file ?? null,
+    rule: 'db-behind-snapshot',
+  };
 }
 
 const NO_SNAP_DB = "failed to find database snapshot file (snap: snapshot file doesn't exist)";
@@ -187,24 +189,27 @@ function dbRefusal({ backend }: MemberParts, minor: number): Judgement {
   }
   const { faults } = db;
   const fatal = (['outside', 'broken', 'shared', 'freelist'] as const).flatMap((kind) => faults?.get(kind) ?? [])[0];
-  // bbolt never checks the id of the freelist's own page, so the list may still be read.
-  const isReadable = fatal?.fault === 'freelist' && backend.brokenPage?.flags === FREELIST_FLAG;
-  if (fatal && isReadable && backend.brokenPage?.id !== BigInt(fatal.page)) return null;
-  // A list that is longer than its page continues in the following pages, and fails only at the end of the file.
-  if (fatal && isReadable && (backend.brokenPage?.idsEnd ?? 0) <= (bytes ?? 0)) return null;
-  if (fatal) {
-    const { problem: what, byteOffset } = fatal;
-    return {
-      why: `it looks at every page of the db first, and ${what}`,
-      says: panicMessage(fatal, backend, minor),
-      file,
-      byteOffset,
-    };
-  }
+  if (fatal) return pageRefusal(fatal, backend, minor);
   const order = faults?.get('order');
   // bbolt checks the order of the keys since 1.3.7, which came with etcd 3.4.24 and 3.5.8.
   if (order) return minor >= 6 ? { why: order.problem, says: null, file, byteOffset: order.byteOffset } : null;
   return db.problem !== null || faults?.has('free-pages') ? null : true;
+}
+
+function pageRefusal(fatal: PageProblem, backend: Backend, minor: number): Judgement {
+  const { brokenPage, bytes, name: file } = backend;
+  if (fatal.fault === 'freelist' && brokenPage?.flags === FREELIST_FLAG) {
+    // bbolt never checks the id of the freelist's own page, so the list may still be read.
+    if (brokenPage.id !== BigInt(fatal.page)) return null;
+    // A list that is longer than its page continues in the following pages, and fails only at the end of the file.
+    if (brokenPage.idsEnd <= (bytes ?? 0)) return null;
+  }
+  return {
+    why: `it looks at every page of the db first, and ${fatal.problem}`,
+    says: panicMessage(fatal, backend, minor),
+    file,
+    byteOffset: fatal.byteOffset,
+  };
 }
 
 /** The largest mapping that bbolt can address (maxMapSize, bbolt v1.3.6, bolt_amd64.go). */

@@ -92,7 +92,7 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
       beginAnew('the log is damaged too');
       continue;
     }
-    const { index, term, file, byteOffset } = record;
+    const { index, term } = record;
     const next = (replay.last?.index ?? 0) + 1;
     if (index !== next) beginAnew(`the log no longer holds entries ${next}..${index - 1}`);
     replay.last = { term, index };
@@ -100,20 +100,33 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
     if (index > applied) countBehind(replay.behind, record);
     const writes = commands.writesOf(record);
     if (writes === null) beginAnew(`entry ${index} holds an operation whose effect is not known`);
-    for (const { key, value } of writes ?? []) {
-      if (value !== null && isEncryptedValue(value) && value.includes(ZEROED_SECTOR)) {
-        replay.zeroed = { index, file, byteOffset };
-        replay.whyIncomplete ??= `entry ${index} of the log is damaged too`;
-        replay.writes.delete(key);
-      } else if (replay.writes.has(key) || (replay.writes.size < MAX_KEYS && keyBytes < MAX_KEY_BYTES)) {
-        if (!replay.writes.has(key)) keyBytes += key.length;
-        replay.writes.set(key, { index, crc: value && zlib.crc32(value), bytes: value?.length ?? 0 });
-      } else replay.whyIncomplete ??= 'the log holds too many keys to replay it';
-    }
+    for (const write of writes ?? []) keyBytes += noteWrite(replay, record, write, keyBytes);
   }
   if (replay.last === null) replay.whyIncomplete ??= 'the log is empty';
   if (replay.writes.get(KEYRING)?.crc == null) replay.whyIncomplete ??= "the log does not hold Vault's keyring";
   return replay;
+}
+
+/** Returns the bytes that a new key adds to `keyBytes`. */
+function noteWrite(
+  replay: VaultReplay,
+  { index, file, byteOffset }: LogEntry,
+  { key, value }: VaultWrite,
+  keyBytes: number,
+): number {
+  if (value !== null && isEncryptedValue(value) && value.includes(ZEROED_SECTOR)) {
+    replay.zeroed = { index, file, byteOffset };
+    replay.whyIncomplete ??= `entry ${index} of the log is damaged too`;
+    replay.writes.delete(key);
+    return 0;
+  }
+  const isNew = !replay.writes.has(key);
+  if (isNew && (replay.writes.size >= MAX_KEYS || keyBytes >= MAX_KEY_BYTES)) {
+    replay.whyIncomplete ??= 'the log holds too many keys to replay it';
+    return 0;
+  }
+  replay.writes.set(key, { index, crc: value && zlib.crc32(value), bytes: value?.length ?? 0 });
+  return isNew ? key.length : 0;
 }
 
 function countBehind(behind: VaultReplay['behind'], entry: LogEntry): void {
