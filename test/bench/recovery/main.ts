@@ -1,6 +1,8 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:recovery -- [--megabytes 20] [--rounds 3] [--steps] [--only survey,script,run,unrehearsed]
+// Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--rounds 3] [--steps] [--kubernetes]
+//   [--only survey,script,on-hosts,run,unrehearsed]
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -14,19 +16,26 @@ import { installTool } from '../../hosts/bed/system.ts';
 const LOST = [1, 2];
 const SURVIVOR = 3;
 const CLIENT = 4;
-const PARTS = ['survey', 'script', 'run', 'unrehearsed'];
+const PARTS = ['survey', 'script', 'on-hosts', 'run', 'unrehearsed'];
 
 const { values: options } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '20' },
+    mbit: { type: 'string' },
+    kubernetes: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '3' },
     steps: { type: 'boolean', default: false },
     only: { type: 'string', default: PARTS.join() },
   },
 });
-const [megabytes, rounds] = [Number(options.megabytes), Number(options.rounds)];
-if (!(megabytes > 0 && megabytes <= 1800 && Number.isInteger(rounds) && rounds > 0)) {
-  console.error("--megabytes takes a number up to 1800, which is within etcd's quota, and --rounds a whole number.");
+const [sizes, rounds] = [options.megabytes.split(',').map(Number), Number(options.rounds)];
+if (!(sizes.every((size) => size > 0 && size <= 1800) && Number.isInteger(rounds) && rounds > 0)) {
+  console.error("--megabytes takes numbers up to 1800, which is within etcd's quota, and --rounds a whole number.");
+  process.exit(2);
+}
+
+if (options.mbit !== undefined && !(Number(options.mbit) > 0)) {
+  console.error("--mbit takes the speed of the laptop's link in Mbit/s.");
   process.exit(2);
 }
 
@@ -47,12 +56,14 @@ const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
     const script = path.join(import.meta.dirname, 'by-hand.sh');
     return bed.spawnOnLaptop(['sh', script, bed.name(SURVIVOR), bed.endpoint(SURVIVOR), ...members]);
   },
+  'with --data-on-hosts': (bed, clusterId) => recoverRun(bed, clusterId, '--data-on-hosts'),
   'recover run': (bed, clusterId) => recoverRun(bed, clusterId),
   'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
 };
 
 const PART_OF: Record<string, string> = {
   script: 'script',
+  'with --data-on-hosts': 'on-hosts',
   'recover run': 'run',
   'with --skip-rehearsal': 'unrehearsed',
 };
@@ -70,10 +81,21 @@ async function answerOf<T>(running: Running): Promise<T> {
   return JSON.parse(outputOf('the client', await running.ended)) as T;
 }
 
+/** Limits both directions of the laptop's link. The hosts reach each other at full speed. */
+async function limitLink(bed: Bed, mbit: string): Promise<void> {
+  const bridge = fs.readFileSync(path.join(bed.directory, 'pid'), 'utf8').trim();
+  const limit = ['root', 'tbf', 'rate', `${mbit}mbit`, 'burst', '16kb', 'latency', '200ms'];
+  execFileSync('nsenter', ['-t', bridge, '-n', 'tc', 'qdisc', 'replace', 'dev', `port${LAPTOP}`, ...limit]);
+  await bed.root(LAPTOP, 'tc qdisc replace dev eth0 "$@"', ...limit);
+}
+
 /** Fills a new cluster, and takes two of its hosts away. */
-async function loseMajority(bed: Bed): Promise<{ keys: number; clusterId: string }> {
+async function loseMajority(bed: Bed, megabytes: number): Promise<{ keys: number; clusterId: string }> {
   await bed.reset();
+  if (options.mbit !== undefined) await limitLink(bed, options.mbit);
   say('filling a new cluster');
+  // One key of Kubernetes makes a recovery raise the revision, and write a new log.
+  if (options.kubernetes) await bed.put('/registry/namespaces/bench', 'value', SURVIVOR);
   const keys = await answerOf<number>(startClient(bed, 'fill', String(megabytes * 1e6)));
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
   say(`it holds ${keys} keys`);
@@ -97,7 +119,6 @@ async function measureSurvey(bed: Bed): Promise<Figures> {
     assert.ok((JSON.parse(stdout) as { data?: unknown }).data, `${command} gave no result: ${stdout}`);
   }
   await Promise.all(LOST.map((n) => bed.reconnect(n)));
-  // The preview has copied the data, which the recovery must do for itself.
   await bed.client(['sh', '-c', 'rm -rf case-*']);
   return figures;
 }
@@ -151,6 +172,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
     'the same without mapped files, MB': peak.heap,
     "the survivor's files, MB": dataBytes / 1e6,
     'received by the laptop, MB': (after.received - before.received) / 1e6,
+    "the same in % of the survivor's files": (100 * (after.received - before.received)) / dataBytes,
     'sent by the laptop, MB': (after.sent - before.sent) / 1e6,
   };
 }
@@ -167,10 +189,15 @@ function median(all: readonly Figures[], name: string): number {
   return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
 }
 
-function showTables(surveys: readonly Figures[], recoveries: ReadonlyMap<string, readonly Figures[]>): void {
+function showTables(
+  megabytes: number,
+  surveys: readonly Figures[],
+  recoveries: ReadonlyMap<string, readonly Figures[]>,
+): void {
   const row = (...cells: string[]): void => console.log(`| ${cells.join(' | ')} |`);
+  const link = options.mbit === undefined ? 'an unlimited link' : `a link of ${options.mbit} Mbit/s`;
   const machine = `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}`;
-  console.log(`\nA database of ${megabytes} MB, medians of ${rounds} rounds, ${machine}\n`);
+  console.log(`\nA database of ${megabytes} MB, ${link}, medians of ${rounds} rounds, ${machine}\n`);
   if (surveys[0] !== undefined) {
     row('with two hosts off the network', 's');
     row('---', '---:');
@@ -205,24 +232,28 @@ const bed = await startBed({
   },
 });
 try {
+  for (const megabytes of sizes) await measureSize(megabytes);
+} finally {
+  await bed.stop();
+}
+
+async function measureSize(megabytes: number): Promise<void> {
   const surveys: Figures[] = [];
   const ways = Object.keys(WAYS).filter((way) => parts.includes(PART_OF[way]!));
   const recoveries = new Map(ways.map((way) => [way, [] as Figures[]]));
   for (let round = 1; round <= rounds; round++) {
     // The survey changes nothing, so the first recovery gets the same cluster.
-    let cluster: Awaited<ReturnType<typeof loseMajority>> | null = await loseMajority(bed);
+    let cluster: Awaited<ReturnType<typeof loseMajority>> | null = await loseMajority(bed, megabytes);
     if (parts.includes('survey')) {
       say(`round ${round}: survey`);
       surveys.push(await measureSurvey(bed));
     }
     for (const [way, all] of recoveries) {
-      cluster ??= await loseMajority(bed);
+      cluster ??= await loseMajority(bed, megabytes);
       say(`round ${round}: ${way}`);
       all.push(await measureRecovery(bed, way, cluster));
       cluster = null;
     }
   }
-  showTables(surveys, recoveries);
-} finally {
-  await bed.stop();
+  showTables(megabytes, surveys, recoveries);
 }
