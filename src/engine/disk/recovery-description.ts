@@ -43,6 +43,8 @@ export interface DataLayout {
   readonly keyFiles: readonly RegExp[];
   /** Files that only reserve space, and that the server creates again. They are not copied. */
   readonly spareFiles: readonly RegExp[];
+  /** Large files of which the store's reader and targets need only parts. All others are always fetched completely. */
+  readonly partialFiles?: readonly RegExp[];
 }
 
 /** The properties of a recovery target that are needed to check and display a plan without loading the target. */

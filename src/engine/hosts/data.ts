@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { RefusedError, UsageError } from '../errors.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
+import { partialOf } from '../system/partial-file.ts';
 import { listTree } from '../system/tree.ts';
 import { type Arrival, type Change, continueSwap, rootOf, stageChange, unfinishedJournal } from './data/change.ts';
 import { type ChangeNote, type HostJournal, listData, type Listing } from './data/listing.ts';
@@ -158,12 +159,15 @@ export function contentOf(listing: Listing, directory: string, mirror: string | 
       .map(({ path: below, facts }): Arrival => {
         const old = before.get(below);
         const basis = mirror === null || old === undefined ? null : path.join(mirror, below);
-        const hasBasis = basis !== null && REAL_FILES.facts(basis) !== null;
+        const hasBasis = basis !== null && REAL_FILES.facts(basis) !== null && partialOf(basis) === null;
+        const identity = partialOf(path.join(directory, below))?.origin.identity;
+        const copied =
+          identity === undefined ? (hasBasis ? old : undefined) : listing.files.find(({ stamp }) => stamp === identity);
         return {
           path: below,
           owner: old?.owner ?? owner,
           mode: old?.mode ?? '600',
-          allocatedBytes: Math.max(facts.allocatedBytes, hasBasis ? (old?.allocatedBytes ?? 0) : 0),
+          allocatedBytes: Math.max(facts.allocatedBytes, copied?.allocatedBytes ?? 0),
           local: path.join(directory, below),
           basis: hasBasis ? basis : null,
         };

@@ -63,6 +63,8 @@ export interface MemberReading {
    * snapshot jump. It reads the files again, so memory use stays flat.
    */
   records(range?: EntryRange): IterableIterator<LogRecord>;
+  /** Set if only the end of the log has been fetched from its host. It asks for the entries from `index` on. */
+  wantLogFrom?(index: number): void;
   /** A digest of the log store, which identifies copies of one member. Only for stores without a server id. */
   storeDigest?(): string | null;
   /** Identifies the gossip keys, if the member has any. The key that encrypts comes first. */

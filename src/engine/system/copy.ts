@@ -1,5 +1,6 @@
 import { syncPath } from './durable.ts';
 import { type FileOps, REAL_FILES, type FileFacts } from './file-ops.ts';
+import { copyPartial, partialOf } from './partial-file.ts';
 
 const CHUNK_BYTES = 1 << 20;
 const HOLE_BYTES = 4096;
@@ -12,7 +13,9 @@ const ZEROS = Buffer.alloc(HOLE_BYTES);
  */
 export async function copyFile(from: string, to: string, ops: FileOps = REAL_FILES): Promise<void> {
   const facts = ops.facts(from);
-  if (ops.clone(from, to)) {
+  const partial = partialOf(from);
+  if (partial !== null) copyPartial(from, partial, to);
+  if (partial !== null || ops.clone(from, to)) {
     setMetadata(to, facts, ops);
     syncPath(ops, to);
     return;

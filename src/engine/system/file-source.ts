@@ -3,6 +3,7 @@ import path from 'node:path';
 import { UnreadableError } from '../errors.ts';
 import { isNotData } from './not-data.ts';
 import { headText, openProblem } from './text-file.ts';
+import { type PartialFile, partialOf } from './partial-file.ts';
 import { noteDenied } from './permission.ts';
 import { orElse } from './or-else.ts';
 
@@ -20,6 +21,8 @@ export class FileSource {
     readonly inode: { major: number; minor: number; number: number },
     /** Open only for reading. Another thread can read the same file through it. */
     readonly fd: number,
+    /** Set if only parts of the file have been fetched from its host. */
+    readonly partial: PartialFile | null,
   ) {}
 
   /** @throws {UnreadableError} When it is missing, not a regular file, or not permitted. */
@@ -39,14 +42,21 @@ export class FileSource {
         stat.isDirectory() ? 'is a directory, a file was expected' : 'is not a regular file',
       );
     }
-    return new FileSource(file, name, stat.size, stat.mtimeMs, toInode(stat), fd);
+    return new FileSource(file, name, stat.size, stat.mtimeMs, toInode(stat), fd, partialOf(stat));
+  }
+
+  /** Shortens a read that goes beyond `needed` only to be faster, so that it asks for nothing that is absent. */
+  readAhead(offset: number, needed: number, wished: number): number {
+    return this.partial === null ? wished : Math.min(wished, Math.max(needed, this.partial.presentFrom(offset)));
   }
 
   /**
    * Fills `into` from `offset`. Returns the number of bytes read, which is less only at the end of the file.
    * @throws {UnreadableError} On an I/O error.
+   * @throws {AbsentBytesError} If the file is partial, and lacks a part of the range.
    */
   readInto(into: Uint8Array, offset: number): number {
+    this.partial?.require(this.name, offset, offset + into.length);
     let done = 0;
     while (done < into.length) {
       let read: number;

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { RefusedError } from '../errors.ts';
 import { type FileOps, REAL_FILES, type FileFacts, waitBeforeMs } from './file-ops.ts';
 import { isNotData } from './not-data.ts';
+import { partialOf } from './partial-file.ts';
 import { sleep } from './wait.ts';
 
 const CHUNK_BYTES = 1 << 20;
@@ -67,13 +68,15 @@ export function listFiles(root: string, ops: FileOps = REAL_FILES): TreeName[] {
 /**
  * Returns the SHA-256 of a file in lower-case hex, and the number of bytes read. It holds one chunk in memory, and lets
  * timers and signal handlers run between chunks. A file that has not changed since it was last hashed is not read
- * again.
+ * again. For a partial file, it returns the fingerprint that takes the place of the digest.
  */
 export async function hashFile(
   file: string,
   ops: FileOps = REAL_FILES,
   onBytes?: (bytes: number) => void,
 ): Promise<{ sha256: string; bytes: number }> {
+  const partial = partialOf(file);
+  if (partial !== null) return { sha256: partial.fingerprint(file), bytes: ops.facts(file)?.bytes ?? 0 };
   const before = ops.digests === undefined ? null : ops.facts(file);
   const known = before === null ? null : (ops.digests?.find(before) ?? null);
   if (before !== null && known !== null) {

@@ -1,5 +1,5 @@
 import { u64 } from './bytes.ts';
-import { LeafCells, branchElement, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
+import { LeafCells, branchElement, copyPage, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
 import { CorruptDataError } from '../../errors.ts';
 import { type BoltWalk, cells, type CellVisit, elements, leaves, MAX_DEPTH, type TreeRoot } from './walk.ts';
 
@@ -115,6 +115,12 @@ export class BoltBucket {
       if (!element.isBucket) return Buffer.from(element.key);
     }
     return null;
+  }
+
+  /** Yields the elements of the first and of the last leaf. @throws {CorruptDataError} */
+  *edgeCells(): IterableIterator<CellVisit> {
+    yield* cells(this.pages, copyPage(this.descend(() => 0)));
+    yield* cells(this.pages, copyPage(this.descend((branch) => branch.count - 1)));
   }
 
   /** Goes from the root to a leaf. `choose` returns the index of the element to follow in a branch page. */

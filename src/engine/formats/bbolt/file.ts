@@ -21,7 +21,7 @@ export class BoltFile {
   private readonly pages: PageReader;
 
   private constructor(
-    private readonly source: FileSource,
+    readonly source: FileSource,
     readonly metas: readonly BoltMeta[],
     /** The meta page in use. */
     readonly current: BoltMeta,
@@ -87,8 +87,12 @@ export class BoltFile {
     return problems;
   }
 
-  /** The part of `check` that walks the freelist and all trees. It shows their content to `visitor` on the way. */
+  /**
+   * The part of `check` that walks the freelist and all trees. It shows their content to `visitor` on the way. The pages
+   * of a partial file are not checked, unless a visitor needs them; whoever made the copy tells the operator so.
+   */
   checkPages(visitor: ContentVisitor | null = null): PageProblem[] {
+    if (this.source.partial !== null && visitor === null) return [];
     return checkPages(this.pages, this.current, visitor);
   }
 

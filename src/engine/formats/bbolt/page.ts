@@ -251,7 +251,7 @@ export class PageReader {
     const ahead = id > this.lastId && id - this.lastId <= NEAR_PAGES;
     const length = Math.min(ahead ? Math.max(pageSize, this.aheadBytes) : pageSize, source.size - id * pageSize);
     this.aheadBytes = ahead ? Math.min(this.aheadBytes * 2, MAX_READ_AHEAD_BYTES) : FIRST_READ_AHEAD_BYTES;
-    this.readBlock(id, length);
+    this.readBlock(id, source.readAhead(id * pageSize, pageSize, length));
   }
 
   private readBlock(id: number, length: number): void {

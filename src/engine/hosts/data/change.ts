@@ -1,9 +1,16 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { RefusedError } from '../../errors.ts';
+import { DriftError, RefusedError } from '../../errors.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
+import {
+  type ByteRange,
+  PARTIAL_BLOCK_BYTES,
+  type PartialFile,
+  partialOf,
+  readRange,
+} from '../../system/partial-file.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { START_BLOCKER } from '../../system/start-blocker.ts';
 import type { FileProgress } from '../../system/tree.ts';
@@ -40,7 +47,11 @@ export interface Change {
 /** A change whose files are ready on the host. */
 export interface StagedChange {
   readonly note: ChangeNote;
+  /** Where each file waits on the host, by its path below the data directory. */
+  readonly files: ReadonlyMap<string, string>;
   swap(): Promise<void>;
+  /** Removes the files that wait. It does nothing once the swap has begun. */
+  discard(): Promise<void>;
 }
 
 /** New content is sent in pieces of this size. */
@@ -78,8 +89,7 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
   checkMayChange(listing, change.journal);
   const home = chooseHome(listing, change);
   checkRoom(listing, change, home);
-  const work = home === undefined || home.path === '' ? WORK_DIRECTORY : workIn(home.path);
-  const keep = `${work}/${change.journal}`;
+  const keep = `${workIn(home)}/${change.journal}`;
   const attempt = crypto.randomBytes(6).toString('hex');
   const note: ChangeNote = {
     at: new Date().toISOString(),
@@ -98,7 +108,28 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
     input: pack(listing, orders(listing, change, steps)),
   });
   if (result.code !== 0) throw scriptError(data, result, 'stage');
-  return { note, swap: () => runSwap(data, change.journal, attempt, 'end') };
+  const waiting = `${data.dataDir}/${keep}/new.${attempt}`;
+  const isPatched = change.files.some((file) => 'local' in file && partialOf(file.local) !== null);
+  // Copies that were only patched reach the disk while the caller rehearses.
+  const flushed = isPatched ? flush(data, waiting) : Promise.resolve();
+  flushed.catch(() => {});
+  return {
+    note,
+    files: new Map(change.files.map((file, at) => [file.path, `${waiting}/${at}`])),
+    swap: () => flushed.then(() => runSwap(data, change.journal, attempt, 'end')),
+    async discard() {
+      await Promise.allSettled([flushed]);
+      await data.host.run(DISCARD, [`${data.dataDir}/${WORK_DIRECTORY}/${change.journal}/steps.${attempt}`, waiting]);
+    },
+  };
+}
+
+/** The swap begins by renaming the file of its steps. */
+const DISCARD = 'rm "$1" && rm -rf "$2"';
+
+async function flush(data: HostData, directory: string): Promise<void> {
+  const result = await data.host.run('sync "$1"/* "$1"', [directory]);
+  if (result.code !== 0) throw scriptError(data, result, 'stage');
 }
 
 /**
@@ -123,8 +154,14 @@ export function rootOf({ directories }: Listing): HostDirectory | undefined {
   return directories.find((directory) => directory.path === '');
 }
 
-function workIn(directory: string): string {
-  return `${directory}/${WORK_DIRECTORY}-${directory.replaceAll('/', '-')}`;
+function workIn(home: HostDirectory | undefined): string {
+  if (home === undefined || home.path === '') return WORK_DIRECTORY;
+  return `${home.path}/${WORK_DIRECTORY}-${home.path.replaceAll('/', '-')}`;
+}
+
+/** The directory in which a change will keep the files that are there now. */
+export function keptPlace(listing: Listing, changeId: string): string {
+  return `${listing.data.dataDir}/${workIn(chooseHome(listing, { files: [] }))}/change-${changeId}/data`;
 }
 
 /** The directory that a file is in, or else the nearest one above it. Undefined if its filesystem is not known. */
@@ -137,7 +174,7 @@ function nearestDirectory({ directories, data }: Listing, file: string): HostDir
  * Old and new files are kept at the top of the filesystem that holds the database, so that it is only renamed. They are
  * never kept in the log directory, because a server that starts without data removes that directory.
  */
-function chooseHome(listing: Listing, change: Change): HostDirectory | undefined {
+export function chooseHome(listing: Listing, change: Pick<Change, 'files'>): HostDirectory | undefined {
   const [main] = [...listing.files, ...change.files]
     .filter((file) => isMainFile(file.path))
     .sort((a, b) => b.allocatedBytes - a.allocatedBytes);
@@ -263,6 +300,11 @@ async function* orders(listing: Listing, change: Change, steps: readonly string[
   for (const [at, file] of change.files.entries()) {
     if (!('local' in file)) continue;
     const live = livePath(listing.data, file.path);
+    const partial = partialOf(file.local);
+    if (partial !== null) {
+      yield* partialOrders(listing, at, file, partial);
+      continue;
+    }
     yield line('file', at, file.basis === null ? '-' : live, PIECE_BYTES);
     const hash = crypto.createHash(listing.hasher.algorithm);
     let size = 0;
@@ -278,6 +320,38 @@ async function* orders(listing: Listing, change: Change, steps: readonly string[
     ]);
   }
   yield Buffer.concat([...steps.map((step) => line('step', ...step)), line('end')]);
+}
+
+/**
+ * The host copies the file that a partial file stands for, and gets the blocks that were written here. It then compares
+ * all blocks that are known here, which include those that the plan rests on.
+ */
+function* partialOrders(
+  { data, files, hasher }: Listing,
+  at: number,
+  file: Arrival & { readonly local: string },
+  { origin, written, held }: PartialFile,
+): Generator<Buffer> {
+  const source = files.find(({ stamp }) => stamp === origin.identity);
+  if (source === undefined)
+    throw new DriftError(
+      'drift',
+      `${file.path} on ${data.host.name} has changed since it was read`,
+      'Stop what writes to it',
+    );
+  const blocks = ([from, to]: ByteRange): [number, number] => [
+    from / PARTIAL_BLOCK_BYTES,
+    Math.ceil((to - from) / PARTIAL_BLOCK_BYTES),
+  ];
+  yield line('file', at, livePath(data, source.path), PARTIAL_BLOCK_BYTES);
+  for (const range of written.ranges)
+    yield Buffer.concat([
+      line('patch', ...blocks(range)),
+      Buffer.concat([readRange(file.local, range)], range[1] - range[0]),
+    ]);
+  yield Buffer.concat([line('cut', fs.statSync(file.local).size), line('own', file.owner, file.mode)]);
+  for (const range of held.ranges)
+    yield line('sample', ...blocks(range), crypto.hash(hasher.algorithm, readRange(file.local, range)));
 }
 
 const CHUNK_BYTES = 64 * PIECE_BYTES;

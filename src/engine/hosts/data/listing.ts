@@ -20,6 +20,7 @@ export interface HostEntry {
   /** In octal. */
   readonly mode: string;
   readonly modifiedMs: number;
+  readonly inode: string;
   /** Its size, inode and modification time, as the swap compares them. */
   readonly stamp: string;
   /** Differs after any change. Null if the file is so new that a further write might not show. */
@@ -174,7 +175,7 @@ function product([blocks, size]: readonly string[] = []): number {
 }
 
 function parseEntry(data: HostData, fields: readonly string[], nowMs: number): HostEntry {
-  const [size, blocks, owner = '', mode = '', , inode, modified = '', changed = '', source = ''] = fields;
+  const [size, blocks, owner = '', mode = '', , inode = '', modified = '', changed = '', source = ''] = fields;
   const [bytes, modifiedMs, changedMs] = [Number(size), parseTime(modified), parseTime(changed)];
   const isValid = /^\d+:\d+ [0-7]{1,4} \d+ \d+$/.test(`${owner} ${mode} ${size} ${blocks}`) && bytes <= MAX_FILE_BYTES;
   if (!isValid || fields.length !== 9 || Number.isNaN(modifiedMs + changedMs)) throw malformed(data);
@@ -188,6 +189,7 @@ function parseEntry(data: HostData, fields: readonly string[], nowMs: number): H
     owner,
     mode,
     modifiedMs,
+    inode,
     stamp,
     version: isTooNew ? null : `${stamp} ${changed}`,
   };

@@ -96,7 +96,7 @@ function keepIfOnlyCopy({ files }: Listing, copy: string): void {
 }
 
 /** Removes what the host does not have, and creates its directories. */
-function matchNames({ directories }: Listing, files: readonly HostEntry[], copy: string): void {
+export function matchNames({ directories }: Listing, files: readonly HostEntry[], copy: string): void {
   fs.mkdirSync(copy, { recursive: true, mode: 0o700 });
   const wanted = new Map<string, string>(files.map((file) => [file.path, 'file']));
   for (const entry of [...directories, ...files])
@@ -169,7 +169,7 @@ async function findDiffering(listing: Listing, files: readonly HostEntry[], copy
 }
 
 /** Returns the files that changed between hashing and reading. */
-async function fetchFiles(
+export async function fetchFiles(
   listing: Listing,
   files: readonly HostEntry[],
   copy: string,
@@ -197,12 +197,16 @@ async function fetchFiles(
   }
   for (const file of files) {
     const local = path.join(copy, file.path);
-    // A time in the future would look like a write during the survey.
-    const seconds = Math.min(file.modifiedMs, Date.now()) / 1000;
-    if (Math.abs(fs.statSync(local).mtimeMs - seconds * 1000) >= 1) fs.utimesSync(local, seconds, seconds);
+    setModified(local, file);
     syncPath(ops, local);
   }
   return changing;
+}
+
+/** Gives a copy the time of its file. A time in the future would look like a write during the survey. */
+export function setModified(local: string, { modifiedMs }: HostEntry): void {
+  const seconds = Math.min(modifiedMs, Date.now()) / 1000;
+  if (Math.abs(fs.statSync(local).mtimeMs - seconds * 1000) >= 1) fs.utimesSync(local, seconds, seconds);
 }
 
 /** Preallocated files consist mostly of zeros, whose digest is computed only once. */

@@ -36,6 +36,11 @@ export function isSpareFile(file: string): boolean {
   return UNFINISHED.test(file) || LAYOUTS.some((layout) => layout.spareFiles.some((pattern) => pattern.test(file)));
 }
 
+/** Whether a recovery can be planned from parts of this file. */
+export function mayStayPartial(file: string): boolean {
+  return LAYOUTS.some((layout) => layout.partialFiles?.some((pattern) => pattern.test(file)));
+}
+
 /** Whether this may be the database that a server opens first, which the start blocker replaces. */
 export function isMainFile(file: string): boolean {
   return STORES.some((store) => store.reading.mainFiles.some((pattern) => pattern.test(file)));

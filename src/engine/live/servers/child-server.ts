@@ -67,7 +67,10 @@ export function withDeadProxy(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 /** How long a server may take to start on the data in a directory. */
 export function startTimeoutMs(directory: string): number {
-  const bytes = listFiles(directory).reduce((sum, file) => sum + file.facts.allocatedBytes, 0);
+  return startTimeoutFor(listFiles(directory).reduce((sum, file) => sum + file.facts.allocatedBytes, 0));
+}
+
+export function startTimeoutFor(bytes: number): number {
   return START_MS + Math.round(bytes / BYTES_PER_MS);
 }
 

@@ -42,12 +42,28 @@ export interface ServerDriver {
   readonly startsSealed?: boolean;
   /** Checks whether a server can be started on a recovered or restored copy. It starts nothing yet. */
   prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable>;
+  /** Absent if a recovery cannot be rehearsed on the host of its data. */
+  readonly onHost?: HostRehearsalRules;
   /** Loads the checks that compare a restored server with its snapshot. */
   loadBackupRules(): Promise<BackupRules>;
   /** Resolves to null if the program is not installed. Null if drills do not start servers through this driver. */
   readonly openDrill: (() => Promise<DrillDriver | null>) | null;
   /** Resolves to null if the program is not installed. Null if the product cannot be benchmarked. */
   readonly openBench: ((tool: Tool) => Promise<StartBench | null>) | null;
+}
+
+/** How a script starts the server on the directory `data`, in a network namespace without any interface that is up. */
+export interface HostRehearsalRules {
+  /** The name of the server's process. */
+  readonly processName: string;
+  readonly versionFlag: string;
+  /** `NAME=value` for each variable of its environment, which holds no others. */
+  readonly variables: readonly string[];
+  readonly args: readonly string[];
+  /** What the server logs once it has committed an entry and serves. */
+  readonly servingLine: string;
+  /** The line of its log that says why it has ended contains one of these. */
+  readonly fatalMarks: readonly string[];
 }
 
 /** `fast` has short election timeouts. `calm` suits slow links and busy machines. */

@@ -2,6 +2,7 @@ import type { Product, ProductFamily, Store } from '../product.ts';
 import { membership } from './membership.ts';
 import { upgrade } from './upgrade.ts';
 import { health } from './health.ts';
+import { hostRehearsal } from './host-rehearsal.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { readListener } from './listener.ts';
@@ -89,6 +90,7 @@ const product: Product = {
   health,
   server: {
     binaryVariable: 'ETCD_BINARY',
+    onHost: hostRehearsal,
     prepareRehearsal: async (copy) => (await import('./rehearsal.ts')).prepareRehearsal(copy),
     loadBackupRules: async () => (await import('./backup.ts')).backupRules,
     openDrill: async () => (await import('./drill.ts')).openDrill(),

@@ -12,7 +12,7 @@ export const storeRecovery: StoreRecovery = {
       // Appends configuration changes to the WAL. It hands over to the next target when that is not possible.
       kind: 'etcd-append',
       ...APPENDS_TO_LOG,
-      load: async () => (await import('./recover/append.ts')).etcdAppendTarget,
+      load: async () => (await import('./recover/partial-append.ts')).partialAppendTarget,
     },
     {
       // Writes a new WAL and snapshot around the database.
@@ -30,6 +30,7 @@ export const storeRecovery: StoreRecovery = {
     movableLog: 'member/wal',
     keyFiles: [/^fixtures\//], // written by --auto-tls and --peer-auto-tls
     spareFiles: [/(?:^|\/)snap\/db\.tmp[^/]*$/, /\.snap\.broken$/],
+    partialFiles: [/^member\/snap\/(?:db|[0-9a-f]+\.snap\.db)$/, /^member\/wal\/[0-9a-f-]+\.wal$/],
   },
   findDataRoot: async (place) => (await dataDirectory()).findDataRoot(place),
   findMemberFiles: () => Promise.resolve(null),

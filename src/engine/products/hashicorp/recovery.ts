@@ -51,6 +51,7 @@ export const storeRecovery: StoreRecovery = {
     movableLog: null,
     keyFiles: [/\.keyring$/, /(?:^|\/)keystore\//, /^(?:acl-tokens|auto-config)\.json$/, /(?:^|\/)secret-id$/],
     spareFiles: [],
+    partialFiles: [/^vault\.db$/, /(?:^|\/)snapshots\/[^/]+\/state\.bin$/],
   },
   findDataRoot,
   findMemberFiles,

@@ -5,7 +5,7 @@ import { BoltFile } from '../file.ts';
 import { BRANCH_FLAG, copyPage, LEAF_FLAG, PageReader, type Page, branchElement, leafElement } from '../page.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { MAX_DEPTH } from '../walk.ts';
-import { REAL_FILES } from '../../../system/file-ops.ts';
+import { writeAt } from '../../../system/partial-file.ts';
 import { INLINE_SHARE, padToPages, pageImage, type PageRow, updateMeta } from './fresh-pages.ts';
 
 /**
@@ -140,7 +140,7 @@ class Transaction {
     const { pageSize } = this.bolt;
     const id = this.nextPage;
     const bytes = padToPages(pageImage(id, flags, rows), pageSize);
-    REAL_FILES.write(this.fd, bytes, id * pageSize);
+    writeAt(this.fd, this.source.name, bytes, id * pageSize);
     this.nextPage += bytes.length / pageSize;
     return id;
   }
@@ -154,7 +154,7 @@ class Transaction {
     const txid = current.txid + 1;
     const meta = this.source.read(current.page * pageSize, pageSize);
     updateMeta(meta, { rootPage, freelistPage: null, highWater: this.nextPage, txid });
-    REAL_FILES.write(this.fd, meta, (txid % 2) * pageSize);
+    writeAt(this.fd, this.source.name, meta, (txid % 2) * pageSize);
     fs.fsyncSync(this.fd);
   }
 }

@@ -19,6 +19,11 @@ mkdir -p "$journal" "$keep"
 lock
 read_state "$journal"
 [ "$state" = none ] || refuse busy "$$"
+# An attempt that never began its swap may have left a copy of the whole database.
+for other in "$WORK"/change-*; do
+  read_state "$other"
+  if [ "$state" = none ] && [ ! -L "${keep%/*}/${other##*/}" ]; then rm -rf "${keep%/*}/${other##*/}"/new.*; fi
+done
 rm -rf "$keep"/new.* "$journal"/steps*
 mkdir "$new"
 rm "$WORK/change.lock"
@@ -31,7 +36,7 @@ trap give_up EXIT
 trap 'exit 1' HUP PIPE TERM
 
 # A file begins as a copy of $b unless that is `-`, and is patched in pieces of $c bytes. `verify` syncs and checks all of it, and `sample`
-# checks only some pieces.
+# checks only some pieces and leaves the sync to the caller.
 follow_orders() {
   while IFS=$T read -r order a b c; do
     case $order in

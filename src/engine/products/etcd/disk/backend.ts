@@ -3,10 +3,12 @@ import { CorruptDataError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { ReadOptions } from '../../../model/reading.ts';
 import { FREELIST_COUNT_IN_FIRST } from '../../../formats/bbolt/check.ts';
+import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { PAGE_HEADER_BYTES } from '../../../formats/bbolt/page.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { DataDir } from './data-dir.ts';
 import { readEtcdDb, type EtcdDb } from './db/index.ts';
+import { holdsKubernetesKeys } from './kubernetes.ts';
 
 /** The result of reading a member's `db`. `problem` says why it cannot be relied on. */
 export interface Backend {
@@ -68,8 +70,9 @@ export function readBackend(place: { path: string; name: string } | null, option
 function readAttempts(place: { path: string; name: string }, options: ReadOptions): Backend {
   for (let left = ATTEMPTS; ; left--) {
     using source = FileSource.open(place.path, place.name);
+    if (source.partial !== null) wantPages(source);
     const db = readEtcdDb(source, {
-      depth: options.depth ?? 'full',
+      depth: source.partial === null ? (options.depth ?? 'full') : 'log',
       ...(options.progress ? { progress: options.progress } : {}),
     });
     const moved = db.bolt.movedOn();
@@ -97,6 +100,17 @@ function readAttempts(place: { path: string; name: string }, options: ReadOption
       source: { inode: source.inode },
     };
   }
+}
+
+/** Asks for the pages of a partial file that the reader and a plan will need. */
+function wantPages(source: FileSource): void {
+  const bolt = BoltFile.open(source);
+  const readRows = (name: string) => () => [...(bolt.bucket(name)?.cells() ?? [])];
+  source.partial?.wantFor([
+    ...['meta', 'cluster', 'members', 'members_removed', 'alarm'].map(readRows),
+    () => bolt.bucket('key')?.lastKey(),
+    () => holdsKubernetesKeys(bolt),
+  ]);
 }
 
 function readPageHeader(source: FileSource, { bolt, faults }: EtcdDb): PageMark | null {

@@ -1,5 +1,6 @@
 import type { DecodedEntry, MemberReading } from '../../../model/reading.ts';
 import type { BoltFile } from '../../../formats/bbolt/file.ts';
+import type { CellVisit } from '../../../formats/bbolt/walk.ts';
 import { findUserKey } from './db/key-value.ts';
 import { decodeEtcdEntry } from './requests.ts';
 
@@ -7,10 +8,31 @@ import { decodeEtcdEntry } from './requests.ts';
 const PREFIXES = ['/registry/', '/kubernetes.io/', 'compact_rev_key'];
 const PREFIX_BYTES = PREFIXES.map((prefix) => Buffer.from(prefix));
 
-/** Whether an etcd database holds a key of Kubernetes. Stops at the first one, and skips damaged pages. */
+const ANY_PREFIX = `\\(${PREFIXES.join('\\|')}\\)`;
+/**
+ * A stored row begins with the tag of its key, which is a line break, and with the length of the key. That takes longer to
+ * search for, so the prefix alone is tried first.
+ */
+const ROW_PATTERNS = [ANY_PREFIX, `^..\\?${ANY_PREFIX}`];
+/** A database that holds only what Kubernetes creates by itself is far smaller. */
+const MAX_DEFAULTS_BYTES = 64 * 2 ** 20;
+
+/**
+ * Whether an etcd database holds a key of Kubernetes. Stops at the first one, and skips damaged pages. If the oldest and
+ * newest keys of a partial file do not show it, its host searches the file. If that is too large for a host without grep,
+ * those keys decide: an API server is the first client of its store, and writes every few seconds.
+ */
 export function holdsKubernetesKeys(bolt: BoltFile): boolean {
+  const [bucket, { partial }] = [bolt.bucket('key'), bolt.source];
+  if (partial === null) return hasKubernetesKey(bucket?.cells({ onDamage: () => {} }) ?? []);
+  return (
+    hasKubernetesKey(bucket?.edgeCells() ?? []) || ROW_PATTERNS.every((pattern) => partial.search(pattern) === 'yes')
+  );
+}
+
+function hasKubernetesKey(rows: Iterable<CellVisit>): boolean {
   const span = { from: 0, to: 0 };
-  for (const { page, cell } of bolt.bucket('key')?.cells({ onDamage: () => {} }) ?? []) {
+  for (const { page, cell } of rows) {
     const { bytes } = page;
     if (!findUserKey(bytes, cell.valueStart, cell.end, span)) continue;
     for (const prefix of PREFIX_BYTES) {
@@ -44,14 +66,24 @@ const DEFAULT_KEYS = new RegExp(
 
 /** Whether a database has keys, and every one, also in its history, is one that Kubernetes creates by itself. */
 export function holdsOnlyKubernetesDefaults(bolt: BoltFile): boolean {
+  const [bucket, { partial }] = [bolt.bucket('key'), bolt.source];
+  if (partial !== null) {
+    if (partial.origin.contentEnd > MAX_DEFAULTS_BYTES || !areAllDefaults(bucket?.edgeCells() ?? [])) return false;
+    partial.want();
+  }
+  let isDamaged = false;
+  return areAllDefaults(bucket?.cells({ onDamage: () => void (isDamaged = true) }) ?? []) && !isDamaged;
+}
+
+function areAllDefaults(rows: Iterable<CellVisit>): boolean {
   const span = { from: 0, to: 0 };
-  let [hasKeys, isDamaged] = [false, false];
-  for (const { page, cell } of bolt.bucket('key')?.cells({ onDamage: () => void (isDamaged = true) }) ?? []) {
+  let hasKeys = false;
+  for (const { page, cell } of rows) {
     if (!findUserKey(page.bytes, cell.valueStart, cell.end, span)) return false;
     if (!DEFAULT_KEYS.test(page.bytes.toString('latin1', span.from, span.to))) return false;
     hasKeys = true;
   }
-  return hasKeys && !isDamaged;
+  return hasKeys;
 }
 
 /** Whether one of these log entries writes a key of Kubernetes. */

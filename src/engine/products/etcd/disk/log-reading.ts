@@ -1,10 +1,11 @@
-import type { Progress, EntryRange, LogRecord } from '../../../model/reading.ts';
+import type { DamageReport } from '../../../model/member-report.ts';
+import type { Progress, EntryRange, LogDamage, LogRecord } from '../../../model/reading.ts';
 import type { FileSource } from '../../../system/file-source.ts';
 import type { EtcdDb } from './db/index.ts';
 import { EntryHeader } from './wal-frame.ts';
 import { LogSurvey, filePosition } from './log-survey.ts';
 import { makesRevision } from './member-writes.ts';
-import { walkWal, type WalEnds } from './wal-scan.ts';
+import { walkWal, type WalDamage, type WalEnds } from './wal-scan.ts';
 import { SEGMENT_BYTES, type WalSegment } from './wal-segments.ts';
 
 export interface LogReading {
@@ -30,6 +31,7 @@ export function readLog(segments: readonly WalSegment[], appliedIndex: number, p
       newestBytes = size;
     },
     onBytes: (bytes) => progress?.((done += bytes), Math.max(total, done), 'write-ahead log'),
+    onGap: (segment) => survey.noteGap(segment),
     onEnd: ({ ordinal }, offset) => (reading.ends[ordinal] = offset),
   });
   for (const event of events) survey.note(event);
@@ -68,7 +70,7 @@ function recount(
   { survey, ends }: Pick<LogReading, 'survey' | 'ends'>,
   appliedIndex: number,
 ): void {
-  const { run, stepBacks, closedAt } = survey;
+  const { run, closedAt } = survey;
   const header = new EntryHeader();
   run.resetCounts();
   survey.revisions = 0;
@@ -77,7 +79,7 @@ function recount(
     const position = filePosition(segment.ordinal, frame.offset);
     if (closedAt !== null && position >= closedAt) return;
     const { index, type, dataFrom, dataTo } = header;
-    if (index < run.first || index > run.last || !stepBacks.keeps(position, index)) continue;
+    if (index < run.first || index > run.last || !survey.keeps(position, index)) continue;
     run.count(header);
     if (index > appliedIndex && type === 0 && makesRevision(frame.buffer, dataFrom, dataTo)) survey.revisions++;
   }
@@ -101,22 +103,33 @@ export function* readRecords(
     const place = { file: segment.name, byteOffset: damage?.byteOffset ?? frame.offset };
     const report = reports.size > 0 ? reports.get(`${place.file}:${place.byteOffset}`) : undefined;
     if (damage || report) {
-      const { fromIndex = null, toIndex = null } = report ?? {};
-      const reason =
-        damage?.reason ??
-        survey.damages.find((damage) => damage.segment === segment && damage.byteOffset === place.byteOffset)?.reason ??
-        'entries are missing';
-      if ((fromIndex ?? 0) <= to && (toIndex ?? Number.POSITIVE_INFINITY) >= from)
-        yield { type: 'damage', ...place, fromIndex, toIndex, reason };
+      const record = toDamageRecord(survey, segment, place.byteOffset, damage, report);
+      if (overlaps(record, from, to)) yield record;
       if (damage) continue;
     }
     if (!header.read(frame)) continue;
     const { index, term } = header;
-    if (index < from || index > to || !survey.stepBacks.keeps(filePosition(segment.ordinal, frame.offset), index))
-      continue;
+    if (index < from || index > to || !survey.keeps(filePosition(segment.ordinal, frame.offset), index)) continue;
     const data = frame.buffer.subarray(header.dataFrom, header.dataTo);
     yield { type: 'entry', index, term, kind: header.kind, ...place, bytes: data.length, data };
   }
+}
+
+function toDamageRecord(
+  { damages }: LogSurvey,
+  segment: WalSegment,
+  byteOffset: number,
+  damage: WalDamage | null,
+  report: DamageReport | undefined,
+): LogDamage {
+  const { fromIndex = null, toIndex = null } = report ?? {};
+  const found = damage ?? damages.find((each) => each.segment === segment && each.byteOffset === byteOffset);
+  const reason = found?.reason ?? 'entries are missing';
+  return { type: 'damage', file: segment.name, byteOffset, fromIndex, toIndex, reason };
+}
+
+function overlaps({ fromIndex, toIndex }: LogDamage, from: number, to: number): boolean {
+  return (fromIndex ?? 0) <= to && (toIndex ?? Number.POSITIVE_INFINITY) >= from;
 }
 
 /**

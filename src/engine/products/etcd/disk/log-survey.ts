@@ -29,6 +29,16 @@ export interface LoggedMemberWrite extends LogPosition {
   write: MemberWrite;
 }
 
+/** The last place at which records of a partial file were left out. */
+export interface LogGap {
+  readonly segment: WalSegment;
+  /** Every entry from this one on was read. Null if no entry follows the gap. */
+  readFrom: LogIndex | null;
+  /** The position of the first entry after the gap. */
+  position: number;
+  hasHardState: boolean;
+}
+
 /** Type of an entry that changes the members. */
 const CONF_CHANGE = 1;
 
@@ -71,6 +81,8 @@ export class LogSurvey {
   revisions = 0;
   /** Where damage in the newest segment ended the log. */
   closedAt: number | null = null;
+  /** The run continues across a gap, but its counts and its terms cover only what was read. */
+  gap: LogGap | null = null;
   readonly header = new EntryHeader();
   private pendingJump: LogPosition | null = null;
   private lastSeen: LogPosition | null = null;
@@ -98,6 +110,38 @@ export class LogSurvey {
     if (reason === undefined) return;
     const { offset, type: recordType, claimedBytes } = frame;
     this.damage(walDamage('bad-record', segment, offset, reason, { inNewest, recordType, claimedBytes }));
+  }
+
+  noteGap(segment: WalSegment): void {
+    // The first segment is named after the snapshot that it begins with, and the others after their first entry.
+    if (this.run.first === 0) this.run.close('damage', segment.firstIndex + (segment.seq === 0 ? 1 : 0));
+    this.gap = { segment, readFrom: null, position: Infinity, hasHardState: false };
+  }
+
+  /** Whether the entry at a position is part of the log, and comes after any gap. */
+  keeps(position: number, index: LogIndex): boolean {
+    return position >= (this.gap?.position ?? 0) && this.stepBacks.keeps(position, index);
+  }
+
+  /** The part of the log that was read without a gap. */
+  report(emptyFirst: LogIndex): LogReport {
+    const log = this.run.report(emptyFirst);
+    const from = this.gap?.readFrom ?? 0;
+    if (from <= log.firstIndex) return log;
+    const termRuns = log.termRuns
+      .filter(({ last }) => last >= from)
+      .map((run) => ({ ...run, first: Math.max(run.first, from) }));
+    return { ...log, firstIndex: from, entries: log.lastIndex - from + 1, termRuns };
+  }
+
+  private entryAfterGap(gap: LogGap, position: number): void {
+    const { index } = this.header;
+    if (gap.readFrom === null) {
+      gap.position = position;
+      this.run.skipTo(index);
+      if ((this.pendingJump?.index ?? 0) < index) this.pendingJump = null;
+    }
+    gap.readFrom = Math.min(gap.readFrom ?? index, index);
   }
 
   private record(frame: WalFrameReader, segment: WalSegment): string | undefined {
@@ -160,6 +204,7 @@ export class LogSurvey {
     const wrong = header.decode(frame.buffer, frame.dataFrom, frame.dataTo);
     if (wrong !== undefined) return wrong;
     const { index, term } = header;
+    if (this.gap !== null) this.entryAfterGap(this.gap, filePosition(segment.ordinal, frame.offset));
     this.cross(header);
     if (this.lastSeen && index <= this.lastSeen.index) {
       if (header.type === CONF_CHANGE && run.termAt(index) === term) this.dropped = { from: index, to: run.last };
@@ -223,6 +268,7 @@ export class LogSurvey {
 
   private state(state: StoredHardState): void {
     if (this.closedAt === null) this.hardState = state;
+    if (this.gap !== null) this.gap.hasHardState = true;
     if (state.term === 1 && state.vote !== null) this.votedInFirstTerm = true;
     this.provenCommit = Math.max(this.provenCommit, state.commit);
     this.provenTerm = Math.max(this.provenTerm, state.term);
@@ -238,7 +284,7 @@ export class LogSurvey {
     const { run } = this;
     if (run.isEmpty || index > run.last) return index > run.last;
     const held = run.termRuns.find((termRun) => termRun.last >= index);
-    return index >= run.first && held !== undefined && held.term !== term;
+    return held !== undefined && index >= held.first && held.term !== term;
   }
 
   private metadata(frame: WalFrameReader, segment: WalSegment): void {
@@ -316,6 +362,12 @@ class LogRun {
   count(entry: EntryHeader): void {
     this.bytes += entry.dataTo - entry.dataFrom;
     this.byKind[entry.kind]++;
+  }
+
+  /** Takes the entries before `index` as part of the run, although they were not read. */
+  skipTo(index: LogIndex): void {
+    this.last = Math.max(this.last, index - 1);
+    this.resetCounts();
   }
 
   /** Drops the entries from `index` on. The counts are then wrong, and need a second walk. */

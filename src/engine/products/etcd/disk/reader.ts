@@ -6,6 +6,13 @@ import { type ChangedRow, COMPARED_ENTRIES, findChangedRows } from './db-against
 import { readAcross, readLog, readRecords } from './log-reading.ts';
 import { assemble, holdsEverything, provenCommitIndex } from './report.ts';
 import type { MemberParts } from './member-parts.ts';
+import {
+  assumeMemberWrites,
+  assumeSnapshotRecords,
+  wantLogEnds,
+  wantLogFrom,
+  wantWhatMatters,
+} from './partial-reading.ts';
 import { readSnapDirectory, usableSnaps } from './snap-file.ts';
 import { readBroken } from './wal-broken.ts';
 import { FileSource } from '../../../system/file-source.ts';
@@ -26,6 +33,7 @@ function readMember(place: string, options: ReadOptions): MemberReading {
     findings,
     configurations,
     records: (range) => readRecords(directory.segments, log.survey, log.ends, range),
+    ...(log.survey.gap !== null && { wantLogFrom: (index) => wantLogFrom(log.survey, index) }),
   };
 }
 
@@ -42,10 +50,12 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
       'holds no files of an etcd member',
       'Name the data directory, a WAL directory, one .wal file or a db',
     );
+  wantLogEnds(directory.segments);
   let backend = readBackend(directory.db, options);
   const snaps = readSnapDirectory(directory);
   const log = readLog(directory.segments, backend.db?.consistentIndex ?? 0, options.progress);
   const { survey } = log;
+  assumeSnapshotRecords(survey, snaps);
   const usable = usableSnaps(snaps, survey.snapshots, survey.provenCommit);
   const newest = usable[0];
   if (newest && newest.position.index > (backend.db?.consistentIndex ?? 0)) {
@@ -58,10 +68,12 @@ export function readParts(place: string, options: ReadOptions): MemberParts {
       backend.name === null ? 'holds neither a log nor a db' : (backend.problem ?? 'nothing in it can be read'),
     );
   }
+  assumeMemberWrites(survey, backend.db);
   const broken = readBroken(directory.segments, survey.run.termRuns, provenCommitIndex({ backend, usable, log }));
   const isSound = backend.problem === null && backend.findings.every(({ severity }) => severity !== 'error');
   const across = readAcross(directory.segments, log, isSound ? backend.db : null);
   const parts = { place, directory, backend, snaps, usable, log, across, broken, changedRows: [] };
+  wantWhatMatters(parts);
   return isSound ? { ...parts, changedRows: compareWithLog(parts) } : parts;
 }
 
@@ -71,7 +83,7 @@ function compareWithLog(parts: MemberParts): ChangedRow[] {
   const applied = db?.consistentIndex ?? 0;
   if (db?.scan == null || db.revision === null || directory.db?.name !== backend.name) return [];
   if (applied > log.survey.run.last) return [];
-  const from = Math.max(log.survey.run.first, applied - COMPARED_ENTRIES + 1);
+  const from = Math.max(log.survey.report(1).firstIndex, applied - COMPARED_ENTRIES + 1);
   const records = readRecords(directory.segments, log.survey, log.ends, { from, to: applied });
   return findChangedRows(directory.db, db.revision, records, from === 1 && holdsEverything(parts));
 }

@@ -20,10 +20,17 @@ import {
   restoredFindings,
   alarmFindings,
   foreignParts,
+  type ForeignParts,
   unconfirmedEnd,
 } from './part-findings.ts';
 import { emptyJoinFindings, memberFindings, storeFindings } from './member-findings.ts';
-import { followMembership, type Membership, membershipSources, newestMinor } from './membership.ts';
+import {
+  followMembership,
+  type Membership,
+  membershipSources,
+  type MembershipSources,
+  newestMinor,
+} from './membership.ts';
 import { missingSnap, toSnapshotReport, type SnapFile } from './snap-file.ts';
 import { serverMinor, serverStart, withRefusal, oversizedFindings } from './server-start.ts';
 import { brokenFindings } from './wal-broken.ts';
@@ -68,45 +75,52 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   const missing = missingSnap(directory, snaps, survey.snapshots, survey.provenCommit);
   // If the snapshots agree with a log that has every entry, only the db is foreign, and it can be rebuilt.
   const isDbForeign = foreign.db !== null && running === null && !(isComplete && usable[0]);
-  const minor = newestMinor(membership, parts);
   const report = memberReport({
     place: parts.place,
     mtimes: [log.mtimeMs, backend.mtimeMs, ...snaps.map(({ mtimeMs }) => mtimeMs)],
     store: 'etcd',
-    software: { name: 'etcd', version: minor < 0 ? null : `3.${minor}` },
-    memberId: survey.memberId,
-    clusterId: survey.clusterId,
+    ...identityFields(parts, membership),
     hardState: loadedHardState(parts),
-    log: survey.run.report(emptyFirst(parts)),
+    log: survey.report(emptyFirst(parts)),
     snapshots: [...snaps.map(toSnapshotReport), ...(missing ? [missing] : [])].sort(comparePositions).reverse(),
     lastEntry: lastPosition(parts),
-    appliedIndex: own && (own.consistentIndex ?? 0),
     commitFloor,
     confState: currentConfState(membership, backend, commitFloor),
-    state: own && stateReport(own, backend.bytes),
     damage: survey.reports,
-    checked: backend.name === null ? 'checksums' : 'structure',
-    name: (survey.memberId !== null && memberName(survey.memberId, membership, backend)) || null,
-    revisionAtEnd: own?.revision == null ? null : own.revision + (across ?? survey).revisions,
     running,
     whyNotStartable: isDbForeign ? `its db ${foreign.db}` : whyNotStartable(parts, isComplete),
     restored: restored || isRemade(parts),
-    alarms: [...new Set((backend.db?.alarms ?? []).map(({ alarm }) => alarm))].sort(),
+    ...dbFields(own, parts),
     ...(across && { heldTo: { term: across.run.lastTerm, index: across.run.last } }),
   });
+  const findings = judgeParts(report, parts, { own, foreign, membership, sources, missingFile: missing?.file ?? null });
+  return { report, findings, configurations };
+}
+
+interface Judged {
+  /** The db, unless it is of another history. */
+  own: EtcdDb | null;
+  foreign: ForeignParts;
+  membership: Membership;
+  sources: MembershipSources;
+  missingFile: string | null;
+}
+
+/** Returns the findings, and completes the report with its health and with whether a server would start. */
+function judgeParts(report: MemberReport, parts: MemberParts, judged: Judged): Finding[] {
+  const [{ running }, { directory, backend }] = [report, parts];
+  const { own, foreign, membership, sources, missingFile } = judged;
   const { starts, refusal } = serverStart(report, parts);
   report.serverStarts = running === null ? starts : null;
   report.serverSays = (running === null && refusal?.says) || null;
   const found = [
-    ...logFindings(survey, running !== null),
-    ...droppedFindings(survey, report.confState?.voters.length ?? 0),
-    ...(running === null ? [...missingNext(parts), ...unconfirmedEnd(parts)] : []),
+    ...findingsOfLog(report, parts),
     ...brokenFindings(parts.broken),
     ...oversizedFindings(parts, serverMinor(report, parts)),
     ...missingParts(directory),
-    ...snapshotFindings(parts, missing?.file ?? null, starts),
+    ...snapshotFindings(parts, missingFile, starts),
     ...backend.findings,
-    ...(own && running === null ? changedRowFindings(parts.changedRows, backend.name, isComplete) : []),
+    ...(own && running === null ? changedRowFindings(parts.changedRows, backend.name, holdsEverything(parts)) : []),
     ...fitFindings(report, parts).filter(({ rule }) => foreign.db === null || rule !== 'db-ahead-of-log'),
     ...foreign.findings,
     ...restoredFindings(report, parts),
@@ -117,7 +131,42 @@ export function assemble(parts: MemberParts): Omit<MemberReading, 'records'> {
   ];
   const findings = refusal && running === null ? withRefusal(found, refusal, report) : found;
   report.health = judgeHealth(parts, findings, { isRunning: running !== null, starts });
-  return { report, findings, configurations };
+  return findings;
+}
+
+function findingsOfLog({ running, confState }: MemberReport, parts: MemberParts): Finding[] {
+  const { survey } = parts.log;
+  return [
+    ...logFindings(survey, running !== null),
+    ...droppedFindings(survey, confState?.voters.length ?? 0),
+    ...(running === null ? [...missingNext(parts), ...unconfirmedEnd(parts)] : []),
+  ];
+}
+
+/** The fields of the report that come from the db. @param own Null if there is none, or it is of another history. */
+function dbFields(own: EtcdDb | null, { backend, log, across }: MemberParts) {
+  const alarms = [...new Set((backend.db?.alarms ?? []).map(({ alarm }) => alarm))].sort();
+  const checked = backend.name === null ? 'checksums' : 'structure';
+  if (own === null) return { appliedIndex: null, state: null, revisionAtEnd: null, alarms, checked } as const;
+  return {
+    appliedIndex: own.consistentIndex ?? 0,
+    state: stateReport(own, backend.bytes),
+    revisionAtEnd: own.revision === null ? null : own.revision + (across ?? log.survey).revisions,
+    alarms,
+    checked,
+  } as const;
+}
+
+/** The fields of the report that say whose data this is. */
+function identityFields(parts: MemberParts, membership: Membership) {
+  const { memberId, clusterId } = parts.log.survey;
+  const minor = newestMinor(membership, parts);
+  return {
+    software: { name: 'etcd', version: minor < 0 ? null : `3.${minor}` },
+    memberId,
+    clusterId,
+    name: (memberId !== null && memberName(memberId, membership, parts.backend)) || null,
+  };
 }
 
 function stateReport({ revision, liveKeys, hash, compactRevision }: EtcdDb, bytes: number | null): StateReport {

@@ -17,6 +17,7 @@ export const MAX_RECORD_BYTES = 64 << 20;
 
 const WINDOW_BYTES = 1 << 20;
 const HEADER_BYTES = 8;
+const MAX_PADDING_BYTES = 7;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
@@ -90,6 +91,14 @@ export class WalFrameReader {
     return this.decodeRecord(this.bodyFrom + low) ? 'record' : 'malformed';
   }
 
+  /** Whether the frame at `offset` reaches into a part of a partial file that has not been fetched. */
+  isAbsentAt(offset: number): boolean {
+    const present = this.source.partial?.presentFrom(offset) ?? Infinity;
+    if (offset + present >= this.size) return false;
+    if (present < HEADER_BYTES) return true;
+    return HEADER_BYTES + this.source.read(offset, HEADER_BYTES).readUInt32LE(0) + MAX_PADDING_BYTES > present;
+  }
+
   /** Whether the length field is plausible, so that the next frame may start at this frame's end. */
   get hasPlausibleEnd(): boolean {
     return this.nextOffset > this.offset && this.nextOffset % this.step === 0;
@@ -135,7 +144,7 @@ export class WalFrameReader {
       return true;
     }
     if (length > this.window.length) this.window = Buffer.allocUnsafe(length + WINDOW_BYTES);
-    const wanted = Math.min(this.window.length, this.size - offset);
+    const wanted = this.source.readAhead(offset, length, Math.min(this.window.length, this.size - offset));
     this.windowStart = offset;
     this.windowEnd = offset + this.source.readInto(this.window.subarray(0, wanted), offset);
     this.cursor = 0;

@@ -56,6 +56,8 @@ export interface WalScanOptions {
   onOpen?: ((source: FileSource) => void) | undefined;
   /** Called with the offset after the last frame of a segment. */
   onEnd?: ((segment: WalSegment, offset: number) => void) | undefined;
+  /** Called where records of a partial file are left out. */
+  onGap?: ((segment: WalSegment) => void) | undefined;
   /** Segments before this ordinal are left out. */
   fromOrdinal?: number | undefined;
 }
@@ -157,6 +159,10 @@ class SegmentScan {
   next(): WalEvent | null {
     const { frame, event } = this;
     while (!this.done) {
+      if (this.source.partial !== null && frame.isAbsentAt(this.offset)) {
+        this.crossGap(this.source.partial.tailStart);
+        continue;
+      }
       const status = frame.at(this.offset);
       const problem = status === 'record' ? this.accept(frame) : undefined;
       if (status === 'record' && problem === undefined) {
@@ -178,6 +184,16 @@ class SegmentScan {
       }
     }
     return null;
+  }
+
+  /** Continues with the records at the end of a partial file, if any have been fetched. */
+  private crossGap(tailStart: number): void {
+    this.options.onGap?.(this.segment);
+    const resumption = findResumption(this.source, tailStart, this.frame.size);
+    if (resumption === null) [this.chain.known, this.offset] = [false, this.source.size];
+    // The first records of the segment may be among those that were left out.
+    this.content += NAMED_RECORDS;
+    this.goOn(resumption);
   }
 
   private goOn(resumption: Resumption | null): void {
@@ -263,15 +279,10 @@ class SegmentScan {
     status: FrameStatus,
     problem: string | undefined,
   ): Resumption | 'changed' | null {
-    const { offset, size, nextOffset, storedCrc } = frame;
+    const { offset } = frame;
     const recordType = status === 'record' ? frame.type : 0;
     const hasZeroSector = (status === 'record' || status === 'malformed') && frame.hasZeroSector();
-    let resumption: Resumption | null = null;
-    if (this.damages < MAX_DAMAGES) {
-      if (status === 'record' && continuesAt(this.source, nextOffset, storedCrc, size))
-        resumption = { offset: nextOffset, crc: storedCrc };
-      else resumption = findResumption(this.source, offset + 8, size);
-    }
+    const resumption = this.resumptionBehind(frame, status);
     if (this.isBeingWritten(frame)) return 'changed';
     const unfinished = status === 'short' || status === 'oversized' || hasZeroSector;
     const hollow = unfinished && !resumption && this.isHollow;
@@ -288,6 +299,16 @@ class SegmentScan {
     if (!resumption) this.chain.known = false;
     this.endsInDamage = !resumption && kind !== 'torn';
     return resumption;
+  }
+
+  private resumptionBehind(
+    { offset, size, nextOffset, storedCrc }: WalFrameReader,
+    status: FrameStatus,
+  ): Resumption | null {
+    if (this.damages >= MAX_DAMAGES) return null;
+    if (status === 'record' && continuesAt(this.source, nextOffset, storedCrc, size))
+      return { offset: nextOffset, crc: storedCrc };
+    return findResumption(this.source, offset + 8, size);
   }
 
   /**

@@ -211,6 +211,10 @@ function verify(
     into.mtimeMs = source.mtimeMs;
     if (!meta.CRC) return inMeta('meta.json has no CRC: a snapshot that was never finished');
     if (meta.Size !== source.size) return inState(`state.bin has ${source.size} bytes, meta.json says ${meta.Size}`);
+    if (source.partial !== null) {
+      into.status = 'unverifiable';
+      return null;
+    }
     if (!computeCrc(source, progress).equals(Buffer.from(meta.CRC, 'base64')))
       return inState('the CRC of state.bin is not the one in meta.json');
   } catch (error) {

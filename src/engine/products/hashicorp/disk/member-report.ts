@@ -13,7 +13,7 @@ import { gossipFiles, keystoreFiles, protocolFile, readKeyring } from './key-fil
 import { lastSeenFindings } from './last-seen.ts';
 import { findLayout, type RaftLayout } from './layout.ts';
 import { configurationFindings, logFindings, fromRecovery, logMissing, otherStore } from './store-findings.ts';
-import { scanLog } from './log-scan.ts';
+import { scanLog, type ScannedLog } from './log-scan.ts';
 import { type StoreRead, unreadParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
 import { readNodeId, unlistedIdFindings } from './node-id.ts';
@@ -52,10 +52,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
   const fit = fitTogether(layout, snapshots, scan);
   const { usable, configuration, lastEntry } = fit;
   downgradeSpareSnapshots(findings, fit.spare);
-  if (parts.isLogGone) findings.push(logMissing(layout, usable, parts.opening?.starts === false));
-  else if (parts.log !== null) findings.push(...logFindings(scan, parts.log, fit.base, findings));
-  const voters = configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;
-  if (parts.logFile !== null) findings.push(...grownFinding(parts.logFile, scan, voters));
+  findings.push(...storedLogFindings({ layout, parts, findings }, scan, fit));
   findings.push(...fit.findings, ...configurationFindings(configuration), ...otherStore(layout));
   const hardState = toHardState(parts.stable, layout.stable, findings);
   findings.push(...termBehindLog(parts.stable, hardState, lastEntry, layout.stable));
@@ -77,6 +74,18 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
     storeDigest: () => digestOfStore(layout),
     ...readKeyring(layout),
   };
+}
+
+function storedLogFindings(
+  { layout, parts, findings }: Omit<StoreRead, 'options'>,
+  scan: ScannedLog,
+  fit: Fit,
+): Finding[] {
+  const found: Finding[] = [];
+  if (parts.isLogGone) found.push(logMissing(layout, fit.usable, parts.opening?.starts === false));
+  else if (parts.log !== null) found.push(...logFindings(scan, parts.log, fit.base, findings));
+  const voters = fit.configuration?.servers.filter(({ suffrage }) => suffrage === 0).length;
+  return parts.logFile === null ? found : [...found, ...grownFinding(parts.logFile, scan, voters)];
 }
 
 type Facts = Fit & StartFacts;
@@ -162,6 +171,7 @@ function judgeHealth({ parts, scan, snapshots, spare, hardState, lastEntry, vaul
 
 /** Covers both meta pages of a Bolt file and its first pages, whose layout depends on every earlier transaction. */
 const HEAD_BYTES = 1 << 20;
+const PARTIAL_HEAD_BYTES = 1 << 13;
 /** The gossip state of Consul and Nomad. Each server writes its own, with its own name in it. */
 const GOSSIP = ['serf/local.snapshot', 'serf/remote.snapshot', 'server/serf/snapshot', 'serf/snapshot'];
 
@@ -184,7 +194,9 @@ function digestOfStore({ root, store, log, stable, vault, nodeId }: RaftLayout):
 function addFile(hash: crypto.Hash, root: string, name: string): boolean {
   try {
     using source = FileSource.open(path.join(root, name), name);
-    hash.update(`${name} ${source.size}\n`).update(source.read(0, HEAD_BYTES));
+    hash
+      .update(`${name} ${source.size}\n`)
+      .update(source.read(0, source.partial === null ? HEAD_BYTES : PARTIAL_HEAD_BYTES));
     return true;
   } catch (error) {
     if (error instanceof UnreadableError) return false;

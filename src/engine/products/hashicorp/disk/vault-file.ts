@@ -92,13 +92,12 @@ function readContent(
   options: ReadOptions,
 ): VaultFile {
   const file = source.name;
-  const applied = snapshot?.index ?? 0;
-  const pages = checkVaultPages(bolt, file, options.progress);
+  const appliedIndex = snapshot?.index ?? null;
+  const applied = appliedIndex ?? 0;
   const replay = replayLog(parts, applied);
-  const differing = pages.problems.length === 0 && snapshot !== null ? differingKeys(bolt, snapshot, replay) : [];
-  const isExact = pages.problems.length === 0 && !mayBeAhead(bolt, applied, replay);
+  const { pages, differing, isExact } = examinePages(bolt, snapshot, replay, options);
   const state = { revision: null, keys: null, hash: null, bytes: source.size };
-  const sound = { ...SOUND, snapshot, appliedIndex: snapshot?.index ?? null, state };
+  const sound = { ...SOUND, snapshot, appliedIndex, state };
   // A running server reuses pages while they are read, which looks like damage.
   if (bolt.movedOn()) {
     const message = `${file} changed while it was read, so its content was not checked`;
@@ -122,6 +121,16 @@ function readContent(
     }),
     findings: [...lostMetaFindings(file, bolt), ...zeroedFindings(replay, isNeeded), ...lagFindings(file, lag)],
   };
+}
+
+/** Checks the pages, and compares them with the log. That is left out if only parts of the file have been fetched. */
+function examinePages(bolt: BoltFile, snapshot: FileSnapshot | null, replay: VaultReplay, { progress }: ReadOptions) {
+  if (bolt.source.partial !== null)
+    return { pages: { problems: [], stopsOpening: false, keys: null, hash: null }, differing: [], isExact: false };
+  const pages = checkVaultPages(bolt, bolt.source.name, progress);
+  const isSound = pages.problems.length === 0;
+  const differing = isSound && snapshot !== null ? differingKeys(bolt, snapshot, replay) : [];
+  return { pages, differing, isExact: isSound && !mayBeAhead(bolt, snapshot?.index ?? 0, replay) };
 }
 
 /** The entries that vault.db claims to have applied but whose writes it lacks. Only the last write of a key counts. */

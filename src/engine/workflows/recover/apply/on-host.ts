@@ -3,9 +3,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { DriftError, InspectorError, UnreadableError } from '../../../errors.ts';
 import { contentOf, finishChange, type HostData, journalsOf, keptIn } from '../../../hosts/data.ts';
-import { checkMayChange, findBlocker, stageChange } from '../../../hosts/data/change.ts';
+import { checkMayChange, findBlocker, keptPlace, stageChange, type StagedChange } from '../../../hosts/data/change.ts';
 import { listData, type Listing } from '../../../hosts/data/listing.ts';
 import { updateMirror } from '../../../hosts/data/mirror.ts';
+import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
 import { isKeyFile, isSpareFile, placeName } from '../../../hosts/data/shape.ts';
 import type { AppliedStep } from '../../../model/apply-report.ts';
 import { commandText } from '../../../model/command.ts';
@@ -37,26 +38,49 @@ export function backupOf(plan: RecoveryPlan, { host }: Pick<HostData, 'host'>, c
   return path.resolve(caseDir, CASE_BACKUPS, `${shortPlanId(plan)}-${host.name.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`);
 }
 
+export type HostOpenOptions = OpenOptions & { readonly label?: string; readonly partial?: PartialCopy | null };
+
 /**
  * Brings the copy of a member's data in the case up to date, and reads it. Only what has changed since the last call
  * crosses the network. The host is only read. The member's `path` is `host:dataDir`, its `directory` is the copy, and a
  * plan made from it can be given to `applyOnHost`.
  * @throws {HostError} A host that cannot be used is never returned as an unreadable member.
  */
-export async function openHostData(
+export function openHostData(data: HostData, caseDir: string, options: HostOpenOptions): Promise<OpenedMember> {
+  return examineHostData(data, caseDir, options, (member) => Promise.resolve(member));
+}
+
+/** Like `openHostData`. With a partial copy, `examine` is repeated until all that it reads has been fetched. */
+export async function examineHostData<T>(
   data: HostData,
   caseDir: string,
-  { label, from: _from, walDir: _walDir, ...options }: OpenOptions & { readonly label?: string },
-): Promise<OpenedMember> {
-  const [shown, mirror] = [placeName(data), mirrorOf(data, caseDir)];
+  { partial = null, ...options }: HostOpenOptions,
+  examine: (member: OpenedMember) => Promise<T>,
+): Promise<T> {
+  const { label = data.host.name, progress } = options;
+  const read = async (): Promise<T> => examine(await openCopy(data, copyOf(data, caseDir, partial), options));
   try {
-    await refresh(await listData(data), mirror, options.progress);
+    await refresh(await listData(data), partial ?? mirrorOf(data, caseDir), progress);
+    if (partial !== null) return await partial.read(read, progress);
   } catch (cause) {
     const error = systemFailure(cause, 'before');
     // Only what is wrong with the data itself may count against the member.
     if (!(error instanceof UnreadableError)) throw error;
-    return { kind: 'unreadable', label: label ?? data.host.name, path: shown, error };
+    return examine({ kind: 'unreadable', label, path: placeName(data), error });
   }
+  return read();
+}
+
+function copyOf(data: HostData, caseDir: string, partial: PartialCopy | null | undefined): string {
+  return partial?.directory ?? mirrorOf(data, caseDir);
+}
+
+async function openCopy(
+  data: HostData,
+  mirror: string,
+  { label, from: _from, walDir: _walDir, ...options }: HostOpenOptions,
+): Promise<OpenedMember> {
+  const shown = placeName(data);
   const [member] = await openPlaces([mirror], options);
   if (member?.kind !== 'reading') {
     const cause = member?.kind === 'unreadable' ? member.error : undefined;
@@ -71,9 +95,14 @@ export async function openHostData(
 }
 
 /** Updates a copy, unless the host is in the middle of a swap. Its files are then of no use, and the copy still is. */
-export function refresh(listing: Listing, mirror: string, progress: Progress | undefined): Promise<Listing> {
+export async function refresh(
+  listing: Listing,
+  copy: string | PartialCopy,
+  progress: Progress | undefined,
+): Promise<Listing> {
   const blocker = findBlocker(listing);
-  if (blocker === undefined) return updateMirror(listing, mirror, progress);
+  if (blocker === undefined)
+    return typeof copy === 'string' ? updateMirror(listing, copy, progress) : copy.update(listing, progress);
   throw new UnreadableError(
     placeName(listing.data),
     `a recovery or its undo was interrupted here, and ${blocker.path} keeps the server from starting`,
@@ -90,17 +119,20 @@ export interface BuiltResult {
 }
 
 /** Where the result of a plan is built. `applyOnHost` removes it. */
-export function resultOf(data: HostData, caseDir: string): string {
-  return `${mirrorOf(data, caseDir)}.new`;
+export function resultOf(data: HostData, caseDir: string, partial?: PartialCopy | null): string {
+  return `${copyOf(data, caseDir, partial)}.new`;
 }
 
 /** Builds the result from the copy in the case, so that the files that are rehearsed are the ones that are sent. */
 export async function buildAhead(
   plan: RecoveryPlan,
   data: HostData,
-  { caseDir, progress }: Pick<HostApplyOptions, 'caseDir' | 'progress'>,
+  { caseDir, progress, partial }: Pick<HostApplyOptions, 'caseDir' | 'progress' | 'partial'>,
 ): Promise<BuiltResult> {
-  const [job, directory] = [mirrorJob(plan, mirrorOf(data, caseDir), progress), resultOf(data, caseDir)];
+  const [job, directory] = [
+    mirrorJob(plan, copyOf(data, caseDir, partial), progress),
+    resultOf(data, caseDir, partial),
+  ];
   try {
     await checkMirror(job, data);
     const files = await buildResult(job, directory, 'links');
@@ -119,6 +151,10 @@ export interface HostApplyOptions {
   readonly onStep?: OnStep | undefined;
   /** What `buildAhead` has returned for this plan. It is built again if its files have changed since. */
   readonly built?: BuiltResult | undefined;
+  /** What `stageResult` has returned for `built` and this change. */
+  readonly staged?: StagedChange | undefined;
+  /** The copy that the plan was made from, if that is not the full one. The case then gets no backup. */
+  readonly partial?: PartialCopy | null | undefined;
   /** Runs when the new files are ready on the host. If it throws, the data stays as it is. */
   readonly beforeSwap?: () => Promise<unknown>;
 }
@@ -134,10 +170,9 @@ export async function applyOnHost(
   data: HostData,
   options: HostApplyOptions,
 ): Promise<{ keptIn: string; steps: AppliedStep[] }> {
-  const { caseDir, changeId, progress, overrides = [] } = options;
+  const { caseDir, changeId, progress, overrides = [], partial = null } = options;
   const run = new HostRun(plan, data, caseDir, options.onStep);
   let listing = await listData(data);
-  const backup = backupOf(plan, data, caseDir);
   const { change } = journalsOf(listing, changeId);
   if (change !== undefined) {
     if (change.plan !== plan.planId)
@@ -149,30 +184,25 @@ export async function applyOnHost(
     return { keptIn: keptIn(listing, change) ?? data.dataDir, steps: run.taken };
   }
   checkMayChange(listing);
-  const mirror = mirrorOf(data, caseDir);
-  listing = await refresh(listing, mirror, progress);
+  const mirror = copyOf(data, caseDir, partial);
+  listing = await refresh(listing, partial ?? mirror, progress);
   const job = mirrorJob(plan, mirror, progress);
   await checkMirror(job, data);
+  const backup =
+    partial === null ? backupOf(plan, data, caseDir) : `${data.host.target}:${keptPlace(listing, changeId)}`;
   run.note({ event: 'begin', digest: plan.digest, dataDir: placeName(data), backup, overrides, tool: plan.tool });
   await run.step('backup', async () => {
+    if (partial !== null) return `the original files stay on ${data.host.name}`;
     await linkTree(mirror, backup);
     return `${counted(job.plan.files.length, 'file')}, sha256 equal`;
   });
-  const built = resultOf(data, caseDir);
+  const directory = resultOf(data, caseDir, partial);
   try {
-    const result = digestOfFiles(await run.build(job, built, options.built));
-    // What is outside the plan's scope stays where it is.
-    const scoped = plan.scope === undefined ? listing : withinScope(listing, plan.scope);
+    const files = await run.build(job, directory, options.built);
     let kept: string | null = null;
     await run.step('swap', async () => {
-      const content = contentOf(scoped, built, mirror);
-      const staged = await stageChange(scoped, {
-        journal: `change-${changeId}`,
-        plan: plan.planId,
-        result,
-        progress,
-        ...content,
-      });
+      const isStaged = options.staged?.note.result === digestOfFiles(files);
+      const staged = (isStaged && options.staged) || (await stageResult(plan, listing, { directory, files }, options));
       await options.beforeSwap?.();
       await staged.swap();
       kept = keptIn(listing, staged.note);
@@ -181,8 +211,27 @@ export async function applyOnHost(
     run.note({ event: 'applied' });
     return { keptIn: kept ?? data.dataDir, steps: run.taken };
   } finally {
-    removeTree(REAL_FILES, built);
+    removeTree(REAL_FILES, directory);
   }
+}
+
+/** Puts a result together on the host, from its own files and the differences. The member's files stay as they are. */
+export function stageResult(
+  plan: RecoveryPlan,
+  listing: Listing,
+  { directory, files }: Pick<BuiltResult, 'directory' | 'files'>,
+  { caseDir, changeId, progress, partial }: HostApplyOptions,
+): Promise<StagedChange> {
+  if (partial?.isWanting === true) throw new Error('the result was built from parts of files that were not fetched');
+  // What is outside the plan's scope stays where it is.
+  const scoped = plan.scope === undefined ? listing : withinScope(listing, plan.scope);
+  return stageChange(scoped, {
+    journal: `change-${changeId}`,
+    plan: plan.planId,
+    result: digestOfFiles(files),
+    progress,
+    ...contentOf(scoped, directory, copyOf(listing.data, caseDir, partial)),
+  });
 }
 
 function withinScope(listing: Listing, scope: readonly string[]): Listing {

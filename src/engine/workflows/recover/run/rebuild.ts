@@ -3,36 +3,39 @@ import path from 'node:path';
 import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { readHostAddresses } from '../../../hosts/addresses.ts';
 import { installData } from '../../../hosts/data.ts';
+import { listData } from '../../../hosts/data/listing.ts';
+import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { mayPass } from '../../../live/failures.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
-import { counted } from '../../../model/measure-words.ts';
-import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
+import { type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
 import { loadReaders } from '../../../products/index.ts';
 import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
-import { rehearse, type RehearseOptions } from '../../rehearsal/rehearse.ts';
+import { keepProgram, needsKeptProgram } from '../../rehearsal/on-host.ts';
 import { rehearseSnapshot } from '../../rehearsal/rehearse-snapshot.ts';
 import { alarmsCheck, guarded, verifyRecovery } from '../../rehearsal/verify.ts';
-import { applyOnHost, buildAhead, type BuiltResult, resultOf } from '../apply/on-host.ts';
+import { applyOnHost, buildAhead, type BuiltResult } from '../apply/on-host.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
-import { keepResult, passedRehearsal, REHEARSAL_FILE, VERIFICATION_FILE } from '../case/case-results.ts';
+import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../case/case-results.ts';
 import { keepEvidence } from '../pick/keep-evidence.ts';
 import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
-import { type HostDisk, readDisks, settleAll } from './disks.ts';
+import { dataOf, type HostDisk, partialCopyFor, readDisks, settleAll } from './disks.ts';
 import { describeLoss, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
 import type { Rebuild } from './journal.ts';
 import { serversOf, serversOn } from './decide/judge.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
 import type { RunOptions } from './options.ts';
-import { undoRunCommand } from './run-case.ts';
+import { type Prepared, rehearseRecovery } from './rehearsal.ts';
+import { type RunCase, undoRunCommand } from './run-case.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -46,44 +49,34 @@ const FRESH_MS = 2000;
  * @param pick The ranking that the operator confirmed, unless an interrupted rebuild is continued.
  */
 export async function rebuildCluster(steps: Steps, course: Course, source: SurveyedHost, pick: HostsPick | null) {
-  const { journal } = steps;
+  const { journal, options, runCase } = steps;
   const begun = journal.rebuild?.stage === 'verified' ? null : journal.rebuild;
   // A snapshot that cannot be restored must be noticed while everything still runs.
   const restored =
     begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
   const isInPlace = begun?.stage === 'rebuilt';
   const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
+  if (begun === null && restored === null) await keepServerProgram(source, options);
   await settleAll(hosts.map((host) => steps.stop(host)));
 
-  let rebuild: Rebuild | null = begun ?? restored;
   if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
-  let built: BuiltResult | undefined;
-  if (rebuild === null) ({ rebuild, built } = await prepareRecovery(steps, course, source, pick?.disks ?? []));
+  const decided: Rebuild | null = begun ?? restored;
+  const { rebuild, ...prepared } =
+    decided === null ? await prepareRecovery(steps, course, source, pick?.disks ?? []) : { rebuild: decided };
   const { from, changeId, memberId } = rebuild;
   const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
 
   if (!isInPlace) {
     await steps.take(plan === null ? 'restore' : 'apply', source, async () => {
-      const caseDir = steps.runCase.directory;
-      const { data } = source.server;
-      if (begun !== null && plan !== null) await checkOthers(plan, source, steps, 'begun');
-      const beforeSwap =
-        begun === null && plan !== null && checkMeanwhile(() => checkOthers(plan, source, steps, 'before'));
-      const { keptIn } =
-        plan === null
-          ? await installData(data, changeId, path.join(caseDir, 'restored' in from ? from.restored : ''))
-          : await applyOnHost(plan, data, {
-              caseDir,
-              changeId,
-              built,
-              progress: steps.options.progress,
-              ...(beforeSwap && { beforeSwap }),
-            });
-      await prepareFirstMember(source.server, changeId, { memberId, authorityKey: steps.options.authorityKey });
-      return keptIn === null ? `${data.dataDir} was empty` : `the original files are in ${keptIn}`;
+      const { keptIn } = await (plan === null
+        ? installData(dataOf(source, options), changeId, restoredIn(rebuild, runCase))
+        : applyRecovery(steps, plan, source, { ...prepared, changeId, isBegun: begun !== null }));
+      await prepareFirstMember(source.server, changeId, { memberId, authorityKey: options.authorityKey });
+      return keptIn === null ? `${source.server.data.dataDir} was empty` : `the original files are in ${keptIn}`;
     });
     journal.note({ event: 'rebuilt' });
   }
+  if (plan === null && options.dataOnHosts === true) removeTree(REAL_FILES, restoredIn(rebuild, runCase));
 
   journal.note({ event: 'starting' });
   await steps.take('start', source, async () => {
@@ -105,25 +98,84 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
   journal.note({ event: 'verified' });
 }
 
+/** A rehearsal on the host needs the program of a container, which can be read only while it runs. */
+async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHosts, rehearsal }: RunOptions) {
+  if (dataOnHosts === true && rehearsal !== undefined && isRunning && needsKeptProgram(server))
+    await keepProgram(server, await listData(server.data));
+}
+
+/** The directory in the case that holds the data which was restored from a snapshot. */
+function restoredIn({ from }: Rebuild, { directory }: RunCase): string {
+  if (!('restored' in from) || !/^restored-[\w-]+$/.test(from.restored)) throw new Error('no data was restored');
+  return path.join(directory, from.restored);
+}
+
+async function applyRecovery(
+  steps: Steps,
+  plan: RecoveryPlan,
+  source: SurveyedHost,
+  { isBegun, ...prepared }: Prepared & { readonly changeId: string; readonly isBegun: boolean },
+): Promise<{ keptIn: string }> {
+  const { runCase, options } = steps;
+  if (isBegun) await checkOthers(plan, source, steps, 'begun');
+  return applyOnHost(plan, dataOf(source, options), {
+    ...prepared,
+    caseDir: runCase.directory,
+    partial: partialCopyFor(source, runCase, options),
+    progress: options.progress,
+    ...(!isBegun && { beforeSwap: checkMeanwhile(() => checkOthers(plan, source, steps, 'before')) }),
+  });
+}
+
+/** From a partial copy, the result is built together with the plan, because either may ask for more of the files. */
+async function planAndBuild(
+  pick: HostsPick,
+  source: SurveyedHost,
+  { runCase, options }: Steps,
+): Promise<{ plan: RecoveryPlan; built: BuiltResult | undefined }> {
+  const { progress } = options;
+  const partial = partialCopyFor(source, runCase, options);
+  if (partial === null) return { plan: await planRecovery(pick, options), built: undefined };
+  return partial.read(async () => {
+    const plan = withUnreadNote(await planRecovery(pick, options), partial);
+    return {
+      plan,
+      built: await buildAhead(plan, source.server.data, { caseDir: runCase.directory, progress, partial }),
+    };
+  }, progress);
+}
+
+function withUnreadNote(plan: RecoveryPlan, { unread }: PartialCopy): RecoveryPlan {
+  if (unread.length === 0) return plan;
+  const { digest: _, ...rest } = plan;
+  const note =
+    `Only parts of ${showList(unread.map((file) => file.path))} were read. The sha256 of such a file is that of its ` +
+    'size, inode and time on the host, so only the run that made this plan can apply it.';
+  return sealPlan({ ...rest, notes: [...plan.notes, note] });
+}
+
 /** Backs up the stopped hosts, plans from what they really hold, rehearses, and records the decision. */
 async function prepareRecovery(
   steps: Steps,
   course: Course,
   source: SurveyedHost,
   previewed: readonly Pick<HostDisk, 'host'>[],
-): Promise<{ rebuild: Rebuild; built: BuiltResult | undefined }> {
+): Promise<Prepared & { rebuild: Rebuild }> {
   const { runCase, options, journal } = steps;
-  const disks: HostDisk[] = [];
+  const hosts = previewed.map(({ host }) => ({ ...host, isRunning: false }));
+  let reading: Promise<HostDisk[]> | undefined;
+  const readAll = (): Promise<HostDisk[]> => (reading ??= readDisks(hosts, runCase, options));
   await settleAll(
-    previewed.map(({ host }) =>
+    hosts.map((host, at) =>
       steps.take('backup', host, async () => {
-        const [disk] = (await readDisks([{ ...host, isRunning: false }], runCase, options)) as [HostDisk];
-        disks.push(disk);
-        return `copied to ${path.relative('.', disk.place?.directory ?? runCase.directory)}`;
+        const copy = (await readAll())[at]?.place?.directory ?? runCase.directory;
+        return options.dataOnHosts === true
+          ? `the data stays on ${host.name}`
+          : `copied to ${path.relative('.', copy)}`;
       }),
     ),
   );
-  const pick = pickAmong(previewed.flatMap(({ host }) => disks.filter((disk) => disk.host.name === host.name)));
+  const pick = pickAmong(await readAll());
   const stopped = describeLoss(pick);
   // Stopping a server touches its files, so the preview has the earlier time for the same log.
   const loss = stopped.lines[0] === course.loss.lines[0] ? course.loss : stopped;
@@ -135,29 +187,20 @@ async function prepareRecovery(
       'The servers are stopped, and no data was changed. Run the command again to see the new preview',
     );
 
-  let plan!: RecoveryPlan;
+  let planned!: Awaited<ReturnType<typeof planAndBuild>>;
   const file = newPlanFile(runCase.directory);
   await steps.take('plan', null, async () => {
-    plan = await planRecovery(pick, options);
-    await checkOthers(plan, source, steps, 'before');
-    return `plan ${shortPlanId(plan)} keeps the log of ${source.name} up to entry ${plan.keepTo}`;
+    planned = await planAndBuild(pick, source, steps);
+    await checkOthers(planned.plan, source, steps, 'before');
+    return `plan ${shortPlanId(planned.plan)} keeps the log of ${source.name} up to entry ${planned.plan.keepTo}`;
   });
+  const { plan, built } = planned;
   keepEvidence(
     runCase.directory,
     pick.disks.map(({ evidence }) => evidence),
   );
-  const copy = pick.disks.find(({ host }) => host.name === source.name)?.place?.directory;
-  let built: BuiltResult | undefined;
-  await steps.take('rehearse', null, async () => {
-    if (options.rehearsal === undefined) return { skipped: 'it was turned off' };
-    try {
-      built = await buildAhead(plan, source.server.data, { caseDir: runCase.directory, progress: options.progress });
-      return await rehearseOnCopy(plan, { ...options.rehearsal, dataDir: copy, result: built.directory }, steps);
-    } catch (error) {
-      removeTree(REAL_FILES, resultOf(source.server.data, runCase.directory));
-      throw error;
-    }
-  });
+  const disk = pick.disks.find(({ host }) => host.name === source.name) as HostDisk;
+  const prepared = await rehearseRecovery(steps, plan, disk, built);
   writeNewFile(file, planText(plan));
   const rebuild = {
     host: source.name,
@@ -168,7 +211,7 @@ async function prepareRecovery(
     isKubernetes: plan.kubernetes !== undefined,
   };
   journal.note({ event: 'rebuild', rebuild, loss });
-  return { rebuild, built };
+  return { rebuild, ...prepared };
 }
 
 /**
@@ -182,19 +225,6 @@ export function checkMeanwhile(check: () => Promise<void>, freshMs = FRESH_MS): 
     const endedAt = await ended;
     if (performance.now() - endedAt >= freshMs) await check();
   };
-}
-
-async function rehearseOnCopy(plan: RecoveryPlan, given: RehearseOptions, { options, runCase }: Steps) {
-  const { overrides, progress } = options;
-  const report = await rehearse(plan, { ...given, scratch: runCase.directory, overrides, progress });
-  keepResult(await loadReaders(), runCase.directory, REHEARSAL_FILE, report);
-  if (report.verdict === 'fail')
-    throw new CheckFailedError(
-      `the rehearsal on this machine failed: ${report.detail}`,
-      `The servers are stopped, and no data was changed. The details are in ${path.join(runCase.directory, REHEARSAL_FILE)}. ` +
-        'If the cause is on this machine, add --skip-rehearsal',
-    );
-  return report.verdict === 'pass' ? `${report.server ?? 'a server'} serves on a copy` : { skipped: report.detail };
 }
 
 /** Previews the restore of the snapshot for a host, or builds it in `into`. */
@@ -277,14 +307,10 @@ export function describeAlarms({ alarms }: RestoreReport): string[] {
   return keptAlarmFindings(alarms).map(({ message, fix }) => `In the restored data, ${message}. ${fix}.`);
 }
 
+/** The notes of the restore itself are left out. They tell the operator of `snapshot restore` how to start the result. */
 function describeRestore(report: RestoreReport): string[] {
-  const { snapshot, notes } = report;
-  const lead = 'The notes of the restore follow. Ignore what they say about starting the server, which the run does';
-  return [
-    ...describeAlarms(report),
-    ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
-    ...(notes.length === 0 ? [] : [lead, ...notes]).map((note) => `${note}.`),
-  ];
+  const needs = (report.snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`);
+  return [...describeAlarms(report), ...needs];
 }
 
 async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: SurveyedHost, { options, runCase }: Steps) {

@@ -4,18 +4,20 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { listFiles } from '../../../system/tree.ts';
+import { findAbandoned } from '../apply/partial-copies.ts';
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
 import { RunJournal } from './journal.ts';
 
 /** Restored data, and the temporary directories that a command leaves behind if it is killed. */
-const OTHER_DATA = /^(?:restored-|raft-inspector-(?:rehearsal|replay|result|partial)-)/;
+const OTHER_DATA = /^(?:restored-|raft-inspector-(?:rehearsal|replay|result)-)/;
 
 /** Says which stored values of the cluster are in a case on this machine, and how to remove them. Null if none are. */
 export function describeStoredValues(caseDir: string): { sentence: string; removeCommand: string } | null {
   const isData = (name: string): boolean => name === CASE_COPIES || name === CASE_BACKUPS || OTHER_DATA.test(name);
   const places = orElse(() => REAL_FILES.list(caseDir), [])
-    .filter((name) => isData(name) && !name.startsWith(`raft-inspector-partial-${process.pid}-`))
+    .filter((name) => isData(name))
     .map((name) => path.join(caseDir, name))
+    .concat(findAbandoned(caseDir))
     .map((directory) => ({ directory, files: orElse(() => listFiles(directory), []) }))
     .filter(({ files }) => files.length > 0);
   if (places.length === 0) return null;

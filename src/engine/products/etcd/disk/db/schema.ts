@@ -27,6 +27,7 @@ export interface DbSchema {
   clusterVersion: string | null;
   downgrade: { targetVersion: string; enabled: boolean } | null;
   alarms: DbAlarm[];
+  /** They are not counted in a partial file. */
   leases: number;
   authEnabled: boolean;
 }
@@ -62,7 +63,7 @@ export function readSchema(bolt: BoltFile, log: DamageLog): DbSchema {
     clusterVersion: readText(cluster.get('clusterVersion')),
     downgrade: decodeDowngrade(cluster.get('downgrade'), log),
     alarms,
-    leases: countRows(bolt, 'lease', log),
+    leases: bolt.source.partial === null ? countRows(bolt, 'lease', log) : 0,
     authEnabled: log.attempt(() => bolt.bucket('auth')?.get('authEnabled'))?.[0] === 1,
   };
 }

@@ -1,0 +1,55 @@
+import fs from 'node:fs';
+import path from 'node:path';
+import type { HostData } from '../../../hosts/data.ts';
+import { PartialCopy } from '../../../hosts/data/partial-copy.ts';
+import { WORK_DIRECTORY } from '../../../system/not-data.ts';
+import { orElse } from '../../../system/or-else.ts';
+
+/** No command looks for data in a directory with such a name. The pid of its owner follows. */
+const PARTIAL_PREFIX = `${WORK_DIRECTORY}-partial-`;
+
+const copies = new Map<string, PartialCopy>();
+
+function keyOf({ host, dataDir }: HostData, caseDir: string): string {
+  return JSON.stringify([path.resolve(caseDir), host.name, dataDir]);
+}
+
+/** The partial copy that this process has made of a member's data, if any. */
+export function findPartialCopy(data: HostData, caseDir: string): PartialCopy | null {
+  return copies.get(keyOf(data, caseDir)) ?? null;
+}
+
+/** Returns the partial copy of a member's data. It lies in the case, and is removed when this process ends. */
+export function partialCopyOf(data: HostData, caseDir: string): PartialCopy {
+  const known = findPartialCopy(data, caseDir);
+  if (known !== null) return known;
+  removeAbandoned(caseDir);
+  if (!process.listeners('exit').includes(removeCopies)) process.on('exit', removeCopies);
+  const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
+  const copy = new PartialCopy(path.join(root, data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
+  copies.set(keyOf(data, caseDir), copy);
+  return copy;
+}
+
+function removeCopies(): void {
+  for (const { directory } of copies.values()) fs.rmSync(path.dirname(directory), { recursive: true, force: true });
+}
+
+/** The partial copies in a case whose processes were killed. */
+export function findAbandoned(caseDir: string): string[] {
+  return orElse(() => fs.readdirSync(caseDir), [])
+    .filter((name) => name.startsWith(PARTIAL_PREFIX) && !isAlive(parseInt(name.slice(PARTIAL_PREFIX.length), 10)))
+    .map((name) => path.join(caseDir, name));
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return pid > 0 && process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
+
+function removeAbandoned(caseDir: string): void {
+  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
+}

@@ -1,0 +1,155 @@
+import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import { describeStoredValues } from '../../../src/engine/workflows/recover/run/stored-values.ts';
+import { type Bed, type ProductName, useBed } from '../bed/bed.ts';
+import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from '../data-on-hosts-helpers.ts';
+import { assertControlPlaneWorks, deploy, KUBEADM_BED, revisionOf } from '../kubeadm-helpers.ts';
+import { recover } from '../recover-product.ts';
+import { previewAndExecute, recoverRun, type RunResult } from '../run-helpers.ts';
+
+const FLAG = '--data-on-hosts';
+const DIGESTS = 'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum';
+
+function rehearsalOf({ data }: Pick<RunResult, 'data'>) {
+  return data.events.findLast(({ step }) => step === 'rehearse');
+}
+
+/** Overwrites the header of a leaf in the middle of a stopped member's database. */
+async function breakPage(bed: Bed, n: number): Promise<void> {
+  const db = fs.readFileSync(bed.path(n, '/var/lib/etcd/member/snap/db'));
+  const offsets: number[] = [];
+  for (let at = db.indexOf('filler/2-15'); at !== -1; at = db.indexOf('filler/2-15', at + 1)) offsets.push(at);
+  for (const offset of offsets) {
+    let page = Math.floor(offset / 4096);
+    while (page > 2 && db.readBigUInt64LE(page * 4096) !== BigInt(page)) page--;
+    await bed.root(n, `dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 seek=${page} count=1 conv=notrunc`);
+  }
+}
+
+describe('recover run with --data-on-hosts on etcd', function () {
+  this.timeout(900_000);
+  const theBed = useBed({ product: 'etcd', electionMs: 1000 });
+  let [isUsed, keys] = [false, ''];
+  beforeEach(async () => {
+    const bed = theBed();
+    if (isUsed) await bed.reset();
+    isUsed = true;
+    await bed.put('secret', SECRET, 3);
+    await fillEtcd(bed, 3, 4);
+    keys = await digestOfKeys(bed, 3);
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+  });
+
+  async function assertRecovered(result: RunResult): Promise<void> {
+    assert.deepEqual([result.code, result.data.voters.healthy], [0, 3], result.said);
+    await theBed().waitHealthy();
+    assert.equal(await digestOfKeys(theBed(), 1), keys);
+  }
+
+  it('meets damage that it has not read in the rehearsal, and then rebuilds the database from all of the data', async () => {
+    const bed = theBed();
+    await bed.stopService(3);
+    await breakPage(bed, 3);
+    const before = await bed.root(3, DIGESTS);
+    const failed = await previewAndExecute(bed, 'recover', [FLAG]);
+    assert.match(failed.error?.message ?? '', /the rehearsal on etcd-3 failed: .*panic/, failed.said);
+    assert.equal(await bed.root(3, DIGESTS), before);
+    assert.equal(await bed.root(3, 'find /var/lib/etcd -path "*.raft-inspector*" -type f'), '');
+    await assertRecovered(await previewAndExecute(bed, 'recover', [FLAG]));
+    await assertNotOnLaptop(bed, SECRET);
+  });
+
+  it('says in the preview that the disk is too small for the result, or for the rehearsal', async () => {
+    const bed = theBed();
+    const leave = (megabytes: number) =>
+      bed.root(
+        3,
+        `mount -o remount,size=$(($(df -m --output=used /var/lib/etcd | tail -n 1) + ${megabytes}))m /var/lib/etcd`,
+      );
+    await leave(2);
+    assert.match((await recoverRun(bed)).said, /etcd-3 has .* free in \/var\/lib\/etcd and needs/);
+    await leave(230);
+    assert.match((await recoverRun(bed)).said, /The rehearsal will be skipped: etcd-3 has .* free/);
+    const result = await previewAndExecute(bed, 'recover', [FLAG]);
+    assert.equal(rehearsalOf(result)?.status, 'skipped');
+    await assertRecovered(result);
+  });
+
+  it('keeps a full copy without the flag, and prints a command that removes it', async () => {
+    const bed = theBed();
+    const result = await previewAndExecute(bed, 'recover');
+    await assertRecovered(result);
+    await assert.rejects(assertNotOnLaptop(bed, SECRET));
+    const caseDir = bed.laptopPath(result.data.caseDir);
+    await bed.client([
+      'sh',
+      '-c',
+      describeStoredValues(caseDir)!.removeCommand.replaceAll(caseDir, result.data.caseDir),
+    ]);
+    await assertNotOnLaptop(bed, SECRET);
+    assert.equal(describeStoredValues(caseDir), null);
+    const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
+    const undone = await bed.laptop((JSON.parse(refused.stdout) as { next: string[] }).next[0]!);
+    assert.equal(undone.code, 0, undone.stdout + undone.stderr);
+  });
+
+  for (const [first, second] of [
+    [[FLAG], []],
+    [[], [FLAG]],
+  ])
+    it(`continues a run ${first!.length > 0 ? 'with' : 'without'} the flag in the other way`, async () => {
+      const bed = theBed();
+      const { confirm } = (await recoverRun(bed)).data;
+      const execute = ['--execute', '--confirm', confirm];
+      const stopped = await recoverRun(bed, [
+        ...first!,
+        ...execute,
+        '--service-start',
+        'false',
+        '--service-stop',
+        'systemctl stop etcd',
+      ]);
+      assert.notEqual(stopped.code, 0, stopped.said);
+      assert.equal(stopped.data.events.find(({ step }) => step === 'apply')?.status, 'done', stopped.said);
+      await assertRecovered(await recoverRun(bed, [...second!, ...execute]));
+    });
+});
+
+for (const product of ['vault', 'consul', 'nomad', 'native'] satisfies ProductName[])
+  describe(`recover run with --data-on-hosts on ${product}`, function () {
+    this.timeout(900_000);
+    const theBed = useBed({ product });
+
+    it('recovers from the only survivor, and leaves no data on the laptop', async () => {
+      const bed = theBed();
+      const written: Record<string, string> = { secret: SECRET };
+      for (let at = 0; at < 16; at++) written[`filler-${at}`] = crypto.randomBytes(25_000).toString('hex');
+      for (const [key, value] of Object.entries(written)) await bed.put(key, value, 3);
+      await bed.waitHealthy();
+      await Promise.all([bed.wipe(1), bed.wipe(2)]);
+      const report = await recover(bed, 'recover', FLAG);
+      if (product === 'vault') assert.match(report.risks.join('\n'), /of vault\.db were not read/);
+      await bed.waitHealthy();
+      assert.deepEqual(await bed.readAll(1), written);
+      assert.equal(describeStoredValues(bed.laptopPath(report.caseDir)), null);
+      await assertNotOnLaptop(bed, SECRET);
+    });
+  });
+
+describe('recover run with --data-on-hosts on a kubeadm control plane', function () {
+  this.timeout(1_800_000);
+  const theBed = useBed(KUBEADM_BED);
+
+  it('rehearses with the program of the container, and raises the revision', async () => {
+    const bed = theBed();
+    await deploy(bed, 3, 'kept');
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+    await bed.startService(2);
+    await bed.startService(1);
+    const result = await previewAndExecute(bed, 'recover', [FLAG]);
+    assert.deepEqual([rehearsalOf(result)?.status, rehearsalOf(result)?.host], ['done', 'cp-3'], result.said);
+    await assertControlPlaneWorks(bed, result, ['kept']);
+    assert.ok((await revisionOf(bed, 1)) > 1_000_000_000);
+  });
+});

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { LAPTOP, useBed } from './bed/bed.ts';
+import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from './data-on-hosts-helpers.ts';
+import { recoverRun } from './run-helpers.ts';
+
+describe('recover run with --data-on-hosts', function () {
+  this.timeout(300_000);
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
+
+  it('recovers from a small part of the data, rehearses on the host, leaves no value here, and is undone', async () => {
+    const bed = theBed();
+    await bed.put('secret', SECRET, 3);
+    await fillEtcd(bed, 3, 20);
+    const keys = await digestOfKeys(bed, 3);
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+
+    const before = bed.traffic(LAPTOP).received;
+    const preview = await recoverRun(bed);
+    assert.equal(preview.data.situation, 'recover', preview.said);
+    assert.match(preview.data.risks.join('\n'), /On etcd-3, .* of member\/snap\/db and member\/wal were not read/);
+    assert.doesNotMatch(preview.data.risks.join('\n'), /rehearsal will be skipped/);
+    await assertNotOnLaptop(bed, SECRET);
+
+    const result = await recoverRun(bed, ['--data-on-hosts', '--execute', '--confirm', preview.data.confirm]);
+    const received = bed.traffic(LAPTOP).received - before;
+    assert.deepEqual([result.code, result.data.voters.healthy], [0, 3], result.said);
+    assert.ok(received < 10e6, `${received} bytes were received for a database and a log of 18 MB each`);
+    const rehearsal = result.data.events.find(({ step }) => step === 'rehearse');
+    assert.deepEqual([rehearsal?.status, rehearsal?.host], ['done', 'etcd-3'], result.said);
+    await bed.waitHealthy();
+    for (const n of bed.members) assert.equal(await digestOfKeys(bed, n), keys);
+    await assertNotOnLaptop(bed, SECRET);
+    assert.equal(await bed.root(3, 'ls -A /var/lib/etcd'), '.raft-inspector\nmember\n');
+
+    const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
+    const undone = await bed.laptop((JSON.parse(refused.stdout) as { next: string[] }).next[0]!);
+    assert.equal(undone.code, 0, undone.stdout + undone.stderr);
+    const again = await recoverRun(bed);
+    assert.deepEqual([again.data.situation, again.data.loss.lines[0]], ['recover', preview.data.loss.lines[0]]);
+  });
+});
