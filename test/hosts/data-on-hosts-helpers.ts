@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
 import { type Bed, LAPTOP } from './bed/bed.ts';
 
-export const SECRET = 'a-value-that-must-stay-on-the-hosts';
+/** It is random, because the laptop sees the work tree. */
+export const SECRET = `secret-${crypto.randomUUID()}`;
 
 /** Writes values of 30 KB that cannot be compressed much, below `filler/`, through one host of a bed of etcd. */
 export async function fillEtcd(bed: Bed, via: number, transactions: number): Promise<void> {

@@ -9,7 +9,7 @@ import { compareWithFullCopy, copyWithoutReserve } from '../helpers/partial-copy
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
-type Call = (route: string, body: object | string, method?: string) => Promise<void>;
+type Call = (route: string, body: object | string) => Promise<void>;
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
@@ -31,9 +31,12 @@ describe('a partial copy of etcd, with something that matters in the middle of i
       name: 'n1',
       extra: ['--enable-v2'],
     });
-    const call: Call = async (route, body, method = 'POST') => {
+    const call: Call = async (route, body) => {
       const sent = typeof body === 'string' ? new URLSearchParams(body) : JSON.stringify(body);
-      const answer = await fetch(`${server.clientUrl}${route}`, { method, body: sent });
+      const answer = await fetch(`${server.clientUrl}${route}`, {
+        method: route.startsWith('/v2') ? 'PUT' : 'POST',
+        body: sent,
+      });
       assert.ok(answer.ok, await answer.text());
     };
     const fill = async (prefix: string): Promise<void> => {
@@ -74,7 +77,7 @@ describe('a partial copy of etcd, with something that matters in the middle of i
   // The second path has ten characters, so its length is a line break.
   for (const key of ['leader', 'primary'])
     itWhenLong(`keeps the key ${key} of the v2 API`, async () => {
-      const { decision } = await compare((call) => call(`/v2/keys/${key}`, 'value=n1', 'PUT'));
+      const { decision } = await compare((call) => call(`/v2/keys/${key}`, 'value=n1'));
       assert.match(decision, /Keys of the v2 API are taken over\./);
     });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import type { Evidence } from '../../../src/engine/model/evidence.ts';
 import { describeStoredValues } from '../../../src/engine/workflows/recover/run/stored-values.ts';
 import { type Bed, type ProductName, useBed } from '../bed/bed.ts';
 import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from '../data-on-hosts-helpers.ts';
@@ -116,6 +117,30 @@ describe('recover run with --data-on-hosts on etcd', function () {
     });
 });
 
+describe('recover run with --data-on-hosts and two survivors of etcd', function () {
+  this.timeout(900_000);
+  const theBed = useBed({ product: 'etcd', hosts: 5 });
+
+  it('fetches the log of the better one back to where the other ends, and recovers from it', async () => {
+    const bed = theBed();
+    await fillEtcd(bed, 4, 4);
+    await bed.stopService(4);
+    await fillEtcd(bed, 5, 2);
+    const keys = await digestOfKeys(bed, 5);
+    await Promise.all([1, 2, 3].map((n) => bed.wipe(n)));
+    const result = await previewAndExecute(bed, 'recover', [FLAG]);
+    assert.deepEqual([result.code, result.data.source], [0, 'etcd-5'], result.said);
+    const logOf = (host: string): { firstIndex: number; lastIndex: number } => {
+      const text = fs.readFileSync(bed.laptopPath(`${result.data.caseDir}/evidence/${host}.json`), 'utf8');
+      return (JSON.parse(text) as Evidence).report.log;
+    };
+    const [ahead, behind] = [logOf('etcd-5'), logOf('etcd-4')];
+    assert.ok(ahead.firstIndex < behind.lastIndex, JSON.stringify([ahead, behind]));
+    await bed.waitHealthy();
+    assert.equal(await digestOfKeys(bed, 4), keys);
+  });
+});
+
 for (const product of ['vault', 'consul', 'nomad', 'native'] satisfies ProductName[])
   describe(`recover run with --data-on-hosts on ${product}`, function () {
     this.timeout(900_000);
@@ -128,8 +153,8 @@ for (const product of ['vault', 'consul', 'nomad', 'native'] satisfies ProductNa
       for (const [key, value] of Object.entries(written)) await bed.put(key, value, 3);
       await bed.waitHealthy();
       await Promise.all([bed.wipe(1), bed.wipe(2)]);
+      if (product === 'vault') assert.match((await recoverRun(bed)).said, /of vault\.db were not read/);
       const report = await recover(bed, 'recover', FLAG);
-      if (product === 'vault') assert.match(report.risks.join('\n'), /of vault\.db were not read/);
       await bed.waitHealthy();
       assert.deepEqual(await bed.readAll(1), written);
       assert.equal(describeStoredValues(bed.laptopPath(report.caseDir)), null);

@@ -107,7 +107,7 @@ function wantPages(source: FileSource): void {
   const bolt = BoltFile.open(source);
   const readRows = (name: string) => () => [...(bolt.bucket(name)?.cells() ?? [])];
   source.partial?.wantFor([
-    ...['meta', 'cluster', 'members', 'members_removed', 'alarm'].map(readRows),
+    ...['meta', 'cluster', 'members', 'members_removed', 'alarm', 'auth', 'authUsers'].map(readRows),
     () => bolt.bucket('key')?.lastKey(),
     () => holdsKubernetesKeys(bolt),
   ]);

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { HostData } from '../../../hosts/data.ts';
 import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
 import type { OpenedMember } from '../../../places/open.ts';
@@ -36,9 +37,33 @@ export async function readAhead(host: SurveyedHost, runCase: RunCase, options: R
 
 /**
  * Copies the data of these hosts into the case, all at once, and reads it. With `dataOnHosts`, the copies are partial and
- * temporary, and their logs reach back far enough to be compared with each other.
+ * temporary. The logs of all disks that are asked for at the same time reach back far enough to be compared.
  */
 export async function readDisks(
+  hosts: readonly SurveyedHost[],
+  runCase: RunCase,
+  options: RunOptions,
+): Promise<HostDisk[]> {
+  const batch = batches.get(runCase) ?? beginBatch(runCase, options);
+  const first = batch.hosts.length;
+  batch.hosts.push(...hosts);
+  return (await batch.disks).slice(first, first + hosts.length);
+}
+
+/** The hosts that have been asked for in this turn of the event loop. */
+const batches = new WeakMap<RunCase, { readonly hosts: SurveyedHost[]; readonly disks: Promise<HostDisk[]> }>();
+
+function beginBatch(runCase: RunCase, options: RunOptions) {
+  const hosts: SurveyedHost[] = [];
+  const disks = setImmediate().then(() => {
+    batches.delete(runCase);
+    return readTogether(hosts, runCase, options);
+  });
+  batches.set(runCase, { hosts, disks });
+  return { hosts, disks };
+}
+
+async function readTogether(
   hosts: readonly SurveyedHost[],
   runCase: RunCase,
   options: RunOptions,

@@ -163,19 +163,20 @@ async function prepareRecovery(
 ): Promise<Prepared & { rebuild: Rebuild }> {
   const { runCase, options, journal } = steps;
   const hosts = previewed.map(({ host }) => ({ ...host, isRunning: false }));
-  let reading: Promise<HostDisk[]> | undefined;
-  const readAll = (): Promise<HostDisk[]> => (reading ??= readDisks(hosts, runCase, options));
+  const disks: HostDisk[] = [];
   await settleAll(
     hosts.map((host, at) =>
       steps.take('backup', host, async () => {
-        const copy = (await readAll())[at]?.place?.directory ?? runCase.directory;
+        const [disk] = (await readDisks([host], runCase, options)) as [HostDisk];
+        disks[at] = disk;
+        const copy = disk.place?.directory ?? runCase.directory;
         return options.dataOnHosts === true
           ? `the data stays on ${host.name}`
           : `copied to ${path.relative('.', copy)}`;
       }),
     ),
   );
-  const pick = pickAmong(await readAll());
+  const pick = pickAmong(disks);
   const stopped = describeLoss(pick);
   // Stopping a server touches its files, so the preview has the earlier time for the same log.
   const loss = stopped.lines[0] === course.loss.lines[0] ? course.loss : stopped;
