@@ -53,7 +53,7 @@ describe('the secrets of a Vault recovery', function () {
     const bed = getBed();
     await Promise.all([bed.wipe(1), bed.wipe(2)]);
     const planted = Buffer.from(`hvs.${randomBytes(18).toString('base64url')}`);
-    const [hex, base64] = [planted.toString('hex'), Buffer.from(`x${planted}`).toString('base64')];
+    const [hex, base64] = [planted.toString('hex'), Buffer.from(`x${planted.toString()}`).toString('base64')];
 
     const seen: Seen = { screens: new Set() };
     const sample = (): void => {

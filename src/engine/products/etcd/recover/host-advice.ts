@@ -12,6 +12,9 @@ export const HOST_ADVICE: HostAdvice = {
 };
 
 export const RETURNING_VOTERS: ProductRecovery['returningVoters'] = {
-  recover: { areIgnored: true, effect: 'The new cluster rejects them as removed members.' },
-  restore: { areIgnored: true, effect: 'The new cluster has another cluster id, and rejects their messages.' },
+  recover: { areIgnored: true, effect: 'The new cluster has removed the old voters, and rejects their messages.' },
+  restore: {
+    areIgnored: true,
+    effect: 'The new cluster has another cluster id, and rejects the messages of old voters.',
+  },
 };

@@ -31,10 +31,16 @@ export function hostAdviceFor(program: string): HostAdvice {
   }
 }
 
-/** hashicorp/raft has no cluster id, and a server obeys any leader with a term that is not lower than its own. */
-export function returningVotersFor(_program: string): ProductRecovery['returningVoters'] {
-  const effect =
-    'The new cluster cannot tell old voters from its own members. A leader that they elect can depose its leader ' +
-    'and overwrite its writes, without any client being involved.';
+const OBEYS_OLD_LEADER =
+  'The new cluster cannot tell old voters from its own members. A leader that they elect can depose its leader ' +
+  'and overwrite its writes, without any client being involved.';
+const REJOINS_BY_GOSSIP = 'Even a single one joins again by gossip, and becomes a voter with its old data.';
+
+/**
+ * hashicorp/raft has no cluster id, and a server obeys any leader whose term is not lower than its own. A higher term
+ * does not help, because the old voters adopt it from the first answer.
+ */
+export function returningVotersFor(program: string): ProductRecovery['returningVoters'] {
+  const effect = program === 'vault' ? OBEYS_OLD_LEADER : `${OBEYS_OLD_LEADER} ${REJOINS_BY_GOSSIP}`;
   return { recover: { areIgnored: false, effect }, restore: { areIgnored: false, effect } };
 }
