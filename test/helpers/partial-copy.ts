@@ -8,7 +8,7 @@ import { PartialCopy, type PartialLimits } from '../../src/engine/hosts/data/par
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { listFiles } from '../../src/engine/system/tree.ts';
 import { assessMember } from '../../src/engine/workflows/inspect/verdict.ts';
-import { applyOnHost, examineHostData } from '../../src/engine/workflows/recover/apply/on-host.ts';
+import { applyOnHost, examineHostData, openHostData } from '../../src/engine/workflows/recover/apply/on-host.ts';
 import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../src/engine/workflows/recover/plan/make-plan.ts';
@@ -105,7 +105,15 @@ export async function compareWithFullCopy(dataDir: string, root: string, over: P
     }
   };
   const partial = new PartialCopy(path.join(root, 'copy'), SMALL_LIMITS);
+  const [whole] = await surveyDisks([await openHostData(dataOn(twin), path.join(root, 'full'), {})], { tool: 'test' });
   const expected = await recover(dataOn(twin), null);
+  // Damage in a part that is not read makes the rehearsal fail, and the next run then fetches everything.
+  if (whole?.evidence.report.health === 'damaged') {
+    await planFromCopy(dataOn(dataDir), root, partial, over).catch((error: unknown) =>
+      assert.ok(error instanceof InspectorError),
+    );
+    partial.wantEverything();
+  }
   assert.deepEqual(await recover(dataOn(dataDir, { prefersCompression: true }), partial), expected);
   return { unread: partial.unread, refusal: expected.refusal, decision: expected.decision };
 }

@@ -30,7 +30,7 @@ describe('recover run with --data-on-hosts', function () {
     await bed.waitHealthy();
     for (const n of bed.members) assert.equal(await digestOfKeys(bed, n), keys);
     await assertNotOnLaptop(bed, SECRET);
-    assert.equal(await bed.root(3, 'ls -A /var/lib/etcd'), '.raft-inspector\nmember\n');
+    assert.doesNotMatch(await bed.root(3, 'ls -A /var/lib/etcd'), /rehearsal/);
 
     const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
     const undone = await bed.laptop((JSON.parse(refused.stdout) as { next: string[] }).next[0]!);

@@ -55,6 +55,11 @@ describe('a rehearsal of etcd on a stand-in for its host', function () {
       assert.deepEqual([verdict, server?.startsWith(`etcd ${minor}.`)], ['pass', true], detail);
     });
 
+  itWhenLong('fails on damage in a part of the log that was not read', async () => {
+    const { verdict, detail } = await rehearse('3.5', 'etcd/bit-flip-3516', true);
+    assert.deepEqual([verdict, /crc mismatch/.test(detail)], ['fail', true], detail);
+  });
+
   itWhenLong('does not pass on data that still needs other members', async () => {
     const { verdict, detail } = await rehearse('3.5', 'etcd/quorum-loss-3516', false);
     assert.deepEqual([verdict, /did not serve/.test(detail)], ['unverifiable', true], detail);

@@ -61,7 +61,8 @@ export function assumeSnapshotRecords({ gap, snapshots }: LogSurvey, snaps: read
 /** The version of the cluster and the names and client URLs of its members may have been written in the gap. */
 export function assumeMemberWrites({ gap, memberWrites }: LogSurvey, db: EtcdDb | null): void {
   if (gap?.readFrom == null || db === null) return;
-  const published = db.members.filter(({ name }) => name !== null);
+  // Some releases do not record the client URLs in the db.
+  const published = db.members.filter(({ name, clientUrls }) => name !== null && clientUrls.length > 0);
   const writes = published.map(({ id, name, clientUrls }): MemberWrite => ({
     type: 'attributes',
     id,
@@ -102,12 +103,13 @@ function mayWriteV2Keys(segments: readonly WalSegment[]): boolean {
 /** Whether the snapshot and the records that were read lead to the members that the db has recorded. */
 function agreesOnMembers(parts: MemberParts, db: EtcdDb): boolean {
   const { membership } = followMembership(membershipSources(parts), db.consistentIndex ?? 0);
-  const describe = ({ id, name, peerUrls, clientUrls }: StoreMember): string =>
-    JSON.stringify([id, name, peerUrls, clientUrls]);
+  const members = [...membership.members.values()];
+  const describe = ({ id, peerUrls }: StoreMember): string => JSON.stringify([id, peerUrls]);
   // Many releases leave the learner flag of a promoted member in the db, so raft's own configuration is preferred.
   const learners = trustedConfState(db)?.learners ?? db.members.filter((row) => row.isLearner).map(({ id }) => id);
   return (
-    isSame([...membership.members.values()].map(describe), db.members.map(describe)) &&
+    members.every(({ name }) => name !== null) &&
+    isSame(members.map(describe), db.members.map(describe)) &&
     isSame(membership.learners, learners) &&
     isSame(membership.removed, db.removed)
   );

@@ -1,10 +1,11 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
+import { CheckFailedError, DriftError, InspectorError, RefusedError } from '../../../errors.ts';
 import { readHostAddresses } from '../../../hosts/addresses.ts';
 import { installData } from '../../../hosts/data.ts';
 import { listData } from '../../../hosts/data/listing.ts';
 import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
+import { HostError } from '../../../hosts/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { mayPass } from '../../../live/failures.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -80,7 +81,9 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
 
   journal.note({ event: 'starting' });
   await steps.take('start', source, async () => {
-    await startServers([source.server], steps.startOptions);
+    await startServers([source.server], steps.startOptions).catch((error: unknown) => {
+      throw plan !== null && options.dataOnHosts === true ? withUnreadHint(error) : error;
+    });
     return 'a cluster of one';
   });
   steps.noteServing();
@@ -102,6 +105,13 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
 async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHosts, rehearsal }: RunOptions) {
   if (dataOnHosts === true && rehearsal !== undefined && isRunning && needsKeptProgram(server))
     await keepProgram(server, await listData(server.data));
+}
+
+/** Without a rehearsal, the real server is the first to meet damage in the parts that were not read. */
+function withUnreadHint(error: unknown): unknown {
+  if (!(error instanceof InspectorError) || error instanceof HostError) return error;
+  const advice = 'If the server reports damaged data, undo the run and repeat it without --data-on-hosts';
+  return Object.assign(error, { hint: `${error.hint}. ${advice}` });
 }
 
 /** The directory in the case that holds the data which was restored from a snapshot. */
