@@ -78,7 +78,10 @@ describe('recover run: obstacles are found before a server is stopped', function
     const flags = ['--execute', '--confirm', data.confirm];
     const { code, stderr } = await bed().cli(['recover', 'run', ...bed().hostFlags(), ...flags]);
     assert.notEqual(code, 0);
-    assert.match(stderr, /The server is stopped on etcd-1 and etcd-2\. The server is running on etcd-3\./);
+    assert.match(
+      stderr.replaceAll(/\s+/g, ' '),
+      /The server is stopped on etcd-1 and etcd-2\. The server is running on etcd-3\./,
+    );
 
     await bed().root(1, `rm ${dropIn}/fail.conf; systemctl daemon-reload`);
     const again = await recoverRun(bed());
