@@ -41,8 +41,8 @@ what it would do. On a terminal and without --host, it asks for the hosts and gu
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
 To replay its log, etcd has to be installed here. The logs of hosts that --replace names are left out.
 
-The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The copies, the journal and the
-report are kept in a case directory on this machine.
+The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
+kept in a case directory on this machine. Without --data-on-hosts, so is a full copy of the data.
 
 After an interruption, or when a missing host is back, run the same command in the same directory. recover undo puts
 the old cluster back.
@@ -51,7 +51,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
 and 9 if there is no data to recover from.`;
   static override examples = [
     '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3',
-    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3 --execute --confirm 8c6d8b45',
+    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute --confirm 8c6d8b45',
     '<%= config.bin %> recover run --profile production --snapshot backup.db',
     '<%= config.bin %> recover run --profile production --repo s3://backups/etcd --identity key.txt',
   ];
@@ -69,7 +69,7 @@ and 9 if there is no data to recover from.`;
       'Server program for rehearsal and replay (default: ETCD_BINARY and its like, then PATH)',
     ),
     'machine-module': choices.text('<file>', MACHINE_MODULE_SUMMARY),
-    'skip-rehearsal': choices.toggle('Do not try the recovery on a copy on this machine first'),
+    'skip-rehearsal': choices.toggle('Do not try the recovery on a copy first'),
     'data-on-hosts': choices.toggle('Keep the backup on each host, and fetch only what is needed (recommended)'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,

@@ -10,8 +10,9 @@ export const BUILT_IN_TRANSPORTS = { ssh: SSH } as const satisfies Record<string
 
 const transports = new Set<Transport>(Object.values(BUILT_IN_TRANSPORTS));
 
-/** A name with a user, a dot or a dash is a host, so `etcd-1://var/lib/etcd` is a path with one slash too many. */
 const SCHEME = /^([a-z][a-z\d]*):\/\//;
+/** Any other word before `://` is a host, so `node1://var/lib/etcd` is a path with one slash too many. */
+const RESERVED_SCHEMES = ['k8s', 'kubernetes', 'docker', 'podman'];
 
 /** For `registerPlatform`. Returns the function that removes the transport again. */
 export function registerTransport(transport: Transport): () => void {
@@ -23,7 +24,8 @@ export function registerTransport(transport: Transport): () => void {
 
 function findTransport(word: string): Transport | undefined {
   const scheme = SCHEME.exec(word)?.[1] ?? null;
-  return [...transports].find((transport) => transport.scheme === scheme);
+  const found = [...transports].find((transport) => transport.scheme === scheme);
+  return found ?? (RESERVED_SCHEMES.includes(scheme ?? '') ? undefined : SSH);
 }
 
 /**
