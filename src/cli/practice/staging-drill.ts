@@ -92,7 +92,7 @@ async function planAndRun<T>(
   const seed = source.file.seed ?? newSeed();
   const plan = planStaging(cluster, list, scenario, { load: source.file.load, runId, seed });
   const hasKeys = writesKeys(cluster.kind);
-  const needs = { runId, writesKeys: hasKeys, isRecovery: false, checks: source.file.checks };
+  const needs = { runId, writesKeys: hasKeys, checks: source.file.checks };
   const found = await runChecks([
     () => forecastHooks(hooks),
     () => forecastCluster(cluster, { ...needs, unsealer: { by: 'hook' } }),

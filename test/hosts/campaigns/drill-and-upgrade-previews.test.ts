@@ -83,8 +83,8 @@ describe('hosts: what a drill and an upgrade of etcd know before and after a cha
     const [root, driller, idle] = [await as('root'), await as('driller'), await as('idle')];
     assert.deepEqual([root.code, root.obstacles], [0, []]);
     assert.deepEqual([driller.code, driller.obstacles.length], [4, 1]);
-    assert.match(driller.obstacles.join(), /may not add members/);
-    assert.match(idle.obstacles.join(), /keys of the drill cannot be read.*may not add members/);
+    assert.match(driller.obstacles.join(), /does not let this user change its members/);
+    assert.match(idle.obstacles.join(), /change its members.*keys of the drill cannot be read/);
   });
 
   it('restarts all members although no host forwards connections', async () => {

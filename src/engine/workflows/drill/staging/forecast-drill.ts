@@ -8,6 +8,7 @@ import type { Issuing } from '../../../live/join-rules.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../../model/forecast.ts';
 import { showSize } from '../../../model/measure-words.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { forecastServer, type ServerChange } from '../../hosts/forecast.ts';
 import { checkNewIdentity } from '../../hosts/join.ts';
@@ -21,8 +22,6 @@ const ASK_MS = 10_000;
 export interface ClusterNeeds {
   readonly runId: string;
   readonly writesKeys: boolean;
-  /** Whether the drill removes and adds members. */
-  readonly isRecovery: boolean;
   readonly unsealer: Unsealer;
   /** The operator's commands that check the cluster at the end. */
   readonly checks: readonly string[];
@@ -33,7 +32,6 @@ export function forecastCluster(cluster: LiveCluster, needs: ClusterNeeds): Prom
   return runChecks([
     () => checkClaim(cluster, needs.runId),
     async () => (needs.writesKeys ? checkKeys(cluster) : undefined),
-    async () => (needs.isRecovery ? checkMayRebuild(cluster) : undefined),
     () => forecastUnsealing(cluster, needs.unsealer),
     // The rest of the drill is of use even if such a check fails.
     ...needs.checks.map((command, at) => async () => {
@@ -56,14 +54,15 @@ async function checkKeys(cluster: LiveCluster): Promise<void> {
   }
 }
 
-/** Where a cluster has users, those who may change its members are the ones who may ask for the hashes of its state. */
-async function checkMayRebuild(cluster: LiveCluster): Promise<void> {
-  if ((await cluster.hasUsers?.({ timeoutMs: ASK_MS })) !== true) return;
-  await cluster.stateHashes?.(null, { timeoutMs: ASK_MS }).catch((cause: unknown) => {
-    if (!isDenied(cause)) throw cause;
-    const problem = 'this user may not add members, so the recovery would end with a cluster of one';
-    throw new RefusedError('not-authorized', problem, 'Use a user who has the root role', { cause });
-  });
+/** Asks the product what the recovery would ask it. The killed members vanish with the old configuration. */
+async function checkCredentials(server: HostServer, access: ClusterAccess): Promise<Partial<Forecast>> {
+  const check = await server.product.client.loadCredentialCheck?.();
+  const facts = { settings: server.settings, isServing: true, removesMembers: false, dataDir: null, snapshot: null };
+  const missing = (await check?.({ ...facts, connection: await access.connection([server]) })) ?? null;
+  if (missing === null) return CLEAR_FORECAST;
+  const { reason, hint, isCertain } = missing;
+  if (isCertain) throw new RefusedError('not-authorized', reason, hint);
+  return { warnings: [`The recovery may stop halfway, because ${reason}. ${hint}.`] };
 }
 
 /** Finds what would keep the servers from being stopped and started. */
@@ -87,7 +86,7 @@ export function forecastRestarts(servers: readonly HostServer[], issuing: Issuin
 export async function forecastRecovery(
   servers: readonly HostServer[],
   survivors: readonly HostServer[],
-  { history, ...issuing }: Issuing & { readonly history: string },
+  { history, access, ...issuing }: Issuing & { readonly history: string; readonly access: ClusterAccess },
 ): Promise<Forecast> {
   // It is not known yet which of several survivors becomes the source.
   const changesOf = (server: HostServer): ServerChange[] =>
@@ -114,6 +113,7 @@ export async function forecastRecovery(
   const onHosts = await runChecks([
     ...servers.map((server) => () => checkRoom(server)),
     ...servers.map((server) => () => checkIdentity(server)),
+    () => checkCredentials(servers[0] as HostServer, access),
     () => forecastRehearsal(servers[0] as HostServer),
     ...servers.flatMap((server) => changesOf(server).map((change) => () => forecastServer(server, change, issuing))),
   ]);

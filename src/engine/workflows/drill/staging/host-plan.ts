@@ -82,7 +82,7 @@ export async function planHostDrill(
   const forecast = await runChecks([
     () => forecastRestarts(servers, options),
     async () => (isRecovery ? forecastRecovery(servers, survivors, options) : undefined),
-    () => forecastCluster(cluster, { runId, writesKeys: hasKeys, isRecovery, unsealer, checks }),
+    () => forecastCluster(cluster, { runId, writesKeys: hasKeys, unsealer, checks }),
   ]).finally(() => cluster.close());
   const plan: HostDrillPlan = {
     state: 'preview',
