@@ -46,6 +46,7 @@ export const product: Product = {
       const id = settings.get('id') ?? '';
       return { member: { id, name: id, address: settings.get('listen') ?? '' }, changes: new Map() };
     },
+    draftSettings: async () => ({ changes: new Map(), standIns: [] }),
     initialise: null,
     introduce: null,
     seal: null,

@@ -22,6 +22,7 @@ import {
 } from '../../engine/workflows/membership/plan.ts';
 import { NO_JOURNAL, StepJournalFile } from '../../engine/workflows/membership/step-journal.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
+import type { Forecast } from '../../engine/model/forecast.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/change-command.ts';
@@ -82,6 +83,8 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
   settings: readonly string[];
   /** Where the steps are written down; null for a preview, and for a change of one step. */
   journal: string | null;
+  /** What the preview has found out about the hosts. Absent if nothing is done on hosts. */
+  forecast?: Pick<Forecast, 'warnings' | 'edits'>;
 }
 
 /** The time for each step on a host. A new member has to receive all the data. */
@@ -133,50 +136,17 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     // Every refusal here is the cluster's own and protects its data: none can be lifted.
     this.checkOverrides([]);
     return withCluster(flags, async (opened) => {
-      const { cluster, isLab } = opened;
-      const call = { timeoutMs: use.timeoutMs };
-      const listed = await listAfterElection(cluster, call);
-      const found = await confirmOtherVoters(cluster, listed, use.leaving ?? null, call);
-      const list = use.look?.(found) ?? found;
-      const { clusterId, pendingChange } = list;
-      if (list.leader === null)
-        throw new RefusedError(
-          'no-leader',
-          'the cluster has no leader, so its members cannot be changed',
-          `See which members are up: ${commandText('member list')}`,
-        );
-      const onHosts = await findHostChange(use, opened, list, flags);
-      const request = onHosts?.request ?? use.request(cluster.kind);
-      const own = planMembership(request, list, cluster.kind);
-      const plan = { ...own, severe: own.severe ?? onHosts?.severe ?? null };
-      const { severe } = plan;
-      const again = withFlags(use.command, {
-        ...opened.connection,
-        ...executeFlags(clusterId, severe !== null && !isLab),
-      });
-      const settings = isLab || onHosts !== null ? [] : settingsFor(request, list, cluster.kind, opened);
-      const start =
-        settings.length === 0
-          ? null
-          : await adviseStart(request, list, settings, opened, opened.hosts === null ? flags.from : undefined);
-      const planned = { opened, plan, settings, start, onHosts, again, isAsked: flags.execute };
-      if (plan.steps.every((step) => step.isDone)) {
-        const [first] = plan.steps;
-        const given = new Map(first === undefined || use.awaits === undefined ? [] : [[use.awaits, first.target]]);
-        return buildAnswer(planned, 'already', nextCommands(onHosts === null ? use : {}, opened, given));
-      }
-      // The change that follows a prompt prints the settings itself.
-      const preview = buildAnswer(flags.execute ? { ...planned, start: null } : planned, 'preview', [again]);
-      if (pendingChange !== null) {
-        const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
-        const fix = 'Wait for it: only one change can run at a time';
-        preview.findings = [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })];
-      }
+      const list = await readMembers(opened.cluster, use);
+      const planned = await planChange(use, opened, list, flags);
+      const { plan, onHosts } = planned;
+      if (plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
+      refuseObstacles(onHosts?.forecast.obstacles ?? []);
+      const preview = previewAnswer(planned, list);
       const consent = await consentTo({
         ...flags,
-        clusterId,
-        isLab,
-        severe,
+        clusterId: list.clusterId,
+        isLab: opened.isLab,
+        severe: plan.severe,
         preview: (style) => preview.screen(style),
       });
       if (consent === 'preview') return preview;
@@ -219,36 +189,97 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     use: MembershipUse,
     caseDir: string | undefined,
   ): Promise<Answer<MembershipChangeReport>> {
-    const { opened, plan, start, again } = planned;
+    const { opened, plan, again } = planned;
     const { cluster } = opened;
     const { timeoutMs } = use;
     const startedAt = REAL_CLOCK.nowMs();
     const journal = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
     this.changing(again);
-    const isStartedNow = start !== null && plan.steps.some((step) => step.kind === 'wait' && !step.isDone);
-    if (isStartedNow) {
-      const what = `Start ${start.name} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up.`;
-      const advice = startAdviceLines(start, productNamed(cluster.kind), manner().errorStyle);
-      writeError([what, ...advice, '', ''].map(escapeControl).join('\n'));
-    }
-    const shown = isStartedNow ? { ...planned, start: null } : planned;
+    const shown = announceStart(planned, timeoutMs);
     const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_CLOCK };
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
-    const saysItAll = run.failure !== null && (changedNothing(run.failure) || plan.steps.length === 1);
-    if (saysItAll && !hasChanged(plan, run.steps)) throw run.failure;
-    const isAwaited =
-      run.failure === null && !this.globals['no-wait'] && !productNamed(cluster.kind).membership.assignsIds;
-    const leftMs = timeoutMs - (REAL_CLOCK.nowMs() - startedAt);
-    const wait = isAwaited && use.awaits !== undefined ? await caughtUp(cluster, use.awaits, leftMs) : null;
-    const failure = run.failure ?? wait?.failure ?? null;
-    const whole = { ...run, steps: [...run.steps, ...(wait?.steps ?? [])], failure };
-    if (failure === null) {
-      const third = use.awaits === undefined && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
-      return buildAnswer(shown, 'done', [...nextCommands(use, opened, run.given), ...third], whole, journal?.file);
+    if (run.failure !== null) {
+      const saysItAll = changedNothing(run.failure) || plan.steps.length === 1;
+      if (saysItAll && !hasChanged(plan, run.steps)) throw run.failure;
+      return withFailure(buildAnswer(shown, 'partial', [again], run, journal?.file), run.failure);
     }
-    const resume = run.failure === null ? command('member wait', [use.awaits ?? ''], opened.connection) : again;
+    const { awaits } = use;
+    const third = awaits === undefined && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
+    const next = [...nextCommands(use, opened, run.given), ...third];
+    if (awaits === undefined || this.globals['no-wait'] || productNamed(cluster.kind).membership.assignsIds)
+      return buildAnswer(shown, 'done', next, run, journal?.file);
+    const { steps, failure } = await caughtUp(cluster, awaits, timeoutMs - (REAL_CLOCK.nowMs() - startedAt));
+    const whole = { ...run, steps: [...run.steps, ...steps], failure };
+    if (failure === null) return buildAnswer(shown, 'done', next, whole, journal?.file);
+    const resume = command('member wait', [awaits], opened.connection);
     return withFailure(buildAnswer(shown, 'partial', [resume], whole, journal?.file), failure);
   }
+}
+
+/** @throws {RefusedError} `no-leader`. */
+async function readMembers(cluster: LiveCluster, { timeoutMs, leaving, look }: MembershipUse): Promise<MemberList> {
+  const listed = await listAfterElection(cluster, { timeoutMs });
+  const found = await confirmOtherVoters(cluster, listed, leaving ?? null, { timeoutMs });
+  const list = look?.(found) ?? found;
+  if (list.leader !== null) return list;
+  throw new RefusedError(
+    'no-leader',
+    'the cluster has no leader, so its members cannot be changed',
+    `See which members are up: ${commandText('member list')}`,
+  );
+}
+
+async function planChange(
+  use: MembershipUse,
+  opened: OpenedCluster,
+  list: MemberList,
+  flags: FlagValues,
+): Promise<Planned> {
+  const { cluster, isLab } = opened;
+  const onHosts = await findHostChange(use, opened, list, flags);
+  const request = onHosts?.request ?? use.request(cluster.kind);
+  const own = planMembership(request, list, cluster.kind);
+  const plan = { ...own, severe: own.severe ?? onHosts?.severe ?? null };
+  const again = withFlags(use.command, {
+    ...opened.connection,
+    ...executeFlags(list.clusterId, plan.severe !== null && !isLab),
+  });
+  const settings = isLab || onHosts !== null ? [] : settingsFor(request, list, cluster.kind, opened);
+  const from = opened.hosts === null ? flags.from : undefined;
+  const start = settings.length === 0 ? null : await adviseStart(request, list, settings, opened, from);
+  return { opened, plan, settings, start, onHosts, again, isAsked: flags.execute };
+}
+
+/** Throws the first obstacle. Its hint lists the others, so that all can be corrected at once. */
+function refuseObstacles([first, ...others]: readonly InspectorError[]): void {
+  if (first === undefined) return;
+  const hint = [first.hint, ...others.map((other) => `Also, ${other.message}. ${other.hint}`)].join('. ');
+  throw Object.assign(first, { hint: `${hint}. Nothing was changed` });
+}
+
+function alreadyAnswer(planned: Planned, use: MembershipUse): Answer<MembershipChangeReport> {
+  const [first] = planned.plan.steps;
+  const given = new Map(first === undefined || use.awaits === undefined ? [] : [[use.awaits, first.target]]);
+  return buildAnswer(planned, 'already', nextCommands(planned.onHosts === null ? use : {}, planned.opened, given));
+}
+
+function previewAnswer(planned: Planned, { pendingChange }: MemberList): Answer<MembershipChangeReport> {
+  // The change that follows a prompt prints the settings itself.
+  const preview = buildAnswer(planned.isAsked ? { ...planned, start: null } : planned, 'preview', [planned.again]);
+  if (pendingChange === null) return preview;
+  const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
+  const fix = 'Wait for it: only one change can run at a time';
+  return { ...preview, findings: [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })] };
+}
+
+/** Tells the operator to start the new member, if the change waits for it. Returns what the result has yet to show. */
+function announceStart(planned: Planned, timeoutMs: number): Planned {
+  const { opened, plan, start } = planned;
+  if (start === null || !plan.steps.some((step) => step.kind === 'wait' && !step.isDone)) return planned;
+  const what = `Start ${start.name} now; this command waits up to ${showDuration(timeoutMs)} until it has caught up.`;
+  const advice = startAdviceLines(start, productNamed(opened.cluster.kind), manner().errorStyle);
+  writeError([what, ...advice, '', ''].map(escapeControl).join('\n'));
+  return { ...planned, start: null };
 }
 
 function withFailure<T>(answer: Answer<T>, failure: Error): Answer<T> {
@@ -338,7 +369,7 @@ function buildAnswer(
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
   const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan, kind))];
   return {
-    data: { state, changed: hasChanged(plan, steps), ...shown, steps, settings, journal },
+    data: { state, changed: hasChanged(plan, steps), ...shown, steps, settings, journal, ...forecastData(onHosts) },
     findings,
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
@@ -351,6 +382,10 @@ function buildAnswer(
       if (start !== null && !hasStarted) yield* startAdviceLines(start, product, style);
     },
   };
+}
+
+function forecastData(onHosts: HostChange | null): Pick<MembershipChangeReport, 'forecast'> {
+  return onHosts === null ? {} : { forecast: { warnings: onHosts.forecast.warnings, edits: onHosts.forecast.edits } };
 }
 
 /**

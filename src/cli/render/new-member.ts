@@ -46,8 +46,8 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
 
 /** What the command does on each host, or has done there. */
 export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null, style: Style): Lines {
-  const { server, leaving, oldBytes } = change;
-  const { host, product, service, data, foundIn } = server;
+  const { server, leaving, oldBytes, forecast } = change;
+  const { host, product, service, data } = server;
   if (outcome !== null) {
     const { keptIn, changedFiles } = outcome;
     const done = [
@@ -63,9 +63,10 @@ export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null
   const steps = [
     change.isRunning && !change.isUnderWay && `Stop ${product.title} (${service.title}).`,
     oldBytes !== null && `Set the earlier data in ${data.dataDir} aside (${showSize(oldBytes)}). Nothing is deleted.`,
-    !change.isUnderWay && `Change the settings in ${foundIn} where joining needs it, and keep a copy.`,
+    ...forecast.edits.map(
+      ({ file, settings }) => `Change the settings in ${file} (${settings.join(', ')}), and keep a copy.`,
+    ),
     `Start ${product.title}, and wait until ${change.member.name} is a healthy voter.`,
-    change.risk,
   ];
   yield* manualLines(
     `On ${host.name}, this command will:`,
@@ -78,4 +79,9 @@ export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null
       [{ text: `Stop ${product.title}, and leave its data in place.` }],
       style,
     );
+  yield* manualLines(
+    'Before you continue:',
+    forecast.warnings.map((text) => ({ text })),
+    style,
+  );
 }

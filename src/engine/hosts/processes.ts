@@ -1,3 +1,4 @@
+import { shellScript } from '../system/shell-script.ts';
 import type { Host } from './host.ts';
 import { runTask, splitRecords } from './task.ts';
 
@@ -6,6 +7,8 @@ export interface HostProcess {
   readonly pid: number;
   /** Differs between two processes, even if they get the same pid. */
   readonly identity: string;
+  /** When it started, in clock ticks after the boot. */
+  readonly startTicks: number;
   readonly words: readonly string[];
   readonly environment: ReadonlyMap<string, string>;
   readonly workingDirectory: string | null;
@@ -17,33 +20,14 @@ export interface HostProcess {
   readonly isContained: boolean;
   /** The systemd service whose control group it is in. */
   readonly unit: string | null;
+  /** The first regular files that it has open, with the paths that it sees. */
+  readonly openFiles: readonly string[];
   /** Set if it only may be the server, because its data directory is unknown. It is waited for, but never killed. */
   readonly isUncertain?: boolean;
 }
 
 /** Lists the processes of one server. */
 export type FindProcesses = () => Promise<HostProcess[]>;
-
-// Only the processes that match cost a fork.
-const LIST = String.raw`
-[ -d /proc/self ] || { echo '/proc is not mounted' >&2; exit 1; }
-own=$(readlink /proc/self/ns/pid)
-for p in /proc/[0-9]*; do
-  { read -r comm <"$p/comm"; } 2>/dev/null || continue
-  found=
-  for name; do
-    case $comm in
-      "$name"* | node* | MainThread) found=1 ;;
-    esac
-  done
-  [ -n "$found" ] || continue
-  { read -r stat <"$p/stat"; } 2>/dev/null || continue
-  contained=
-  if space=$(readlink "$p/ns/pid"); then [ "$space" = "$own" ] && [ "$p/root" -ef / ] || contained=1; fi
-  printf '%s\0' "$stat" "$contained" "$(readlink "$p/cwd")" "$(readlink "$p/exe")" "$(stat -c '%U %u' "$p")" \
-    "$(cat "$p/cgroup")" "$(base64 <"$p/cmdline")" "$(base64 <"$p/environ")"
-done 2>/dev/null
-exit 0`;
 
 /** The kernel keeps this many characters of a program's name. */
 const NAME_LENGTH = 15;
@@ -54,8 +38,9 @@ const NAME_LENGTH = 15;
  */
 export async function listProcesses(host: Host, programs: readonly string[]): Promise<HostProcess[]> {
   const names = programs.map((name) => name.slice(0, NAME_LENGTH));
-  const output = await runTask(host, 'list the processes', LIST, names, { maxBytes: 32 * 1024 ** 2 });
-  return splitRecords(output, 8).flatMap(toProcess);
+  const script = shellScript('hosts/shell/list-processes.sh');
+  const output = await runTask(host, 'list the processes', script, names, { maxBytes: 32 * 1024 ** 2 });
+  return splitRecords(output, 9).flatMap(toProcess);
 }
 
 function toProcess(record: readonly string[]): HostProcess[] {
@@ -73,13 +58,15 @@ function toProcess(record: readonly string[]): HostProcess[] {
     {
       pid,
       identity: `${pid}:${fields[19]}`,
+      startTicks: Number(fields[19]),
       words: decodeStrings(cmdline),
       environment: new Map(variables),
       workingDirectory: cwd.replace(/ \(deleted\)$/, '') || null,
       executable: exe.replace(/ \(deleted\)$/, '') || null,
       user: user === 'UNKNOWN' ? uid : user,
       isContained: contained !== '',
-      unit: /\/system\.slice\/(?:[^/\n]+\.slice\/)*([^/\n]+\.service)(?:\/|$)/m.exec(cgroup)?.[1] ?? null,
+      unit: /^(?!.*\/user\.slice\/).*?\.slice\/([^/\n]+\.service)(?:\/|$)/m.exec(cgroup)?.[1] ?? null,
+      openFiles: (record[8] ?? '').split('\n').flatMap((line) => line.replace(/ \(deleted\)$/, '') || []),
     },
   ];
 }

@@ -1,4 +1,4 @@
-import type { Forecast } from '../model/forecast.ts';
+import { CLEAR_FORECAST, type Forecast } from '../model/forecast.ts';
 
 /** Stops and starts a server on its host. Each call does nothing if the server is already in the wanted state. */
 export interface Service {
@@ -17,11 +17,30 @@ export interface Service {
   kill(): Promise<void>;
   /**
    * Resolves once the process exists. It does not wait until the server is ready, which may take other members.
+   * @param onNotice Is given a sentence for each service that was stopped with the server and does not start again.
    * @throws {InspectorError} If it does not start, with the last line of its log.
    */
-  start(): Promise<void>;
+  start(onNotice?: (notice: string) => void): Promise<void>;
   /** Finds what would keep the server from being stopped and started, and what else a stop affects. It only reads. */
   forecast?(): Promise<Forecast>;
+  /** The other services that were stopped with the server, and wait for its start. */
+  listStopped?(): Promise<string[]>;
   /** The end of the server's log, or null if it cannot be found. */
   readLog(lines: number): Promise<string | null>;
+}
+
+/** Returns a service that does what `service` does, apart from `changes`. */
+export function extendService(service: Service, changes: Partial<Service>): Service {
+  return {
+    kind: service.kind,
+    title: service.title,
+    isRunning: () => service.isRunning(),
+    stop: (onKill) => service.stop(onKill),
+    kill: () => service.kill(),
+    start: (onNotice) => service.start(onNotice),
+    forecast: async () => (await service.forecast?.()) ?? CLEAR_FORECAST,
+    listStopped: async () => (await service.listStopped?.()) ?? [],
+    readLog: (lines) => service.readLog(lines),
+    ...changes,
+  };
 }

@@ -1,3 +1,8 @@
+import { RefusedError } from '../errors.ts';
+import { printable } from '../model/control-characters.ts';
+import { CLEAR_FORECAST } from '../model/forecast.ts';
+import { shellQuote } from '../model/shell-quote.ts';
+import { shellScript } from '../system/shell-script.ts';
 import { waitUntil } from '../system/wait.ts';
 import type { Host } from './host.ts';
 import { type FindProcesses, type HostProcess, killablePids, killProcesses } from './processes.ts';
@@ -5,16 +10,9 @@ import { runTask } from './task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
 import type { Service } from './service.ts';
+import { unitProperty, withUnitNeighbours } from './unit-neighbours.ts';
 
 const SHOW = 'systemctl show -p ActiveState -p SubState -p Result -p ExecMainStatus -p Job -- "$1"';
-
-// With Type=notify, etcd reports that it has started only once it has a quorum, so the job is not waited for. A unit
-// that waits for its automatic restart is restarted at once, and failures so far do not count towards its start limit.
-const START = `
-[ "$(systemctl show -p NeedDaemonReload -- "$1")" = NeedDaemonReload=no ] || systemctl daemon-reload || exit
-systemctl reset-failed -- "$1" 2>/dev/null
-date +%s
-systemctl "$2" --no-block -- "$1"`;
 
 const STOP = 'systemctl stop --no-block -- "$1"';
 
@@ -30,7 +28,7 @@ interface UnitState {
 }
 
 function parseUnit(shown: string): UnitState {
-  const value = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1] ?? '';
+  const value = (name: string): string => unitProperty(shown, name);
   const hasJob = !['', '0'].includes(value('Job'));
   const result = value('Result') === 'success' ? '' : ` (${value('Result')}, status ${value('ExecMainStatus')})`;
   return {
@@ -39,6 +37,24 @@ function parseUnit(shown: string): UnitState {
     hasJob,
     summary: `${value('ActiveState')}${result}`,
   };
+}
+
+/** Returns why systemd would refuse to stop the unit or to start it again, or null. */
+function findBlock(host: string, unit: string, shown: string): RefusedError | null {
+  const value = (name: string): string => printable(unitProperty(shown, name));
+  const refusal = (cause: string, remedy: string): RefusedError =>
+    new RefusedError('unit-blocked', `${unit} on ${host} ${cause}`, `${remedy}, then run the same command again`);
+  if (value('LoadState') === 'masked' || value('UnitFileState').startsWith('masked')) {
+    const options = value('UnitFileState') === 'masked-runtime' ? '--runtime ' : '';
+    return refusal('is masked, so it cannot be started', `Run systemctl unmask ${options}${shellQuote(unit)} there`);
+  }
+  if (['error', 'bad-setting'].includes(value('LoadState')))
+    return refusal(`cannot be loaded by systemd: ${/"(.*)"/.exec(value('LoadError'))?.[1] ?? ''}`, 'Correct the unit');
+  const manual = ['RefuseManualStop', 'RefuseManualStart'].find((name) => value(name) === 'yes');
+  if (manual !== undefined)
+    return refusal(`has ${manual}=yes`, 'Remove that setting, or add --service-stop and --service-start');
+  if (value('Missing') === '') return null;
+  return refusal(`cannot be started, because ${value('Missing')} does not exist`, 'Put that file back');
 }
 
 /** @param unit The full name, such as `etcd.service`. */
@@ -58,9 +74,14 @@ export function systemdService(
     const { code, stdout } = await host.run(LOG, [unit, String(lines), since], { maxBytes: 16 * 1024 ** 2 });
     return code === 0 && stdout.trim() !== '' ? stdout : null;
   };
-  return {
+  return withUnitNeighbours(host, unit, {
     kind: 'systemd',
     title: unit,
+    async forecast() {
+      const script = shellScript('hosts/shell/unit-startable.sh');
+      const block = findBlock(host.name, unit, await runTask(host, `ask systemd about ${unit}`, script, [unit]));
+      return { ...CLEAR_FORECAST, obstacles: block === null ? [] : [block] };
+    },
     readLog: (lines) => readLog(lines),
     async isRunning() {
       const { isActive, processes } = await readState();
@@ -94,7 +115,8 @@ export function systemdService(
       if (before.processes.length > 0 && !isStopping) return;
       // `start` would do nothing for a unit that counts as active although its server has ended.
       const verb = before.isActive && (before.awaitsRestart || !before.hasJob) ? 'restart' : 'start';
-      const since = (await runTask(host, `start ${unit}`, START, [unit, verb])).trim();
+      const script = shellScript('hosts/shell/unit-start.sh');
+      const since = (await runTask(host, `start ${unit}`, script, [unit, verb])).trim();
       const old = new Set(before.processes.map(({ identity }) => identity));
       const hasSettled = watchSettling(limits.settleMs);
       let state = before;
@@ -109,5 +131,5 @@ export function systemdService(
       if (outcome === 'started') return;
       throw serviceFailure(host, unit, 'start', reasonInLog(await readLog(400, since)) ?? `it is ${state.summary}`);
     },
-  };
+  });
 }

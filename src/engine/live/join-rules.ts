@@ -49,6 +49,8 @@ export interface JoinedCluster extends Issuing {
   readonly wanted?: Pick<NewMember, 'id' | 'name'> | undefined;
 }
 
+export type KnownCluster = Omit<JoinedCluster, 'connection'> & { readonly connection?: Connection };
+
 /** What an empty server becomes, and the settings for that. They also suit every later start. */
 export interface JoinSettings {
   readonly member: NewMember;
@@ -56,6 +58,15 @@ export interface JoinSettings {
   /** Changes that the server can do without if they cannot be made, as when a script sets them. */
   readonly precautions?: NewSettings;
 }
+
+/** The settings that would change, for a preview that does not know the cluster yet. */
+export interface DraftedSettings extends Omit<JoinSettings, 'member'> {
+  /** The settings whose values only stand in for the real ones. */
+  readonly standIns: readonly string[];
+}
+
+/** The name of a member in the stand-in values of a draft. It is never looked up. */
+export const STAND_IN = 'other-member.invalid';
 
 /** How a sealed server gets its keys. */
 export interface SealRules {
@@ -79,7 +90,10 @@ export interface JoinRules {
     server: InstalledServer,
     first: Issuing & { readonly memberId?: MemberId | null | undefined },
   ): Promise<NewSettings>;
-  joinSettings(server: InstalledServer, cluster: JoinedCluster): Promise<JoinSettings>;
+  /** A preview passes no connection, and a server whose `createFile` writes nothing. */
+  joinSettings(server: InstalledServer, cluster: KnownCluster): Promise<JoinSettings>;
+  /** The same as `firstSettings` or `joinSettings`, with stand-ins for what depends on the cluster. */
+  draftSettings(server: InstalledServer, change: 'first' | 'join', issuing: Issuing): Promise<DraftedSettings>;
   /** Creates the data directory after the settings were changed. Null if the server does that itself. */
   readonly initialise: ((server: InstalledServer, cluster: JoinedCluster) => Promise<void>) | null;
   /**

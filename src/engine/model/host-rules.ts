@@ -73,6 +73,8 @@ export interface Installation {
   isMember(settings: ReadonlyMap<string, string>): boolean;
   /** The names in the data directory that belong to the member, or null if all do. */
   memberFiles(settings: ReadonlyMap<string, string>): readonly string[] | null;
+  /** The places below the data directory at which a running server may have its database open, the longest first. */
+  readonly databases: readonly string[];
   /** The arguments with which the program prints its version. */
   readonly versionArguments: readonly string[];
   /** How a new value, or the removal of a setting, is written in a configuration file that has these settings now. */

@@ -18,6 +18,19 @@ export const RUNNING = {
       remedy: 'Run the command again, and read the new preview.',
       isDrift: true,
     },
+    'unit-blocked': {
+      cause:
+        "systemd would not stop the server's unit or start it again: it is masked, is not valid, refuses manual starts, or lacks a file.",
+      remedy: 'Correct the unit as the message says, for example with `systemctl unmask`.',
+    },
+    'settings-drifted': {
+      cause: 'The running server uses another data directory than the one that its settings give it at the next start.',
+      remedy: 'Put the directory that the server uses into its settings.',
+    },
+    'host-unwritable': {
+      cause: 'A file or directory that has to change is immutable, or is on a file system that is read-only or full.',
+      remedy: 'Make it writable, or free some space.',
+    },
     'no-way-back': {
       cause: 'The run only started or replaced members, and a replaced member cannot return under its old id.',
       remedy: 'Nothing has to be undone. The old data of a replaced member is still on its host.',

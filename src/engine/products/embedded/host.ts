@@ -22,6 +22,7 @@ const server: ServerProfile = {
     recognises: (settings) => settings.has('cluster-id') && settings.has('listen'),
     isMember: () => true,
     memberFiles: () => null,
+    databases: ['raft/data.mdb'],
     versionArguments: ['--version'],
     // A setting is named as in the file, with dots between the levels.
     inFile: (name, value) => ({

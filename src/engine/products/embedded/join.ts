@@ -40,6 +40,18 @@ export const joinRules: JoinRules = {
     const member = { ...memberFor(config, id), ...wanted };
     return { member, changes: await settingsFor(server, config, list, member, issuing) };
   },
+  async draftSettings(server, _change, issuing) {
+    const config = await readConfig(server);
+    const member = memberFor(config, `${config.member.id}-stand-in`);
+    const lineage = { generation: 2, lineageId: 'f'.repeat(16) };
+    // Without a key, `newIdentityRisk` says that the operator has to supply the certificate.
+    const certificate: [string, string][] =
+      issuing.authorityKey === undefined && config.tls !== null
+        ? [['tls.cert', `${member.id}.crt`]]
+        : await certificateSettings(server, config, member.id, issuing);
+    const changes = new Map([...Object.entries(joinChanges(lineage, member)), ...certificate]);
+    return { changes, standIns: ['member.id', 'member.name', 'generation', 'lineageId', 'tls.cert'] };
+  },
   async initialise(server, { list: { machine = 'kv' } }) {
     const init = ['node', 'init', '--config', configFile(server)];
     // A service's configuration does not name its machine, even if that has the name of a built-in one.

@@ -72,6 +72,7 @@ const server: ServerProfile = {
     recognises: (settings) => firstSetting(settings, ...OWN_SETTINGS, 'advertise-client-urls') !== null,
     isMember: (settings) => (settings.get('proxy') ?? 'off') === 'off',
     memberFiles: () => null,
+    databases: ['member/snap/db'],
     versionArguments: ['--version'],
     inFile(name, value) {
       const [, peer, security] =

@@ -33,8 +33,12 @@ export const membership: MembershipRules = {
   },
 };
 
+export interface PeerList {
+  readonly members: readonly Pick<MemberList['members'][number], 'name' | 'addresses'>[];
+}
+
 /** etcd compares `--initial-cluster` with its member list, so it must name every member with exactly the stored peer URLs. */
-function initialCluster({ members }: MemberList, { name, address }: NewMember): string {
+function initialCluster({ members }: PeerList, { name, address }: NewMember): string {
   const own = address.split(',');
   const others = members.filter((member) => !member.addresses.some((url) => own.includes(url)));
   return [...others, { name, addresses: own }]
@@ -43,7 +47,7 @@ function initialCluster({ members }: MemberList, { name, address }: NewMember): 
 }
 
 /** The settings that make an installed etcd join. It refuses to start with both a discovery and `--initial-cluster`. */
-function joinChanges(list: MemberList, member: NewMember): Record<string, string | null> {
+export function joinChanges(list: PeerList, member: NewMember): Record<string, string | null> {
   return {
     'initial-cluster': initialCluster(list, member),
     'initial-cluster-state': 'existing',

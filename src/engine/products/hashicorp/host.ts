@@ -13,6 +13,8 @@ import { isRecord } from '../../model/is-record.ts';
 import { addListenerSettings } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 
+const RAFT_DATABASES = ['raft/wal/wal-meta.db', 'raft/raft.db'];
+
 /** Any other program that is built on hashicorp/raft. */
 const other: ServerProfile = {
   kind: 'hashicorp',
@@ -46,6 +48,7 @@ const consul: ServerProfile = {
     isMember: (settings) => settings.get('server') === 'true',
     // The agent's own services, checks and tokens stay where they are.
     memberFiles: () => ['raft', 'serf', 'node-id', 'server_metadata.json'],
+    databases: RAFT_DATABASES,
     versionArguments: ['version'],
     inFile: consulSetting,
   },
@@ -74,6 +77,7 @@ const nomad: ServerProfile = {
     isMember: (settings) => settings.get('server.enabled') === 'true' || settings.get('server') === 'true',
     // The same agent may be a client too, with client/ and alloc/ beside server/.
     memberFiles: (settings) => (settings.has('server.data-dir') ? null : ['server']),
+    databases: [...RAFT_DATABASES.map((name) => `server/${name}`), ...RAFT_DATABASES],
     versionArguments: ['version'],
     inFile: nomadSetting,
   },
@@ -114,6 +118,7 @@ const vault: ServerProfile = {
     recognises: usesRaft,
     isMember: usesRaft,
     memberFiles: () => ['vault.db', 'raft', 'node-id'],
+    databases: ['vault.db'],
     versionArguments: ['version'],
     inFile: vaultSetting,
   },

@@ -6,10 +6,13 @@ import {
   type InstalledServer,
   type JoinedCluster,
   type JoinRules,
+  type JoinSettings,
+  type KnownCluster,
   type SealRules,
   type ServerDescription,
+  STAND_IN,
 } from '../../live/join-rules.ts';
-import { firstSetting, splitItems } from '../../model/host-rules.ts';
+import { firstSetting, joinItems, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
 import { joinAddress, splitAddress } from '../../system/route.ts';
@@ -58,6 +61,11 @@ const GOSSIP_MEMBERS = z.union([
   z.object({ members: z.array(peer) }).transform(({ members }) => members),
 ]);
 
+interface GossipMember {
+  readonly name: string;
+  readonly address: string;
+}
+
 interface Gossip {
   readonly kind: 'consul' | 'nomad';
   readonly port: number;
@@ -68,8 +76,8 @@ interface Gossip {
 /** Consul and Nomad servers meet by gossip. The leader then adds the new one, and gives it a vote once it is stable. */
 function gossipRules(gossip: Gossip): JoinRules {
   /** The healthy members as gossip knows them. A token may lack the right to list them, so the usual port is the fallback. */
-  const findMembers = async ({ list, connection }: JoinedCluster): Promise<{ name: string; address: string }[]> => {
-    const known = (await read(GOSSIP_MEMBERS, ask(gossip.kind, connection, '/v1/agent/members'))) ?? [];
+  const findMembers = async ({ list, connection }: KnownCluster): Promise<GossipMember[]> => {
+    const known = (connection && (await read(GOSSIP_MEMBERS, ask(gossip.kind, connection, '/v1/agent/members')))) ?? [];
     return list.members
       .filter(({ healthy, isLeader }) => healthy || isLeader)
       .map(({ name, addresses: [address = ''] }) => {
@@ -80,6 +88,20 @@ function gossipRules(gossip: Gossip): JoinRules {
   // Before they found a cluster, servers ask each other for an existing one. It takes three empty ones to miss it.
   const mayFoundCluster = async ({ settings }: InstalledServer): Promise<boolean> =>
     settings.get('bootstrap') === 'true' || ['1', '2'].includes(settings.get('bootstrap-expect') ?? '');
+  const changesFor = async (
+    server: InstalledServer,
+    members: readonly GossipMember[],
+  ): Promise<Omit<JoinSettings, 'member'>> => {
+    const noBootstrap = differingSettings(server.settings, NO_BOOTSTRAP);
+    const isNeeded = await mayFoundCluster(server);
+    const precautions = new Map(isNeeded ? [] : noBootstrap);
+    // A server that leaves when it is stopped forgets the others, so the settings must name one that lives.
+    const named = splitItems(server.settings.get('retry-join')).map((entry) => hostOf(entry.trim()));
+    const isNamed = ({ name, address }: GossipMember): boolean =>
+      named.includes(hostOf(address)) || named.includes(name);
+    if (!members.some(isNamed)) precautions.set('retry-join', joinItems(members.map(({ address }) => address)));
+    return { changes: isNeeded ? noBootstrap : new Map(), precautions };
+  };
   return {
     identity: gossip.identity,
     mayFoundCluster,
@@ -88,16 +110,13 @@ function gossipRules(gossip: Gossip): JoinRules {
     firstSettings: async () => new Map(),
     async joinSettings(server, cluster) {
       const [{ name, address }, members] = await Promise.all([gossip.identity(server), findMembers(cluster)]);
-      const noBootstrap = differingSettings(server.settings, NO_BOOTSTRAP);
-      const isNeeded = await mayFoundCluster(server);
-      const precautions = new Map(isNeeded ? [] : noBootstrap);
-      // A server that leaves when it is stopped forgets the others, so the settings must name one that lives.
-      const named = splitItems(server.settings.get('retry-join')).map((entry) => hostOf(entry.trim()));
-      const isNamed = (member: (typeof members)[number]): boolean =>
-        named.includes(hostOf(member.address)) || named.includes(member.name);
-      if (!members.some(isNamed)) precautions.set('retry-join', members.map((member) => member.address).join(','));
       const member = { id: name ?? '', name: name ?? '', address: address ?? '' };
-      return { member, changes: isNeeded ? noBootstrap : new Map(), precautions };
+      return { member, ...(await changesFor(server, members)) };
+    },
+    async draftSettings(server, change) {
+      if (change === 'first') return { changes: new Map(), standIns: [] };
+      const members = [{ name: STAND_IN, address: joinAddress(STAND_IN, gossip.port) }];
+      return { ...(await changesFor(server, members)), standIns: ['retry-join'] };
     },
     initialise: null,
     // retry_join tries its addresses in turn, and waits 10 s for each host that is off the network.
@@ -226,6 +245,7 @@ const vault: JoinRules = {
     const { id, address } = await vaultIdentity(server);
     return { member: { id: id ?? '', name: id ?? '', address: address ?? '' }, changes: new Map() };
   },
+  draftSettings: async () => ({ changes: new Map(), standIns: [] }),
   initialise: null,
   introduce: joinVault,
   seal,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CheckFailedError } from '../../errors.ts';
+import { UsageError } from '../../errors.ts';
 import { restoreSettingsFiles, writeSettingsFile } from '../../hosts/settings-files.ts';
 import { type FileSetting, splitItems } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
@@ -7,9 +7,11 @@ import type { TracedSettings } from '../../places/from.ts';
 import { parseDocument } from '../../places/from/documents.ts';
 import type { ServerFiles } from '../../places/from/files.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
+import { LISTS } from '../../places/from/launch.ts';
 import type { HostServer } from './find-server.ts';
 import { kindNamed } from './find/kinds.ts';
 import { readSource, type SettingsSource } from './find/source.ts';
+import { CannotChangeError, type Cause, findCause, holderOf, startCommandCause } from './settings/causes.ts';
 import { Draft } from './settings/draft.ts';
 import {
   addSetting,
@@ -26,7 +28,7 @@ export type SettingChanges = ReadonlyMap<string, string | null>;
 /**
  * Changes the settings with which a server starts next, in the place where the server reads them. The host keeps the
  * first version of each file under `changeId`, however often this is called. Returns the files that were changed.
- * @throws {CheckFailedError} If a setting cannot be changed. That is found out before any file is written.
+ * @throws {CannotChangeError} If a setting cannot be changed. That is found out before any file is written.
  */
 export async function changeSettings(server: HostServer, changeId: string, changes: SettingChanges): Promise<string[]> {
   const files = new HostFiles(server.host);
@@ -44,7 +46,10 @@ export async function changeSettings(server: HostServer, changeId: string, chang
     const read = await readSource(sourceOf(server), fresh);
     for (const [name, value] of changes)
       if (!(await holds(server, read, fresh, name, value)))
-        throw cannotChange(server, name, value, 'it was written, but has no effect');
+        throw new CannotChangeError(server.host.name, name, value, {
+          file: holderOf(read, fresh, name),
+          reason: 'it was written, but has no effect',
+        });
   });
   return written;
 }
@@ -54,45 +59,53 @@ export function undoSettingsChange(server: HostServer, changeId: string): Promis
   return restoreSettingsFiles(server.host, changeId);
 }
 
-function sourceOf({ source, foundIn }: HostServer): SettingsSource {
+export function sourceOf({ source, foundIn }: HostServer): SettingsSource {
   return source ?? { file: foundIn };
 }
 
-/** Tries the places of a setting one by one, until the server would read the new value. */
-async function draftChange(server: HostServer, draft: Draft, name: string, given: string | null): Promise<void> {
+/**
+ * Makes one change in a draft. It tries the places of a setting one by one, until the server would read the new value.
+ * Call it inside `HostFiles.resolve`.
+ * @throws {CannotChangeError} The draft may then hold a part of the edit.
+ */
+export async function draftChange(server: HostServer, draft: Draft, name: string, value: string | null): Promise<void> {
   const [source, kind] = [sourceOf(server), kindNamed(server.product.name)];
-  const reread = (): Promise<TracedSettings> => readSource(source, draft);
-  const before = await reread();
-  if (await holds(server, before, draft, name, given)) return;
+  const before = await readSource(source, draft);
+  const refusal = (cause?: Cause): CannotChangeError =>
+    new CannotChangeError(server.host.name, name, value, cause ?? findCause(source, before, draft, name));
+  const { fixed = [], settings = server.settings } = server.nextStart ?? {};
+  if (fixed.includes(name)) {
+    if (hasValue(settings, name, value)) return;
+    throw refusal(startCommandCause(before));
+  }
+  if (await holds(server, before, draft, name, value)) return;
   // What the script that starts a server sets itself may override the environment file.
   if ('command' in source && !before.origin.isFileOnly && source.command.variables[variableFor(kind, name) ?? ''])
-    throw cannotChange(server, name, given, BY_SCRIPT);
-  const setting = kind.installation.inFile(name, given, before.settings);
-  const inFiles = (editing: Editing): Promise<void> => changeConfiguration(editing, setting);
-  const isList = Array.isArray(setting.value);
-  const steps = before.origin.isFileOnly
-    ? [inFiles]
-    : isList
-      ? [inFiles, addListFlags]
-      : [changeVariable, changeFlag, inFiles, addSetting];
+    throw refusal(startCommandCause(before));
+  const file = holderOf(before, draft, name);
+  const reread = (): Promise<TracedSettings> =>
+    readSource(source, draft).catch((error: unknown) => {
+      if (!(error instanceof UsageError)) throw error;
+      throw refusal({ file, reason: `the file could not be read after that (${error.message})` });
+    });
+  const setting = kind.installation.inFile(name, value, before.settings);
   let read = before;
-  for (const step of steps) {
-    await step({ draft, kind, read, reread, name, value: given });
+  for (const step of editSteps(before, setting)) {
+    await step({ draft, kind, read, reread, name, value });
     read = await reread();
-    if (!(await holds(server, read, draft, name, given))) continue;
+    if (!(await holds(server, read, draft, name, value))) continue;
     const other = findSideEffect(before, read, name, setting);
     if (other === null) return;
-    throw cannotChange(server, name, given, `${other} would change with it`);
+    throw refusal({ file, reason: `${other} would change with it` });
   }
-  throw cannotChange(
-    server,
-    name,
-    given,
-    'command' in source ? BY_SCRIPT : 'it is written in a form that this tool cannot edit',
-  );
+  throw refusal();
 }
 
-const BY_SCRIPT = 'it comes from the command that starts the server';
+function editSteps({ origin }: TracedSettings, setting: FileSetting): ((editing: Editing) => Promise<void>)[] {
+  const inFiles = (editing: Editing): Promise<void> => changeConfiguration(editing, setting);
+  if (origin.isFileOnly) return [inFiles];
+  return Array.isArray(setting.value) ? [inFiles, addListFlags] : [changeVariable, changeFlag, inFiles, addSetting];
+}
 
 /** A list that flags give is extended by more flags. */
 async function addListFlags(editing: Editing): Promise<void> {
@@ -119,8 +132,13 @@ async function holds(
     const found = setting.path.reduce((holder, key) => (isRecord(holder) ? holder[key] : undefined), document);
     return isDeepStrictEqual(found ?? null, setting.value);
   }
+  return hasValue(settings, name, value);
+}
+
+/** A list has a value if it has all its items. */
+function hasValue(settings: ReadonlyMap<string, string>, name: string, value: string | null): boolean {
   const now = settings.get(name) || null;
-  if (!Array.isArray(setting.value)) return now === value;
+  if (value === null || !LISTS.includes(name)) return now === value;
   return splitItems(value).every((item) => splitItems(now).includes(item));
 }
 
@@ -134,17 +152,4 @@ function findSideEffect(
   const own = [name, ...path].map((key) => key.toLowerCase().replaceAll(/[-_]/g, ''));
   const isOwn = (key: string): boolean => own.includes(key.toLowerCase().replace(/^.*\./, '').replaceAll('-', ''));
   return [...before.settings].find(([key, value]) => !isOwn(key) && after.settings.get(key) !== value)?.[0] ?? null;
-}
-
-function cannotChange(
-  { host, foundIn }: HostServer,
-  name: string,
-  value: string | null,
-  reason: string,
-): CheckFailedError {
-  const [verb, hint] = value === null ? ['remove', `Remove ${name}`] : ['set', `Set ${name} to ${value}`];
-  return new CheckFailedError(
-    `cannot ${verb} ${name} for the server of ${host.name}:${foundIn}: ${reason}`,
-    `${hint} there by hand, then run the same command again`,
-  );
 }

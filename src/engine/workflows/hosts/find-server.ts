@@ -1,26 +1,31 @@
 import path from 'node:path';
-import { InspectorError, UnreadableError, UsageError } from '../../errors.ts';
+import { InspectorError, RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { commandService, unknownService } from '../../hosts/command-service.ts';
 import type { HostData } from '../../hosts/data.ts';
 import { type Host, HostError } from '../../hosts/host.ts';
 import { activeManifestPath, parkedManifestPath } from '../../hosts/pod-manifest.ts';
 import { type FindProcesses, listProcesses } from '../../hosts/processes.ts';
-import { runTask, splitRecords } from '../../hosts/task.ts';
-import type { Service } from '../../hosts/service.ts';
+import { runTask } from '../../hosts/task.ts';
+import { extendService, type Service } from '../../hosts/service.ts';
 import { staticPodService } from '../../hosts/static-pod.ts';
 import { systemdService } from '../../hosts/systemd-service.ts';
+import { withUnitNeighbours } from '../../hosts/unit-neighbours.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
+import { CLEAR_FORECAST, mergeForecasts } from '../../model/forecast.ts';
 import type { ServerFacts } from '../../places/from.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
 import type { Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import {
   type Candidate,
   type Candidates,
   findCandidates,
+  findRunning,
   isSameServer,
   preferFile,
+  preferProcess,
   RANK,
   readNamed,
   type Survey,
@@ -28,6 +33,7 @@ import {
 } from './find/candidates.ts';
 import { takeInventory } from './find/inventory.ts';
 import { programNames, SERVER_KINDS } from './find/kinds.ts';
+import { type NextStart, observe } from './find/observe.ts';
 import { ownProcesses } from './find/own-processes.ts';
 import { type SettingsSource, writeNote } from './find/source.ts';
 
@@ -38,7 +44,7 @@ export interface ServerHints {
   readonly serviceStop?: string | undefined;
   readonly serviceStart?: string | undefined;
   readonly kind?: ClusterKind | undefined;
-  /** Tells the operator that a server hung in its shutdown and was killed. */
+  /** Tells the operator that a server hung in its shutdown and was killed, or that a unit did not start with it. */
   readonly onKill?: (notice: string) => void;
 }
 
@@ -48,7 +54,9 @@ export interface HostServer {
   readonly product: Product;
   /** The file or directory in which its settings were found. */
   readonly foundIn: string;
+  /** While the server runs, these and the `facts` are those of its process. */
   readonly settings: ReadonlyMap<string, string>;
+  readonly nextStart?: NextStart;
   /** Translates a path in the settings into a path on the host. @throws {UsageError} When that is not possible. */
   readonly locate: (path: string) => string;
   readonly facts: ServerFacts;
@@ -71,41 +79,35 @@ export interface HostServer {
  */
 export async function findServer(host: Host, hints: ServerHints): Promise<HostServer> {
   const survey = await surveyHost(host, hints);
-  const { chosen, others } = await survey.files
-    .resolve(async () => {
-      const candidates = await findCandidates(survey);
-      const best =
-        survey.from === null
-          ? chooseServer(host, survey, candidates)
-          : await chooseNamed(survey.from, survey, candidates);
-      const chosen = await preferFile(best, survey, candidates);
-      return { chosen, others: candidates.found.filter((other) => isSameServer(other, chosen)) };
-    })
+  const { chosen, all, running, doubts } = await survey.files
+    .resolve(() => chooseSource(host, survey))
     .catch((error: unknown) => {
       throw onHost(host, error);
     });
-  const { kind, facts, read, source } = chosen;
-  const all = [chosen, ...others];
-  const { program, owner } = await findProgramAndOwner(host, all);
+  const { kind, read, source } = chosen;
+  const { settings, facts, nextStart, overrides } = await observe(chosen, running?.process, survey);
+  const { program, owner } = await findProgramAndOwner(host, all, facts.dataDir);
   const findProcesses = ownProcesses(host, kind, facts.dataDir);
   const detected = detectService(host, all, survey, findProcesses);
-  const { serviceStop: stop, serviceStart: start } = hints;
-  const service =
-    stop === undefined && start === undefined
-      ? detected
-      : commandService(host, { program: kind.program.name, stop, start, detected }, findProcesses);
+  const service = withOwnCommands(host, detected, kind.program.name, hints, findProcesses);
   // Without its process, a server may not be found again, or another one may be taken for it.
   const note = async (): Promise<void> => {
     const unit = detected.kind === 'systemd' ? detected.title : null;
-    if (service.kind !== 'unknown' && ('command' in source || unit !== null))
-      await writeNote(host, kind, { notedAt: Date.now(), dataDir: facts.dataDir, source, unit, user: owner ?? 'root' });
+    if (service.kind === 'unknown' || !('command' in source || unit !== null || overrides.length > 0)) return;
+    const { dataDir } = chosen.facts;
+    await writeNote(host, kind, { notedAt: Date.now(), dataDir, source, unit, user: owner ?? 'root', overrides });
   };
   const isDisabled = service.kind === 'systemd' && survey.inventory.findUnit(service.title)?.isEnabled === false;
   return {
     host,
     product: productNamed(kind.profile.kind),
     foundIn: survey.from ?? describeSource(chosen),
-    settings: withConfiguration(chosen),
+    settings: withConfiguration(chosen, settings),
+    nextStart: {
+      ...nextStart,
+      settings: withConfiguration(chosen, nextStart.settings),
+      drift: mergeForecasts([nextStart.drift, { warnings: doubts }]),
+    },
     locate: read.locate,
     facts,
     program,
@@ -114,21 +116,64 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
       host,
       dataDir: path.resolve(facts.dataDir),
       walDir: facts.walDir,
-      only: kind.installation.memberFiles(read.settings),
+      only: kind.installation.memberFiles(settings),
       owner,
     },
-    service: {
-      kind: service.kind,
-      title: service.title,
-      isRunning: () => service.isRunning(),
-      start: () => service.start(),
-      readLog: (lines) => service.readLog(lines),
+    service: extendService(service, {
+      start: (onNotice = hints.onKill) => service.start(onNotice),
       stop: (onKill = hints.onKill) => note().then(() => service.stop(onKill)),
       kill: () => note().then(() => service.kill()),
-    },
+    }),
     ...(isDisabled && { disabledUnit: service.title }),
     source,
   };
+}
+
+interface ChosenSource {
+  readonly chosen: Candidate;
+  /** All descriptions of that server, the best first. */
+  readonly all: readonly Candidate[];
+  readonly running: Candidate | undefined;
+  /** Sentences about what could not be read. */
+  readonly doubts: readonly string[];
+}
+
+async function chooseSource(host: Host, survey: Survey): Promise<ChosenSource> {
+  const candidates = await findCandidates(survey);
+  const best =
+    survey.from === null ? chooseServer(host, survey, candidates) : await chooseNamed(survey.from, survey, candidates);
+  const chosen = await preferFile(preferProcess(best, candidates), survey, candidates);
+  const running = findRunning(chosen, candidates);
+  const others = candidates.found.filter((other) => other === running || isSameServer(other, chosen));
+  const doubts = candidates.broken
+    .filter(({ unit }) => unit !== null && unit === running?.process?.unit)
+    .map(
+      ({ unit, error }) =>
+        `On ${host.name}, ${unit} does not show how the server is going to start, so its process is used: ${error.message}.`,
+    );
+  return { chosen, all: [chosen, ...others], running, doubts };
+}
+
+/** Returns the detected service, unless the operator has given commands. */
+function withOwnCommands(
+  host: Host,
+  detected: Service,
+  program: string,
+  { serviceStop: stop, serviceStart: start }: ServerHints,
+  findProcesses: FindProcesses,
+): Service {
+  if (stop === undefined && start === undefined) return detected;
+  const commands = commandService(host, { program, stop, start, detected }, findProcesses);
+  if (detected.kind !== 'systemd') return commands;
+  return extendService(withUnitNeighbours(host, detected.title, commands), {
+    async forecast() {
+      const ofUnit = (await detected.forecast?.()) ?? CLEAR_FORECAST;
+      if (start === undefined) return ofUnit;
+      // The operator's command may deal with what is wrong with the unit.
+      const risks = ofUnit.obstacles.map((error) => `${error instanceof RefusedError ? error.reason : error.message}.`);
+      return { ...CLEAR_FORECAST, warnings: [...ofUnit.warnings, ...risks] };
+    },
+  });
 }
 
 async function surveyHost(host: Host, { kind, from }: ServerHints): Promise<Survey> {
@@ -153,7 +198,12 @@ async function surveyHost(host: Host, { kind, from }: ServerHints): Promise<Surv
 /** @throws {UsageError} If there is no server, or there are several. */
 function chooseServer(host: Host, { kinds }: Survey, { found, broken }: Candidates): Candidate {
   // A server whose settings are broken must not be passed over for a less likely one.
-  const blocking = broken.filter(({ kind, rank }) => !found.some((other) => other.kind === kind && other.rank >= rank));
+  const blocking = broken.filter(
+    ({ kind, rank, unit }) =>
+      !found.some(
+        (other) => other.kind === kind && (other.rank >= rank || (unit !== null && other.process?.unit === unit)),
+      ),
+  );
   const failure = blocking
     .toSorted((a, b) => b.rank - a.rank)
     .find(({ rank }) => rank >= RANK.enabled || found.length === 0);
@@ -218,8 +268,11 @@ function onHost(host: Host, error: unknown): unknown {
 }
 
 /** The file of a self-contained program is its setting `config`, however the file was found. */
-function withConfiguration({ kind, read: { settings, origin } }: Candidate): ReadonlyMap<string, string> {
-  const [file] = origin.configurations;
+function withConfiguration(
+  { kind, read }: Candidate,
+  settings: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const [file] = read.origin.configurations;
   return kind.program.configFiles === 'self-contained' && file !== undefined
     ? new Map([...settings, ['config', file]])
     : settings;
@@ -253,31 +306,32 @@ function detectService(
     : unknownService(host, name, findProcesses);
 }
 
-const PROGRAM_AND_OWNER = String.raw`
-PATH=$PATH:/usr/local/bin:/usr/local/sbin:/usr/bin:/usr/sbin
-owner=$(stat -L -c '%U %u' -- "$2" 2>/dev/null)
-printf '%s\0' "$(command -v -- "$1")" "$owner" "$([ -z "$3" ] || id -un -- "$3" 2>/dev/null)"`;
-
 /** Where neither a unit nor a process tells the user, it is the owner of the data, or else the package's account. */
 async function findProgramAndOwner(
   host: Host,
   candidates: readonly Candidate[],
+  dataDir: string,
 ): Promise<{ program: string[] | null; owner: string | null }> {
-  const [{ kind, facts, read }] = candidates as [Candidate];
+  const [{ kind, read }] = candidates as [Candidate];
   const isContained = read.origin.launch?.isContained === true;
   const [first = kind.program.name, ...rest] = candidates.map(startWords).find((words) => words.length > 0) ?? [];
-  const args = [first, facts.dataDir, isContained ? '' : (kind.profile.account ?? '')];
-  const [[found = '', owned = '', account = ''] = []] = splitRecords(
-    await runTask(host, 'look for the program', PROGRAM_AND_OWNER, args),
-    3,
+  const args = [first, dataDir, isContained ? '' : (kind.profile.account ?? '')];
+  const script = shellScript('workflows/hosts/shell/program-and-owner.sh');
+  const [found = '', owned = '', account = ''] = (await runTask(host, 'look for the program', script, args)).split(
+    '\0',
   );
-  const [name = '', uid = ''] = owned.split(' ');
-  const dataOwner = uid === '' || uid === '0' ? null : name === 'UNKNOWN' ? uid : name;
-  const user = candidates.find(({ user }) => user !== null)?.user ?? dataOwner ?? account;
+  const user = candidates.find(({ user }) => user !== null)?.user ?? parseOwner(owned) ?? account;
   return {
     program: isContained || found === '' ? null : [found, ...rest],
     owner: ['', 'root', '0'].includes(user) ? null : user,
   };
+}
+
+/** Takes a name and a number as `stat` prints them. Returns null for root. */
+function parseOwner(owned: string): string | null {
+  const [name = '', uid = ''] = owned.split(' ');
+  if (uid === '' || uid === '0') return null;
+  return name === 'UNKNOWN' ? uid : name;
 }
 
 /** Returns the program, or the interpreter and the script, without wrappers such as `env` or `sh -c`. */

@@ -1,8 +1,16 @@
+import { InspectorError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
-import type { Issuing } from '../../live/join-rules.ts';
-import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
+import { HostError } from '../../hosts/host.ts';
+import { findUnwritable, type PlannedWrite } from '../../hosts/unwritable.ts';
+import type { DraftedSettings, InstalledServer, Issuing, KnownCluster } from '../../live/join-rules.ts';
+import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../model/forecast.ts';
+import { HostFiles } from '../../places/from/host-files.ts';
+import { sourceOf } from './change-settings.ts';
 import type { HostServer } from './find-server.ts';
+import { needsNote } from './find/source.ts';
+import { installedServer } from './installed-server.ts';
 import { checkNewIdentity } from './join.ts';
+import { describeTrial, type Trial, tryChanges } from './settings/trial.ts';
 
 /**
  * What is going to happen to a server. With `restart` it is stopped or started on the data that it has. With `first` it
@@ -10,10 +18,121 @@ import { checkNewIdentity } from './join.ts';
  */
 export type ServerChange = 'restart' | 'first' | 'join';
 
-/** Finds what would keep a server from being changed in this way, and drafts the edits of its settings. It only reads. */
-export async function forecastServer(server: HostServer, change: ServerChange, issuing: Issuing): Promise<Forecast> {
-  const { host, service } = server;
+/** The cluster that a server is going to join, without the members that are removed before that. */
+export type ExpectedCluster = Pick<KnownCluster, 'list' | 'wanted'>;
+
+/** Enough for a note, a journal, or the copy of a file with settings. */
+const SMALL_BYTES = 64 * 1024;
+
+/**
+ * Finds what would keep a server from being changed in this way, and drafts the edits of its settings. It only reads.
+ * @param cluster Without it, the settings that depend on the cluster are drafted with stand-in values.
+ * @throws {HostError} If the host cannot be used.
+ */
+export async function forecastServer(
+  server: HostServer,
+  change: ServerChange,
+  issuing: Issuing,
+  cluster?: ExpectedCluster,
+): Promise<Forecast> {
+  const { host, service, nextStart } = server;
   if (service.kind === 'unknown') return { ...CLEAR_FORECAST, obstacles: [unknownServiceError(host, service.title)] };
-  const risk = change === 'restart' ? null : await checkNewIdentity(server, issuing);
-  return { ...CLEAR_FORECAST, warnings: risk === null ? [] : [risk] };
+  const parts = await Promise.all([
+    orObstacle(service.forecast?.()),
+    orObstacle(forecastWrites(server, change, issuing, cluster)),
+    orObstacle(change === 'restart' ? undefined : forecastIdentity(server, change, issuing, cluster)),
+  ]);
+  const all = mergeForecasts([nextStart?.drift ?? {}, ...parts]);
+  return { ...all, obstacles: [...new Map(all.obstacles.map((error) => [error.message, error])).values()] };
+}
+
+async function orObstacle(forecast: Promise<Partial<Forecast>> | undefined): Promise<Partial<Forecast>> {
+  try {
+    return (await forecast) ?? {};
+  } catch (error) {
+    if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
+    return { obstacles: [error] };
+  }
+}
+
+async function forecastIdentity(
+  server: HostServer,
+  change: ServerChange,
+  issuing: Issuing,
+  cluster: ExpectedCluster | undefined,
+): Promise<Partial<Forecast>> {
+  const { host, product, program, foundIn } = server;
+  if (change === 'join' && program === null && (await product.loadJoinRules()).initialise !== null)
+    throw new UsageError(
+      `${foundIn} on ${host.name} does not say which program runs the server, so its new data cannot be created`,
+      'Name the systemd unit with --from',
+    );
+  // With a known cluster the new id is known too, and the draft shows whether it has a certificate.
+  const risk = cluster === undefined ? await checkNewIdentity(server, issuing) : null;
+  return { warnings: risk === null ? [] : [risk] };
+}
+
+/** Drafts the settings, and then checks all that is going to be written in one call. */
+async function forecastWrites(
+  server: HostServer,
+  change: ServerChange,
+  issuing: Issuing,
+  cluster: ExpectedCluster | undefined,
+): Promise<Forecast> {
+  const { host } = server;
+  const created: PlannedWrite[] = [];
+  const installed: InstalledServer = {
+    ...installedServer(server),
+    createFile: async (file) => void created.push({ path: server.locate(file), bytes: SMALL_BYTES }),
+    runProgram: () => Promise.reject(new Error('a draft must not run the program')),
+  };
+  let trials: Trial[] = [];
+  if (change !== 'restart') {
+    const drafted = await draftSettings(server, installed, change, issuing, cluster);
+    const files = new HostFiles(host);
+    trials = await files.resolve(() => tryChanges(server, files, drafted));
+  }
+  const edited = [...new Set(trials.flatMap(({ files }) => files))];
+  const needsState = trials.some(({ files, isNeeded }) => isNeeded && files.length > 0);
+  const others = [...created, ...otherWrites(server, change, needsState)];
+  const problems = await findUnwritable(host, [...edited.map((path) => ({ path, bytes: SMALL_BYTES })), ...others]);
+  const described = mergeForecasts(
+    trials.map((trial) => describeTrial(host.name, trial, (file) => problems[edited.indexOf(file)] ?? null)),
+  );
+  const edits = edited.map((file) => ({
+    host: host.name,
+    file,
+    settings: described.edits.flatMap((edit) => (edit.file === file ? edit.settings : [])),
+  }));
+  return {
+    obstacles: [...described.obstacles, ...problems.slice(edited.length).flatMap((problem) => problem ?? [])],
+    warnings: described.warnings,
+    edits: edits.filter(({ settings }) => settings.length > 0),
+  };
+}
+
+async function draftSettings(
+  { product }: HostServer,
+  installed: InstalledServer,
+  change: 'first' | 'join',
+  { authorityKey }: Issuing,
+  cluster: ExpectedCluster | undefined,
+): Promise<DraftedSettings> {
+  const rules = await product.loadJoinRules();
+  if (change === 'first' || cluster === undefined) return rules.draftSettings(installed, change, { authorityKey });
+  return { ...(await rules.joinSettings(installed, { ...cluster, authorityKey })), standIns: [] };
+}
+
+/** What is written apart from the settings: the member's data, a parked manifest, and what the host remembers. */
+function otherWrites(server: HostServer, change: ServerChange, hasEdits: boolean): PlannedWrite[] {
+  const { service, data, launch, nextStart } = server;
+  const fixed = (nextStart?.fixed ?? []).map((name) => ({ name }));
+  const needsState = hasEdits || service.kind === 'commands' || needsNote(sourceOf(server), fixed);
+  const directories = change === 'restart' ? [] : [data.dataDir, data.walDir ?? []].flat();
+  return [
+    ...(needsState ? [{ path: null, bytes: SMALL_BYTES }] : []),
+    ...(service.kind === 'static-pod' && launch !== undefined ? [{ path: launch.file, bytes: 0 }] : []),
+    // The room for a rebuilt member depends on its plan, and is checked with that.
+    ...directories.map((path) => ({ path, bytes: change === 'join' ? SMALL_BYTES : 0 })),
+  ];
 }

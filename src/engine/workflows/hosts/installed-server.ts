@@ -1,14 +1,15 @@
 import { CheckFailedError, UsageError } from '../../errors.ts';
 import type { InstalledServer } from '../../live/join-rules.ts';
+import { shellScript } from '../../system/shell-script.ts';
 import type { HostServer } from './find-server.ts';
 
 const MISSING = 3;
 const READ_FILE = `[ -e "$1" ] || exit ${MISSING}; cat -- "$1"`;
-const CREATE_FILE = 'umask 022; cat >"$1.new" && { sync "$1.new" 2>/dev/null || sync; } && mv -f "$1.new" "$1"';
 const RUN_AS = 'user=$1; shift; cd /; [ -n "$user" ] || exec "$@"; exec sudo -n -u "$user" -- "$@"';
 
-/** Gives the rules of a product their view of a server on a host. */
-export function installedServer({ host, foundIn, settings, program, data, locate }: HostServer): InstalledServer {
+/** Gives the rules of a product their view of a server on a host, with the settings of its next start. */
+export function installedServer(server: HostServer): InstalledServer {
+  const { host, foundIn, program, data, locate } = server;
   const failure = (what: string, { stderr }: { stderr: string }): CheckFailedError =>
     new CheckFailedError(
       `${what} on ${host.name}: ${stderr.trim().split('\n')[0]?.trim() || 'no reason was given'}`,
@@ -17,7 +18,7 @@ export function installedServer({ host, foundIn, settings, program, data, locate
   return {
     host: host.name,
     foundIn,
-    settings,
+    settings: server.nextStart?.settings ?? server.settings,
     hostname: async () => (await host.run('uname -n', [], { asLoginUser: true })).stdout.trim(),
     async readFile(file) {
       const result = await host.run(READ_FILE, [locate(file)]);
@@ -26,7 +27,8 @@ export function installedServer({ host, foundIn, settings, program, data, locate
       return result.stdout;
     },
     async createFile(file, text) {
-      const result = await host.run(CREATE_FILE, [locate(file)], { input: [Buffer.from(text)] });
+      const script = shellScript('workflows/hosts/shell/create-file.sh');
+      const result = await host.run(script, [locate(file)], { input: [Buffer.from(text)] });
       if (result.code !== 0) throw failure(`${file} cannot be written`, result);
     },
     async runProgram(args) {

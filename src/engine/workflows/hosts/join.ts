@@ -1,4 +1,4 @@
-import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
+import { CheckFailedError, InspectorError, PartialError, RefusedError, UnreachableError } from '../../errors.ts';
 import { measureData, setDataAside } from '../../hosts/data.ts';
 import { HostError } from '../../hosts/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
@@ -73,8 +73,14 @@ export interface Joined {
  * Makes the server on a host a healthy voter. Its earlier data must have been set aside. A member that the cluster still
  * lists for this host is removed first. It continues from whatever an interrupted call has left.
  */
-export function joinHost(server: HostServer, options: JoinOptions): Promise<Joined> {
-  return withJoin(server, options, (join) => join.run());
+export async function joinHost(server: HostServer, options: JoinOptions): Promise<Joined> {
+  const rules = await server.product.loadJoinRules();
+  const [identity, cluster] = await Promise.all([
+    rules.identity(installedServer(server)),
+    options.access.open(options.members),
+  ]);
+  const join = new Join(server, options, rules, identity, cluster);
+  return join.run().finally(() => join.close());
 }
 
 /**
@@ -106,27 +112,13 @@ async function applySettings(server: HostServer, changeId: string, changes: NewS
   return changes.size === 0 ? [] : changeSettings(server, changeId, changes);
 }
 
-async function withJoin<T>(server: HostServer, options: JoinOptions, use: (join: Join) => Promise<T>): Promise<T> {
-  const rules = await server.product.loadJoinRules();
-  const [identity, cluster] = await Promise.all([
-    rules.identity(installedServer(server)),
-    options.access.open(options.members),
-  ]);
-  const join = new Join(server, options, rules, identity, cluster);
-  try {
-    return await use(join);
-  } finally {
-    await join.close();
-  }
-}
-
-/** The way of one host into the cluster. It keeps no journal: each step is decided by what the host and the cluster show. */
 /** The first attempt usually succeeds, and need not pay for the call. */
 function exceptFirst(call: (() => Promise<void>) | undefined): () => Promise<void> {
   let calls = 0;
   return async () => (calls++ === 0 ? undefined : call?.());
 }
 
+/** The way of one host into the cluster. It keeps no journal: each step is decided by what the host and the cluster show. */
 class Join {
   private removed: string | null = null;
   private changedFiles: string[] = [];
@@ -149,7 +141,7 @@ class Join {
   }
 
   /** Whether the server has been started since its data was set aside, by an earlier call or by its supervisor. */
-  async hasBegun(): Promise<boolean> {
+  private async hasBegun(): Promise<boolean> {
     const [isRunning, { files }] = await Promise.all([this.server.service.isRunning(), measureData(this.server.data)]);
     return isRunning || files > 0;
   }
@@ -191,7 +183,7 @@ class Join {
       try {
         files.push(...(await changeSettings(server, options.changeId, new Map([precaution]))));
       } catch (error) {
-        if (!(error instanceof CheckFailedError)) throw error;
+        if (!(error instanceof CheckFailedError || error instanceof PartialError)) throw error;
       }
     this.changedFiles = [...new Set(files)];
     if (startsBeforeAdd) this.identity = member;
@@ -204,7 +196,7 @@ class Join {
   }
 
   /** The server is stopped and has no data. A member that was added for it and has never run is kept. */
-  async removeOld(): Promise<string | null> {
+  private async removeOld(): Promise<void> {
     const { host, product } = this.server;
     const findOld = (list: MemberList): LiveMember[] =>
       this.findOwn(list).filter((member) => !this.isUnstarted(member));
@@ -240,7 +232,6 @@ class Join {
       await this.change({ kind: 'remove', id: old.id }, list.clusterId);
       this.removed = old.id;
     }
-    return this.removed;
   }
 
   private async add(member: NewMember, checkProcess?: () => Promise<void>): Promise<void> {

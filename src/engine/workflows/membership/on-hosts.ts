@@ -6,11 +6,15 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import type { ConfiguredIdentity } from '../../live/join-rules.ts';
 import { type LiveMember, type MemberList, memberNamed } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import type { Forecast } from '../../model/forecast.ts';
+import { showList } from '../../model/measure-words.ts';
 import { REAL_CLOCK } from '../../system/wait.ts';
 import type { ClusterAccess } from '../hosts/access.ts';
 import type { HostServer } from '../hosts/find-server.ts';
-import { checkNewIdentity, configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
+import { configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
+import { forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
 import { type RunReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
 import { NO_JOURNAL } from './step-journal.ts';
@@ -39,7 +43,7 @@ export interface HostChange {
   readonly leaving: HostServer | null;
   /** Whether the replaced member was on the same host. */
   readonly isInPlace: boolean;
-  readonly risk: string | null;
+  readonly forecast: Forecast;
   /** Why the operator has to confirm what happens on the hosts, or null. */
   readonly severe: string | null;
 }
@@ -74,11 +78,10 @@ export async function planOnHosts(
   const { host, product, service } = server;
   if (service.kind === 'unknown') throw unknownServiceError(host, service.title);
   const member = describeMember(named, found, list);
-  const [own, isRunning, { files, bytes }, risk] = await Promise.all([
+  const [own, isRunning, { files, bytes }] = await Promise.all([
     access.ask(server, ASK_MS),
     service.isRunning(),
     measureData(server.data),
-    found.id === member.id ? null : checkNewIdentity(server, { authorityKey }),
   ]);
   const listed = list.members.filter((other) => isMemberOf(found, other));
   if (own.state === 'serving' && listed.length === 0 && own.isLeader)
@@ -87,48 +90,69 @@ export async function planOnHosts(
       `${product.title} on ${host.name} serves another cluster`,
       'If that cluster is no longer needed, stop the server there and run the command again. Its data is then set aside',
     );
-  // The old member may be named by its host too.
-  const oldWord =
-    all.find((other) => other.server.host.name === old && memberNamed(list, old) === undefined)?.name ?? old ?? '';
-  const replaced = old === null ? undefined : memberNamed(list, oldWord);
+  const { request, replaced } = describeRequest(member, old, list, all);
   const isUnderWay = listed.some(
     (other) =>
       (other.role === 'learner' || other.hasStarted === false) &&
       (product.membership.assignsIds || other.id === member.id),
   );
   const others = all.filter((other) => other !== found);
-  const leaving = others.find((other) => replaced !== undefined && isMemberOf(other, replaced))?.server ?? null;
-  const members = others.filter((other) => list.members.some((live) => live.healthy && isMemberOf(other, live)));
-  if (members.length === 0)
-    throw new UsageError(
-      'none of the hosts runs a healthy member',
-      'Name the hosts of the running members with --host too',
-    );
   const oldBytes = isUnderWay || files === 0 ? null : bytes;
-  return {
-    request:
-      old === null
-        ? { kind: 'add', promotes: true, ...member }
-        : { kind: 'replace', old: replaced?.id ?? oldWord, ...member },
+  const parts = {
     member,
     access,
     server,
-    members: members.map((other) => other.server),
+    members: healthyServers(others, list),
     isUnderWay,
+    isInPlace: replaced === undefined ? old === named.id : listed.includes(replaced),
+    leaving: await runningServerOf(replaced, others),
+  };
+  // A replaced member that is down is removed before the new one starts.
+  const staying = list.members.filter((other) => !listed.includes(other) && (other !== replaced || other.healthy));
+  return {
+    ...parts,
+    request,
     isRunning,
     oldBytes,
-    isInPlace: replaced === undefined ? old === named.id : listed.includes(replaced),
     severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
-    leaving: leaving !== null && (await leaving.service.isRunning()) ? leaving : null,
-    risk,
+    forecast: await forecastHosts(parts, { ...list, members: staying }, { authorityKey }),
   };
 }
 
-function describeMember(
-  named: NamedMember,
-  found: ConfiguredIdentity & { server: HostServer },
+type ConfiguredServer = ConfiguredIdentity & { readonly server: HostServer };
+
+function describeRequest(
+  member: NewMember,
+  old: string | null,
   list: MemberList,
-): NewMember {
+  all: readonly ConfiguredServer[],
+): { request: MembershipRequest; replaced: LiveMember | undefined } {
+  if (old === null) return { request: { kind: 'add', promotes: true, ...member }, replaced: undefined };
+  // The old member may be named by its host too.
+  const word = all.find(({ server }) => server.host.name === old && memberNamed(list, old) === undefined)?.name ?? old;
+  const replaced = memberNamed(list, word);
+  return { request: { kind: 'replace', old: replaced?.id ?? word, ...member }, replaced };
+}
+
+/** @throws {UsageError} If there is none. */
+function healthyServers(servers: readonly ConfiguredServer[], { members }: MemberList): HostServer[] {
+  const healthy = servers.filter((other) => members.some((live) => live.healthy && isMemberOf(other, live)));
+  if (healthy.length > 0) return healthy.map(({ server }) => server);
+  throw new UsageError(
+    'none of the hosts runs a healthy member',
+    'Name the hosts of the running members with --host too',
+  );
+}
+
+async function runningServerOf(
+  member: LiveMember | undefined,
+  servers: readonly ConfiguredServer[],
+): Promise<HostServer | null> {
+  const server = servers.find((other) => member !== undefined && isMemberOf(other, member))?.server;
+  return server !== undefined && (await server.service.isRunning()) ? server : null;
+}
+
+function describeMember(named: NamedMember, found: ConfiguredServer, list: MemberList): NewMember {
   const { host, foundIn, product } = found.server;
   const where = `${foundIn} on ${host.name}`;
   const { assignsIds, joinsByItself } = product.membership;
@@ -237,5 +261,21 @@ export async function runOnHosts(
   } finally {
     await lock.release();
   }
-  return { steps, failure, given, warnings: [], outcome };
+  const touched = failure === null ? [] : [server, leaving ?? []].flat();
+  return { steps, failure, given, warnings: (await Promise.all(touched.map(findStopped))).flat(), outcome };
+}
+
+/** Says that a server is stopped, or that this cannot be found out. */
+async function findStopped({ host, product, service }: HostServer): Promise<Finding[]> {
+  const where = `${product.title} on ${host.name}`;
+  const fix = 'The same command continues from here';
+  try {
+    if (await service.isRunning()) return [];
+    const others = (await service.listStopped?.()) ?? [];
+    const also = others.length === 0 ? '' : `, and so ${others.length === 1 ? 'is' : 'are'} ${showList(others)}`;
+    return [finding('server-stopped', 'warn', `${where} is stopped now${also}`, { fix })];
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    return [finding('server-stopped', 'warn', `${where} may be stopped now, and cannot be asked`, { fix })];
+  }
 }

@@ -149,6 +149,35 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
     if (isGone && !list.removedIds.includes(id)) throw unknownMember(list, id);
     return step({ kind: 'remove', id }, isGone);
   };
+  const replace = ({ old, id, name, address }: NewMember & { readonly old: MemberId }): PlannedStep[] => {
+    const isInPlace = assignsIds && old === id;
+    const there = isInPlace ? memberOf(list, id) : undefined;
+    // A replacement in place keeps the name and address, and gets a new id from the cluster. If the member at that
+    // address is healthy or not yet a voter, an earlier run added it. The old member may be gone already, removed by
+    // such a run or by the cluster itself, as Consul does with servers that are down.
+    const isNew = there === undefined || there.healthy || there.role === 'learner' || there.hasStarted === false;
+    if (isInPlace && isNew) {
+      const isVoter = there?.role === 'voter' && there.healthy;
+      return [add({ id, name, address }), waitStep(id, list, isVoter), promote(id)];
+    }
+    if (there !== undefined)
+      return [
+        remove(old),
+        step({ kind: 'add-learner', id: name, name, address }, false),
+        waitStep(name, list, false),
+        step({ kind: 'promote', id: name }, false),
+      ];
+    if (old === id)
+      throw new UsageError(
+        'a member cannot be replaced by itself',
+        'The new member needs an id of its own: an id is never used twice',
+      );
+    const wait = waitStep(id, list, memberOf(list, id)?.role === 'voter');
+    const grow = [add({ id, name, address }), wait, promote(id)];
+    // A running member stays until its successor is a voter. One that is down only makes the quorum harder to reach.
+    const isAlive = memberOf(list, old)?.healthy === true;
+    return isAlive ? [...grow, remove(old)] : [remove(old), ...grow];
+  };
   switch (request.kind) {
     case 'add': {
       const { kind: _kind, promotes = false, ...member } = request;
@@ -168,36 +197,8 @@ function planSteps(request: MembershipRequest, list: MemberList, assignsIds: boo
       refuseAddressInUse(address, id, list);
       return [step({ kind: 'change-address', id, address }, member.addresses.join() === address)];
     }
-    case 'replace': {
-      const { old, id, name, address } = request;
-      const isInPlace = assignsIds && old === id;
-      const there = isInPlace ? memberOf(list, id) : undefined;
-      // A replacement in place keeps the name and address, and gets a new id from the cluster. If the member at that
-      // address is healthy or not yet a voter, an earlier run added it. The old member may be gone already, removed by
-      // such a run or by the cluster itself, as Consul does with servers that are down.
-      const isNew = there === undefined || there.healthy || there.role === 'learner' || there.hasStarted === false;
-      if (isInPlace && isNew) {
-        const isVoter = there?.role === 'voter' && there.healthy;
-        return [add({ id, name, address }), waitStep(id, list, isVoter), promote(id)];
-      }
-      if (there !== undefined)
-        return [
-          remove(old),
-          step({ kind: 'add-learner', id: name, name, address }, false),
-          waitStep(name, list, false),
-          step({ kind: 'promote', id: name }, false),
-        ];
-      if (old === id)
-        throw new UsageError(
-          'a member cannot be replaced by itself',
-          'The new member needs an id of its own: an id is never used twice',
-        );
-      const wait = waitStep(id, list, memberOf(list, id)?.role === 'voter');
-      const grow = [add({ id, name, address }), wait, promote(id)];
-      // A running member stays until its successor is a voter. One that is down only makes the quorum harder to reach.
-      const isAlive = memberOf(list, old)?.healthy === true;
-      return isAlive ? [...grow, remove(old)] : [remove(old), ...grow];
-    }
+    case 'replace':
+      return replace(request);
   }
 }
 

@@ -11,7 +11,16 @@ import { isProgramOf, programNames, SERVER_KINDS, type ServerKind } from './kind
 import { currentPlace, parseNote, readSource, type SettingsSource, startedCommand } from './source.ts';
 
 /** How sure it is that a candidate is the server that the host runs. The surest one is taken. */
-export const RANK = { usual: 0, installed: 1, enabled: 2, manifest: 3, noted: 3, process: 4, active: 5 } as const;
+export const RANK = {
+  usual: 0,
+  masked: 1,
+  installed: 2,
+  enabled: 3,
+  manifest: 4,
+  noted: 4,
+  process: 5,
+  active: 6,
+} as const;
 
 /** One description of a server. A server can have several, such as its unit, its process and its environment file. */
 export interface Candidate {
@@ -24,6 +33,8 @@ export interface Candidate {
   readonly unit: string | null;
   /** The user that it runs as, if that is known. */
   readonly user: string | null;
+  /** The process that it describes. */
+  readonly process?: HostProcess;
 }
 
 export interface Survey {
@@ -37,12 +48,11 @@ export interface Survey {
 export interface Candidates {
   readonly found: readonly Candidate[];
   /** The servers whose settings cannot be read. */
-  readonly broken: readonly { readonly kind: ServerKind; readonly rank: number; readonly error: InspectorError }[];
+  readonly broken: readonly (Pick<Candidate, 'kind' | 'rank' | 'unit'> & { readonly error: InspectorError })[];
 }
 
-type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user'> & {
+type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user' | 'process'> & {
   readonly kinds: readonly ServerKind[];
-
   /** For a note: the data directory that the server had then. */
   readonly notedDataDir?: string;
 };
@@ -64,14 +74,19 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
         lead.kinds.length === 1
           ? lead.kinds[0]
           : lead.kinds.find((each) => programNames(each).some((name) => lead.unit === `${name}.service`));
-      if (kind !== undefined && !(error instanceof NoRaftStorageError)) broken.push({ kind, rank: lead.rank, error });
+      if (kind !== undefined && !(error instanceof NoRaftStorageError))
+        broken.push({ kind, rank: lead.rank, unit: lead.unit, error });
     }
   }
   // A unit or a manifest says more than the process that it has started.
   const ranked = found.map((candidate) => {
     const isService = candidate.read.origin.form === 'unit' || candidate.read.origin.form === 'manifest';
-    const same = found.filter((other) => isSameServer(other, candidate));
-    const runs = same.some(({ rank, unit }) => rank === RANK.process && unit === candidate.unit);
+    const runs = found.some(
+      (other) =>
+        other.rank === RANK.process &&
+        other.unit === candidate.unit &&
+        (isSameServer(other, candidate) || (other.unit !== null && other.kind === candidate.kind)),
+    );
     return isService && runs ? { ...candidate, rank: RANK.active } : candidate;
   });
   return { found: ranked.toSorted((a, b) => b.rank - a.rank), broken };
@@ -97,6 +112,23 @@ export async function preferFile(chosen: Candidate, survey: Survey, { found }: C
   return [...(named === null ? [] : [named]), ...found].find(covers) ?? chosen;
 }
 
+/** Returns the description of the process that runs this server now. */
+export function findRunning(server: Candidate, { found }: Candidates): Candidate | undefined {
+  const running = found.filter(({ kind, process }) => kind === server.kind && process !== undefined);
+  return (
+    running.find((other) => isSameServer(other, server)) ??
+    running.find(({ process }) => server.unit !== null && process?.unit === server.unit)
+  );
+}
+
+/** A unit that starts a script does not show the configuration files that the script gives the server. */
+export function preferProcess(chosen: Candidate, candidates: Candidates): Candidate {
+  const { form, launch, configurations } = chosen.read.origin;
+  const running = findRunning(chosen, candidates);
+  if (form !== 'unit' || launch?.program !== null || running === undefined) return chosen;
+  return running.read.origin.configurations.every((place) => configurations.includes(place)) ? chosen : running;
+}
+
 export function isSameServer(a: Candidate, b: Candidate): boolean {
   return a.kind === b.kind && path.resolve(a.facts.dataDir) === path.resolve(b.facts.dataDir);
 }
@@ -113,8 +145,8 @@ export function usesFile({ source, read: { origin } }: Candidate, file: string, 
   return used.some((place) => path.resolve(files.realPath(place)) === files.realPath(file));
 }
 
-function unitLead({ name, file, isActive, isEnabled }: UnitEntry, kinds: readonly ServerKind[]): Lead {
-  const rank = isActive ? RANK.active : isEnabled ? RANK.enabled : RANK.installed;
+function unitLead({ name, file, isActive, isEnabled, isMasked }: UnitEntry, kinds: readonly ServerKind[]): Lead {
+  const rank = RANK[isActive ? 'active' : isMasked ? 'masked' : isEnabled ? 'enabled' : 'installed'];
   return { source: { file }, rank, unit: name, user: null, kinds };
 }
 
@@ -123,7 +155,7 @@ function serviceLeads({ inventory, processes, kinds, files }: Survey): Lead[] {
     .filter(({ words }) => commandProgram(words) !== null)
     .flatMap(({ unit }) => inventory.findUnit(unit ?? '') ?? []);
   const units = [...new Map([...inventory.units, ...running].map((unit) => [unit.name, unit])).values()]
-    // A masked unit is a link to /dev/null, and an alias is a link to a unit of another name.
+    // A mask is a link to /dev/null, and an alias is a link to a unit of another name.
     .filter(
       ({ file, name }) =>
         files.kind(file) !== 'other' && (name.includes('@') || path.basename(files.realPath(file)) === name),
@@ -145,7 +177,7 @@ function processLeads({ inventory, processes, kinds, files, from }: Survey): Lea
         const command = startedCommand(process, kind, environmentFiles, files);
         // A server that was started by hand or by cron is in the unit of sshd or cron, which must not be stopped.
         const unit = inventory.units.some(({ name }) => name === process.unit) ? process.unit : null;
-        return { source: { command }, rank: RANK.process, unit, user: process.user, kinds: [kind] };
+        return { source: { command }, rank: RANK.process, unit, user: process.user, process, kinds: [kind] };
       }),
   );
   const noted = inventory.notes
@@ -173,36 +205,33 @@ async function follow(
   isNamed = false,
 ): Promise<Candidate | null> {
   const read = await readSource(lead.source, files);
-  const { settings, origin } = read;
   const kind = identify(read, isNamed && kinds.length === 1 ? kinds[0] : undefined);
-  if (kind === null || !kinds.includes(kind)) return null;
-  const { unit, launch } = origin;
-  if (launch?.program != null && !startsServer(launch.program, launch.words)) return null;
-  // The operator may name a configuration to which a flag adds that the agent is a server.
-  if (!kind.installation.isMember(settings) && !(isNamed && launch?.program == null)) return null;
-  if (unit !== null && !isNamed && !runsServer(read, kind)) return null;
+  if (kind === null || !kinds.includes(kind) || !describesMember(read, kind, isNamed)) return null;
+  const { unit, launch } = read.origin;
   const file = 'file' in lead.source ? lead.source.file : (launch?.file ?? '');
-  if (
-    origin.form === 'configuration' &&
-    kind.program.configFiles !== 'self-contained' &&
-    !path.isAbsolute(settings.get('data-dir') ?? '/')
-  )
-    throw new UsageError(
-      `${file} names a relative data directory, and it is not known where the server is started`,
-      '',
-    );
-  const facts = serverFacts(read, file);
-  if (unit === null) return { ...lead, kind, read, facts };
-  const user = lead.user ?? expandSpecifiers(read.user ?? 'root', unit);
-  const name = inventory.findUnit(unit.name)?.name ?? null;
+  refuseRelativeDirectory(read, kind, file);
+  const candidate = { ...lead, kind, read, facts: serverFacts(read, file) };
+  if (unit === null) return candidate;
+  const isUnitUser = launch?.program != null && !launch.isContained;
   return {
-    ...lead,
-    kind,
-    read,
-    facts,
-    unit: name,
-    user: launch?.program == null || launch.isContained ? lead.user : user,
+    ...candidate,
+    unit: inventory.findUnit(unit.name)?.name ?? null,
+    user: lead.user ?? (isUnitUser ? expandSpecifiers(read.user ?? 'root', unit) : null),
   };
+}
+
+function describesMember(read: TracedSettings, kind: ServerKind, isNamed: boolean): boolean {
+  const { unit, launch } = read.origin;
+  if (launch?.program != null && !startsServer(launch.program, launch.words)) return false;
+  // The operator may name a configuration to which a flag adds that the agent is a server.
+  if (!kind.installation.isMember(read.settings) && !(isNamed && launch?.program == null)) return false;
+  return unit === null || isNamed || runsServer(read, kind);
+}
+
+function refuseRelativeDirectory({ settings, origin }: TracedSettings, { program }: ServerKind, file: string): void {
+  if (origin.form !== 'configuration' || program.configFiles === 'self-contained') return;
+  if (path.isAbsolute(settings.get('data-dir') ?? '/')) return;
+  throw new UsageError(`${file} names a relative data directory, and it is not known where the server is started`, '');
 }
 
 /** Finds out which kind of server these settings are for. */

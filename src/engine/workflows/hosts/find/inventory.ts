@@ -1,34 +1,9 @@
 import path from 'node:path';
 import type { Host } from '../../../hosts/host.ts';
 import { runTask, splitRecords } from '../../../hosts/task.ts';
-import { STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { LOAD_PATH } from '../../../places/from/systemd.ts';
+import { shellScript } from '../../../system/shell-script.ts';
 import { programNames, SERVER_KINDS } from './kinds.ts';
-
-// A unit is of interest if its name or its command names a program. Only the units that an administrator wrote, and
-// those with Raft in their name, are read for this. An instance of a template has no file, so it is known from its
-// link or from systemd.
-const INVENTORY = String.raw`${STATE_DIRECTORY}
-directories=$1; shift
-printf '%s\0' directory "$(pwd)"
-for name; do [ ! -r "$state/$name.json" ] || printf '%s\0' note "$(cat -- "$state/$name.json")"; done
-[ -d /run/systemd/system ] || exit 0
-printf '%s\0' systemd ''
-for directory in $directories; do
-  for file in "$directory"/*.service; do
-    [ -e "$file" ] || continue
-    text=$file
-    case $file in /etc/* | /run/systemd/system/* | /usr/local/* | *raft*)
-      [ ! -f "$file" ] || while read -r line; do case $line in Exec* | Environment* | /*) text="$text $line" ;; esac; done <"$file" ;;
-    esac
-    printf '%s\0' present "$file"
-    for name; do case $text in *"$name"* | *' node start'*) printf '%s\0' unit "$file"; break ;; esac; done
-  done
-  for link in "$directory"/*.wants/*.service "$directory"/*.requires/*.service; do
-    [ ! -h "$link" ] || printf '%s\0' enabled "$link"
-  done
-done 2>/dev/null
-printf '%s\0' loaded "$(systemctl list-units --all --plain --no-legend --full --type=service 2>/dev/null)"`;
 
 export interface UnitEntry {
   readonly name: string;
@@ -36,6 +11,8 @@ export interface UnitEntry {
   readonly file: string;
   readonly isEnabled: boolean;
   readonly isActive: boolean;
+  /** If so, `file` is the unit that the mask hides, where there is one. */
+  readonly isMasked: boolean;
 }
 
 /** What a host has, before any configuration is read. */
@@ -53,10 +30,8 @@ export interface Inventory {
 
 export async function takeInventory(host: Host): Promise<Inventory> {
   const args = [LOAD_PATH.map((directory) => `/${directory}`).join(' '), ...SERVER_KINDS.flatMap(programNames)];
-  const records = splitRecords(
-    await runTask(host, 'look for servers', INVENTORY, args, { maxBytes: 8 * 1024 ** 2 }),
-    2,
-  );
+  const script = shellScript('workflows/hosts/shell/take-inventory.sh');
+  const records = splitRecords(await runTask(host, 'look for servers', script, args, { maxBytes: 8 * 1024 ** 2 }), 2);
   const all = (wanted: string): string[] => records.flatMap(([tag, value = '']) => (tag === wanted ? [value] : []));
   const enabled = new Set(all('enabled').map((link) => path.basename(link)));
   const loaded = [...(all('loaded')[0] ?? '').matchAll(/(\S+\.service) +loaded +(\S+)/g)];
@@ -64,15 +39,17 @@ export async function takeInventory(host: Host): Promise<Inventory> {
     loaded.filter(([, , state]) => state !== 'inactive' && state !== 'failed').map(([, name]) => name),
   );
   const present = all('present');
-  const findFile = (name: string): string | undefined => present.find((file) => path.basename(file) === name);
+  const masks = new Set(all('mask'));
   const findUnit = (name: string): UnitEntry | null => {
-    const file = findFile(name) ?? findFile(templateOf(name));
+    const files = [name, templateOf(name)].flatMap((each) => present.filter((file) => path.basename(file) === each));
+    const file = files.find((each) => !masks.has(each)) ?? files[0];
     if (file === undefined) return null;
     return {
       name,
       file: path.join(path.dirname(file), name),
       isEnabled: enabled.has(name),
       isActive: active.has(name),
+      isMasked: masks.has(files[0] ?? ''),
     };
   };
   const matching = new Set(all('unit').map((file) => path.basename(file)));

@@ -6,26 +6,8 @@ import { runTask } from '../../../hosts/task.ts';
 import { fromLaunch, serverFacts } from '../../../places/from.ts';
 import { HostFiles } from '../../../places/from/host-files.ts';
 import { commandProgram, processLaunch } from '../../../places/from/launch.ts';
+import { shellScript } from '../../../system/shell-script.ts';
 import { isProgramOf, programNames, type ServerKind } from './kinds.ts';
-
-// A directory that does not exist yet is compared by the nearest parent that does.
-const IS_SAME = `
-while [ ! -e "$1" ] && [ ! -e "$2" ] && [ "\${1##*/}" = "\${2##*/}" ] && [ "$1" != / ]; do set -- "$(dirname "$1")" "$(dirname "$2")"; done
-if [ "$1" -ef "$2" ]; then echo same; fi`;
-
-// Only a file that is open for writing counts, since a reader may be a backup.
-const HOLDERS = `
-directory=$1; shift
-for pid; do
-  for open in /proc/"$pid"/fd/*; do
-    [ -f "$open" ] || continue
-    for file in "$directory"/* "$directory"/*/*; do
-      [ "$open" -ef "$file" ] || continue
-      case $(stat -c %A "$open" 2>/dev/null) in ??w*) echo "$pid"; continue 3 ;; esac
-    done
-  done
-done
-exit 0`;
 
 /**
  * Finds the processes of the server that has this data directory. Any process of its program counts, unless its
@@ -40,7 +22,7 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
       // A process that is ending loses its command line before it closes its files.
       const isOwn =
         verdicts.get(process.identity) ??
-        (isProgramOf(kind, commandProgram(process.words)) ? await hasData(host, process, dataDir) : null);
+        (isProgramOf(kind, commandProgram(process.words)) ? await hasData(host, kind, process, dataDir) : null);
       if (isOwn !== null) verdicts.set(process.identity, isOwn);
       if (isOwn === true) own.push(process);
       if (isOwn === 'uncertain') own.push({ ...process, isUncertain: true });
@@ -50,14 +32,23 @@ export function ownProcesses(host: Host, kind: ServerKind, dataDir: string): Fin
     const others = all.filter(({ identity }) => !verdicts.has(identity));
     if (others.length === 0) return [];
     const args = [dataDir, ...others.map(({ pid }) => String(pid))];
-    const holders = (await runTask(host, 'look for open files', HOLDERS, args)).split('\n');
+    const script = shellScript('workflows/hosts/shell/find-holders.sh');
+    const holders = (await runTask(host, 'look for open files', script, args)).split('\n');
     const holding = others.filter(({ pid }) => holders.includes(String(pid)));
     for (const { identity } of holding) verdicts.set(identity, true);
     return holding;
   };
 }
 
-async function hasData(host: Host, process: HostProcess, dataDir: string): Promise<boolean | 'uncertain'> {
+async function hasData(
+  host: Host,
+  kind: ServerKind,
+  process: HostProcess,
+  dataDir: string,
+): Promise<boolean | 'uncertain'> {
+  // Its configuration may have changed since it has read it.
+  const databases = process.isContained ? [] : kind.installation.databases;
+  if (databases.some((name) => process.openFiles.includes(path.resolve(dataDir, name)))) return true;
   const files = new HostFiles(host);
   const launch = processLaunch(process);
   let used: string;
@@ -67,6 +58,12 @@ async function hasData(host: Host, process: HostProcess, dataDir: string): Promi
     if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
     return error instanceof NoRaftStorageError ? false : 'uncertain';
   }
-  if (path.resolve(used) === path.resolve(dataDir)) return true;
-  return (await runTask(host, 'compare two directories', IS_SAME, [path.resolve(used), path.resolve(dataDir)])) !== '';
+  return isSameFile(host, used, dataDir);
+}
+
+/** Whether two paths lead to one file or directory. The host is asked only if they are spelled differently. */
+export async function isSameFile(host: Host, first: string, second: string): Promise<boolean> {
+  const paths = [path.resolve(first), path.resolve(second)];
+  if (paths[0] === paths[1]) return true;
+  return (await runTask(host, 'compare two paths', shellScript('workflows/hosts/shell/is-same-file.sh'), paths)) !== '';
 }

@@ -2,13 +2,13 @@ import { UsageError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
 import { parkedManifestPath } from '../../../hosts/pod-manifest.ts';
 import type { HostProcess } from '../../../hosts/processes.ts';
-import { MAKE_STATE_DIRECTORY } from '../../../hosts/state.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import { fromLaunch, readSettings, type TracedSettings } from '../../../places/from.ts';
 import { guessRules, readEnvironment } from '../../../places/from/environment.ts';
 import type { ServerFiles } from '../../../places/from/files.ts';
 import { type EnvironmentFile, processLaunch, resolved } from '../../../places/from/launch.ts';
 import { orElse } from '../../../system/or-else.ts';
+import { shellScript } from '../../../system/shell-script.ts';
 import type { ServerKind } from './kinds.ts';
 
 /** How a process was started, in a form that can be kept on its host. */
@@ -24,6 +24,13 @@ export interface StartedCommand {
 /** What the settings of a server are read from: a file or directory, or the command line of its process. */
 export type SettingsSource = { readonly file: string } | { readonly command: StartedCommand };
 
+/** A setting that a running server has with another value than its files show. Null means that it is not set. */
+export interface Difference {
+  readonly name: string;
+  readonly written: string | null;
+  readonly actual: string | null;
+}
+
 /** What a host remembers about a server, because some of it cannot be found out once the process is gone. */
 export interface ServerNote {
   readonly notedAt: number;
@@ -31,6 +38,8 @@ export interface ServerNote {
   readonly source: SettingsSource;
   readonly unit: string | null;
   readonly user: string;
+  /** What the command that starts the server had made of the settings in `source`. */
+  readonly overrides?: readonly Difference[];
 }
 
 /** A note is for the incident at hand. Later, the server may be started in another way. */
@@ -82,7 +91,10 @@ export function startedCommand(
     const written = variablesIn(file);
     const isSame = (name: string): boolean => written.get(name) === environment.get(name);
     const identifying = [`${prefix}DATA_DIR`, `${prefix}NAME`].filter((name) => written.has(name));
-    return [...written.keys()].filter(isSetting).some(isSame) && identifying.every(isSame);
+    const names = [...written.keys()].filter(isSetting);
+    const same = names.filter(isSame).length;
+    // The file may have been edited since. That of another server differs in its data directory and in two ports.
+    return (same > 0 && identifying.every(isSame)) || (same > 2 && names.length - same <= 2);
   };
   const environmentFile = environmentFiles.find(agrees) ?? null;
   const written = variablesIn(environmentFile);
@@ -95,14 +107,19 @@ export function startedCommand(
   return { words, variables, environmentFile, workingDirectory, executable };
 }
 
-const WRITE_NOTE = `${MAKE_STATE_DIRECTORY}
-umask 077
-cat >"$state/$1.new" && { sync "$state/$1.new" 2>/dev/null; mv -f -- "$state/$1.new" "$state/$1.json"; }`;
+/** Whether a stopped server, or its data, could not be found without a note. */
+export function needsNote(source: SettingsSource, overrides: readonly Pick<Difference, 'name'>[]): boolean {
+  return (
+    ('command' in source && source.command.environmentFile === null) ||
+    overrides.some(({ name }) => name === 'data-dir')
+  );
+}
 
 /** @throws {UsageError} If the note cannot be written and the server could not be found without it. */
 export async function writeNote(host: Host, { program }: ServerKind, note: ServerNote): Promise<void> {
-  const { code, stderr } = await host.run(WRITE_NOTE, [program.name], { input: [Buffer.from(JSON.stringify(note))] });
-  if (code !== 0 && 'command' in note.source && note.source.command.environmentFile === null)
+  const script = shellScript('workflows/hosts/shell/write-note.sh');
+  const { code, stderr } = await host.run(script, [program.name], { input: [Buffer.from(JSON.stringify(note))] });
+  if (code !== 0 && needsNote(note.source, note.overrides ?? []))
     throw new UsageError(
       `cannot note on ${host.name} how ${program.name} was started: ${stderr.trim().split('\n').at(-1)}`,
       `Fix this on ${host.name}, then run the same command again`,
@@ -115,6 +132,8 @@ export function parseNote(text: string): ServerNote | null {
   if (!isRecord(note) || !isRecord(note['source']) || !(Date.now() - Number(note['notedAt']) < NOTE_LIFE_MS))
     return null;
   const { file, command } = note['source'];
+  if (note['overrides'] !== undefined && !(Array.isArray(note['overrides']) && note['overrides'].every(isRecord)))
+    return null;
   const isComplete =
     typeof file === 'string' ||
     (isRecord(command) && Array.isArray(command['words']) && isRecord(command['variables']));

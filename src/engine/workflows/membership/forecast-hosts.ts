@@ -1,0 +1,95 @@
+// Finds what would make `member add` or `member replace` fail on the hosts, before anything is changed.
+import { RefusedError } from '../../errors.ts';
+import { unknownServiceError } from '../../hosts/command-service.ts';
+import { measureData } from '../../hosts/data.ts';
+import type { Issuing } from '../../live/join-rules.ts';
+import type { MemberList } from '../../live/member-list.ts';
+import type { NewMember } from '../../live/membership-rules.ts';
+import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
+import { showSize } from '../../model/measure-words.ts';
+import type { ClusterAccess } from '../hosts/access.ts';
+import type { HostServer } from '../hosts/find-server.ts';
+import { forecastServer } from '../hosts/forecast.ts';
+import { ASK_MS } from '../hosts/start-server.ts';
+
+/** The servers that a change concerns. The fields are those of `HostChange`. */
+interface Servers {
+  readonly member: NewMember;
+  readonly access: ClusterAccess;
+  readonly server: HostServer;
+  readonly members: readonly HostServer[];
+  readonly leaving: HostServer | null;
+  readonly isUnderWay: boolean;
+  readonly isInPlace: boolean;
+}
+
+/** What a host holds. */
+export interface HeldData {
+  readonly host: string;
+  readonly dataDir: string;
+  readonly bytes: number;
+  readonly freeBytes: number;
+  /** Whether its server answers as a member although its data directory has no files. */
+  readonly runsWithoutData: boolean;
+  /** Whether the operator has named its member as the one to replace. */
+  readonly isReplaced: boolean;
+}
+
+/** @param list The members that the new one is going to find. */
+export async function forecastHosts(servers: Servers, list: MemberList, issuing: Issuing): Promise<Forecast> {
+  const { server, leaving, member, access, isUnderWay } = servers;
+  const look = async (each: HostServer): Promise<HeldData> => {
+    const { files, bytes, freeBytes } = await measureData(each.data);
+    const state = files === 0 && (await each.service.isRunning()) ? (await access.ask(each, ASK_MS)).state : null;
+    const runsWithoutData = state === 'serving' || state === 'no-leader' || state === 'sealed';
+    const isReplaced = each === leaving || (each === server && servers.isInPlace);
+    return { host: each.host.name, dataDir: each.data.dataDir, bytes, freeBytes, runsWithoutData, isReplaced };
+  };
+  const wanted = { id: member.id, name: member.name };
+  const [joining, stopping, own, others] = await Promise.all([
+    forecastServer(server, isUnderWay ? 'restart' : 'join', issuing, { list, wanted }),
+    leaving === null ? null : forecastLeaving(leaving),
+    look(server),
+    Promise.all(servers.members.map(look)),
+  ]);
+  return mergeForecasts([
+    judgeMissingData(server.product.title, [own, ...others]),
+    joining,
+    stopping ?? {},
+    isUnderWay ? {} : judgeSpace(own, others),
+  ]);
+}
+
+/** The old server is only stopped, so what would keep it from starting again does not matter. */
+async function forecastLeaving({ host, service }: HostServer): Promise<Partial<Forecast>> {
+  if (service.kind === 'unknown') return { obstacles: [unknownServiceError(host, service.title)] };
+  const { warnings = [] } = (await service.forecast?.()) ?? {};
+  return { warnings };
+}
+
+/**
+ * Every server creates files before it answers. Without them, its data is elsewhere or lives only as long as its
+ * process. Such members can be replaced one after the other, and no other change is made before that.
+ */
+export function judgeMissingData(title: string, held: readonly HeldData[]): Partial<Forecast> {
+  const without = held.filter(({ runsWithoutData }) => runsWithoutData);
+  const describe = ({ host, dataDir }: HeldData): string =>
+    `${title} runs on ${host}, but there is no data in ${dataDir}`;
+  if (without.some(({ isReplaced }) => isReplaced)) return { warnings: without.map((each) => `${describe(each)}.`) };
+  const hint = ({ host }: HeldData): string =>
+    'If it uses another directory, name its settings with --from. If its files were deleted, ' +
+    `replace the member on ${host} first`;
+  return { obstacles: without.map((each) => new RefusedError('server-without-data', describe(each), hint(each))) };
+}
+
+/** A new member receives all the data, and for a while holds a snapshot beside it. Its earlier data stays on the disk. */
+export function judgeSpace({ host, dataDir, freeBytes }: HeldData, members: readonly HeldData[]): Partial<Forecast> {
+  const sizes = members.map(({ bytes }) => bytes).filter((bytes) => bytes > 0);
+  const needed = sizes.length === 0 ? 0 : Math.min(...sizes);
+  if (freeBytes >= 2 * needed) return {};
+  const problem = `${dataDir} on ${host} has ${showSize(freeBytes)} free, and the data of a member takes ${showSize(needed)}`;
+  if (freeBytes >= needed) return { warnings: [`${problem}. It may need twice as much while it catches up.`] };
+  return {
+    obstacles: [new RefusedError('no-space', problem, 'Free some space there, then run the same command again')],
+  };
+}
