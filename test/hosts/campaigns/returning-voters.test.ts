@@ -1,0 +1,178 @@
+// Two of three voters are switched off, the cluster is rebuilt without them, and they come back with their old data.
+import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import { productNamed } from '../../../src/engine/products/index.ts';
+import { describeReturningVoters, isBlockCommand } from '../../../src/engine/workflows/recover/run/returning-voters.ts';
+import { pause } from '../../helpers/pause.ts';
+import { type Bed, useBed, waitFor } from '../bed/bed.ts';
+import { ownFlags } from '../recover-product.ts';
+import { assertFullStrength, previewAndExecute, recoverRun, writeKeys } from '../run-helpers.ts';
+
+type Rebuild = 'recover' | 'restore';
+
+/** Unblocked voters show their effect within ten seconds. */
+const WATCH_MS = 15_000;
+/** What a server of hashicorp/raft logs when it obeys an old voter, or takes one back. */
+const OLD_VOTER_IN_LOG =
+  /clearing log suffix.*|leader(?:-address)?=10\.77\.0\.1[12]:|Add\w+ .*server-addr=10\.77\.0\.1[12]:/;
+
+/** A cluster that was rebuilt on host 3, and grown onto the other `hosts`. */
+class NewCluster {
+  private keys: Record<string, string> = {};
+  private startedAt = 0;
+  /** The notes under the result of the run. */
+  notes: readonly string[] = [];
+
+  constructor(
+    readonly bed: Bed,
+    readonly hosts: readonly number[],
+  ) {}
+
+  /** The old voters have writes that the new cluster lacks, and the new cluster has writes that they lack. */
+  async rebuild(how: Rebuild): Promise<void> {
+    const { bed, hosts } = this;
+    this.keys = await writeKeys(bed, 'before', 3);
+    await waitFor('host 3 to have the keys', async () => isDeepStrictEqual(await bed.readAll(3), this.keys));
+    const flags = [...ownFlags(bed), '--target-members', String(hosts.length), '--skip-rehearsal'];
+    if (how === 'restore') {
+      const saved = await bed.cli(['snapshot', 'save', '-o', 'night.snap', ...bed.hostFlags()]);
+      assert.equal(saved.code, 0, saved.stdout + saved.stderr);
+      flags.push('--snapshot', 'night.snap');
+    }
+    await bed.waitHealthy();
+    await bed.powerOff(3);
+    await writeKeys(bed, 'lost', 1);
+    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    await (how === 'restore' ? bed.wipe(3) : bed.powerOn(3, { services: false }));
+    const result = await previewAndExecute(bed, how, flags, hosts);
+    await assertFullStrength(bed, result, this.keys, hosts);
+    this.notes = result.data.risks;
+    await this.write('after');
+    this.startedAt = Math.ceil(Date.now() / 1000);
+  }
+
+  async write(prefix: string): Promise<void> {
+    Object.assign(this.keys, await writeKeys(this.bed, prefix, 3));
+  }
+
+  /** Runs commands on every host, as the operator would. */
+  async type(commands: readonly string[]): Promise<void> {
+    for (const n of this.hosts)
+      for (const command of commands) await this.bed.client(['ssh', this.bed.name(n), command]);
+  }
+
+  /** Everything that shows an influence of the old voters. An election does not, since a busy machine causes those. */
+  async disturbances(): Promise<string[]> {
+    const { bed, hosts } = this;
+    const found: string[] = [];
+    await waitFor('health', () => bed.installer.checkHealth(bed, hosts), WATCH_MS, 1000).catch(() =>
+      found.push('the healthy voters are not the planned ones'),
+    );
+    for (const n of hosts) {
+      const keys = await waitFor('keys', () => bed.installer.readAll(bed, n), WATCH_MS, 1000).catch(() => null);
+      const lacks = Object.keys(this.keys).filter((key) => keys?.[key] === undefined);
+      const gained = Object.keys(keys ?? {}).filter((key) => !(key in this.keys));
+      if (keys === null) found.push(`${bed.name(n)} cannot be read`);
+      else if (!isDeepStrictEqual(keys, this.keys))
+        found.push(`${bed.name(n)} lacks [${lacks.join()}] and has gained [${gained.join()}]`);
+      const log = await bed.root(n, `journalctl -o cat -u ${bed.installer.service} --since @${this.startedAt}`);
+      const line = OLD_VOTER_IN_LOG.exec(log)?.[0];
+      if (line !== undefined) found.push(`${bed.name(n)} logs "${line}"`);
+    }
+    return found;
+  }
+
+  async assertUndisturbed(prefix: string): Promise<void> {
+    await pause(WATCH_MS);
+    await this.write(prefix);
+    assert.deepEqual(await this.disturbances(), []);
+  }
+
+  /** Adds the old hosts again, whose servers are stopped. They hold writes of their own, which may be a conflict. */
+  async takeBack(): Promise<void> {
+    const { bed } = this;
+    const all = [1, 2, ...this.hosts];
+    const flags = ownFlags(bed);
+    const { data } = await recoverRun(bed, flags, all);
+    const keep = data.situation === 'conflict' ? ['--keep', bed.name(3)] : [];
+    await assertFullStrength(bed, await previewAndExecute(bed, 'replace', [...flags, ...keep], all), this.keys, all);
+  }
+}
+
+async function switchOn(bed: Bed, n: number): Promise<void> {
+  await bed.powerOn(n);
+  await bed.installer.afterStart?.(bed, n);
+}
+
+for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
+  for (const rebuild of ['recover', 'restore'] as const)
+    for (const hosts of [[3], [3, 4, 5]]) {
+      const product = productNamed(name);
+      const { areIgnored } = product.recovery.returningVoters[rebuild];
+
+      /** The commands are those that a recovery prints. After a restore, they are those for voters with host names. */
+      const useCluster = (): (() => { bed: Bed; cluster: NewCluster; commands: string[] }) => {
+        const getBed = useBed({ product: name, spares: hosts.length - 1 });
+        let cluster: NewCluster;
+        before(() => (cluster = new NewCluster(getBed(), hosts)).rebuild(rebuild));
+        return () => {
+          const bed = getBed();
+          const voters = [bed.name(1), bed.name(2)].map((id) => ({ id, name: null, addresses: [`${id}:8300`] }));
+          const advice =
+            rebuild === 'recover'
+              ? cluster.notes
+              : describeReturningVoters({ product, voters, formerVoterCount: 3, rebuild });
+          return { bed, cluster, commands: advice.filter(isBlockCommand) };
+        };
+      };
+
+      describe(`${name} after ${rebuild} with ${hosts.length} of its own, following the advice`, function () {
+        this.timeout(900_000);
+        const get = useCluster();
+
+        it('is not disturbed by one old voter', async () => {
+          const { bed, cluster, commands } = get();
+          assert.equal(commands.length, areIgnored ? 0 : 2);
+          await cluster.type(commands);
+          await switchOn(bed, 1);
+          await cluster.assertUndisturbed('one');
+        });
+
+        it('is not disturbed by an old majority', async () => {
+          const { bed, cluster } = get();
+          await switchOn(bed, 2);
+          // Old members of etcd stop when the recovered member tells them that they were removed.
+          if (name !== 'etcd' || rebuild === 'restore') await bed.put('old', 'the old cluster serves', 1);
+          await cluster.assertUndisturbed('two');
+        });
+
+        if (hosts.length === 1)
+          it(`takes the old hosts back, ${rebuild === 'recover' ? 'after the advised' : 'without a'} lifting of blocks`, async () => {
+            const { bed, cluster, commands } = get();
+            await Promise.all([bed.stopService(1), bed.stopService(2)]);
+            if (rebuild === 'recover') await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
+            await cluster.takeBack();
+            assert.doesNotMatch(await bed.root(3, 'ip rule'), /unreachable/);
+          });
+      });
+
+      if (!areIgnored && hosts.length === (rebuild === 'recover' ? 1 : 3))
+        describe(`${name} after ${rebuild} with ${hosts.length} of its own, against the advice`, function () {
+          this.timeout(900_000);
+          const get = useCluster();
+
+          it('is disturbed by an old majority that has taken writes', async () => {
+            const { bed, cluster, commands } = get();
+            await cluster.type(commands);
+            await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
+            await bed.put('old', 'the old cluster serves', 1);
+            await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
+            await pause(WATCH_MS);
+            const found = await waitFor('a disturbance', async () => {
+              const now = await cluster.disturbances();
+              return now.length > 0 && now;
+            });
+            console.log(found.map((line) => `      ${line}`).join('\n'));
+          });
+        });
+    }
