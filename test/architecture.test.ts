@@ -189,6 +189,20 @@ function countNameComparisons(text: string): number {
   return text.split('\n').filter((line) => COMPARES_NAME.some((pattern) => pattern.test(line))).length;
 }
 
+/** Lines that only a shell script has: the start or the end of a condition or a loop, or a command substitution alone. */
+const SHELL_LINE = /^\s*(?:fi|done|esac)(?:\s*[<|>].*)?`?;?$|; (?:then|do)$|^\s*case [$"].* in$|^\s*\w+=\$[(\d]/m;
+
+/** The files that may hold such lines. */
+const SHELL_WRITERS = [
+  'engine/workflows/runbook/shell-script.ts', // It writes a script for the operator.
+  'engine/workflows/steps/command-once.ts', // Its script runs on the operator's machine, and not as root on a host.
+  'engine/hosts/processes.ts', // Still to be moved.
+  'engine/hosts/settings-files.ts', // Still to be moved.
+  'engine/workflows/hosts/find-server.ts', // Still to be moved.
+  'engine/workflows/hosts/find/inventory.ts', // Still to be moved.
+  'engine/workflows/hosts/find/own-processes.ts', // Still to be moved.
+];
+
 describe('architecture', () => {
   const all = sources();
 
@@ -242,6 +256,34 @@ describe('architecture', () => {
       wrong.map(({ file }) => file),
       [],
       'use commandOn',
+    );
+  });
+
+  it('keeps shell scripts in files that shellcheck reads', () => {
+    const found = all.filter(({ text }) => SHELL_LINE.test(text)).map(({ file }) => file);
+    assert.deepEqual(
+      found.filter((file) => !SHELL_WRITERS.includes(file)),
+      [],
+      'move it into a .sh file, and load that with shellScript',
+    );
+  });
+
+  it('has every shell script that is named', () => {
+    const engine = path.join(SRC, 'engine');
+    const scripts = fs
+      .readdirSync(engine, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.sh'));
+    const named = all.flatMap(({ text }) =>
+      [...text.matchAll(/'([\w/-]*shell\/[\w-]+\.sh)'/g)].map(([, name]) => name),
+    );
+    const included = scripts.flatMap((file) =>
+      [...fs.readFileSync(path.join(engine, file), 'utf8').matchAll(/^\. (\S+\.sh)$/gm)].map(([, name = '']) =>
+        path.join(path.dirname(file), name),
+      ),
+    );
+    assert.deepEqual(
+      [...named, ...included].filter((name) => !scripts.includes(name ?? '')),
+      [],
     );
   });
 
