@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import path from 'node:path';
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { releasedBuild } from '../../helpers/released-build.ts';
@@ -17,6 +18,8 @@ describe(`a case of recover run that ${RELEASE} has begun`, function () {
     const built = releasedBuild(RELEASE);
     skipWithout(this, 'missing' in built ? built.missing : null);
     if ('bin' in built) bin = built.bin;
+    // The laptop's user must be able to enter the build.
+    fs.chmodSync(path.resolve(bin, '../..'), 0o755);
   });
   const theBed = useBed({
     product: 'etcd',
@@ -43,6 +46,7 @@ describe(`a case of recover run that ${RELEASE} has begun`, function () {
       ...neverStarts,
     ];
     const { stdout, stderr } = await bed.spawnOnLaptop([...words, '--json']).ended;
+    assert.notEqual(stdout, '', stderr);
     const begun = (JSON.parse(stdout) as { data: RunReport }).data;
     assert.equal(begun.events.find(({ step }) => step === 'apply')?.status, 'done', stdout + stderr);
 
