@@ -196,11 +196,6 @@ const SHELL_LINE = /^\s*(?:fi|done|esac)(?:\s*[<|>].*)?`?;?$|; (?:then|do)$|^\s*
 const SHELL_WRITERS = [
   'engine/workflows/runbook/shell-script.ts', // It writes a script for the operator.
   'engine/workflows/steps/command-once.ts', // Its script runs on the operator's machine, and not as root on a host.
-  'engine/hosts/processes.ts', // Still to be moved.
-  'engine/hosts/settings-files.ts', // Still to be moved.
-  'engine/workflows/hosts/find-server.ts', // Still to be moved.
-  'engine/workflows/hosts/find/inventory.ts', // Still to be moved.
-  'engine/workflows/hosts/find/own-processes.ts', // Still to be moved.
 ];
 
 describe('architecture', () => {
@@ -285,6 +280,12 @@ describe('architecture', () => {
       [...named, ...included].filter((name) => !scripts.includes(name ?? '')),
       [],
     );
+  });
+
+  it('finds and changes servers only through their platform', () => {
+    const direct = /\b(?:findServer|changeSettings|undoSettingsChange)\b[^;]*\/(?:find-server|change-settings)\.ts'/;
+    const wrong = all.filter(({ text }) => direct.test(text)).map(({ file }) => file);
+    assert.deepEqual(wrong, [], 'import it from workflows/hosts/platforms.ts');
   });
 
   it('keeps the core free of the world', () => {

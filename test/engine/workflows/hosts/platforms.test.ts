@@ -79,7 +79,12 @@ describe('platforms', () => {
       error instanceof UsageError && error.message === 'k8s:// is not a scheme that this tool knows';
     assert.throws(() => hostOf(parseHostPath('k8s://ns/pod/dir')!), isUnknown);
     await assert.rejects(openHosts({ host: ['k8s://ns/pod'] }, {}), isUnknown);
-    for (const word of ['etcd-1://var/lib/etcd', 'node1://var/lib/etcd', 'ops@node1://var/lib/etcd', 'node1:/var/lib/etcd'])
+    for (const word of [
+      'etcd-1://var/lib/etcd',
+      'node1://var/lib/etcd',
+      'ops@node1://var/lib/etcd',
+      'node1:/var/lib/etcd',
+    ])
       assert.equal(hostOf(parseHostPath(word)!).target, word.split(':')[0]);
   });
 
