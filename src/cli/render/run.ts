@@ -94,6 +94,9 @@ export function* standingLines(report: RunReport, style: Style): Lines {
   const [stopped, running, unknown] = [which(false), which(true), which(null)];
   const sentences = [
     stopped && `The server is stopped on ${stopped}.`,
+    ...serversNow.map(({ host, stoppedUnits }) =>
+      stoppedUnits.length === 0 ? null : `On ${host}, this has also stopped ${showList(stoppedUnits)}.`,
+    ),
     running && `The server is running on ${running}.`,
     unknown && `It is not known whether the server runs on ${unknown}.`,
   ].filter((sentence) => sentence !== null);

@@ -26,6 +26,10 @@ import { withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
 import { isOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
+import { storedValueLines } from '../../cli/render/run.ts';
+import { RunJournal } from '../../engine/workflows/recover/run/journal.ts';
+import { continueRunCommand } from '../../engine/workflows/recover/run/run-case.ts';
+import { describeStoredValues } from '../../engine/workflows/recover/run/stored-values.ts';
 
 /** The most urgent first. */
 const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'planned', 'applied', 'undone'];
@@ -93,14 +97,17 @@ what the case has recorded.`;
       undoing: [withFlags(undo, { execute: true })],
       undone: pickAgain(status.dataDir),
     }[status.state];
+    const run = orElse(() => new RunJournal(caseDir), null);
+    const storedValues = run?.lines.length ? describeStoredValues(caseDir) : null;
     return {
       data: status,
       findings,
       exits: status.state === 'applying' || status.state === 'undoing' ? [EXIT.partial] : [],
-      next,
+      next: run?.isOpen === true ? [continueRunCommand(run)] : next,
       *screen(style) {
         for (const disk of disks) yield* statusLines(disk.status, disk.plan, style);
         yield* elsewhereLines(elsewhere, style);
+        yield* storedValueLines({ storedValues }, style);
         yield* warningLines(findings, style);
       },
     };

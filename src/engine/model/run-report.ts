@@ -44,6 +44,13 @@ export interface RunEvent {
   readonly detail: string;
 }
 
+export interface ServerNow {
+  readonly host: string;
+  readonly isRunning: boolean | null;
+  /** The units that were stopped together with the server, and have not been started again. */
+  readonly stoppedUnits: readonly string[];
+}
+
 export interface OldVoter {
   readonly id: string;
   readonly name: string | null;
@@ -85,7 +92,7 @@ export interface RunReport {
   /** Set if the case on this machine holds stored values of the cluster. */
   readonly storedValues?: { readonly sentence: string; readonly removeCommand: string } | null;
   /** After a step has failed, whether each server runs. Null if its host did not say. */
-  readonly serversNow?: readonly { readonly host: string; readonly isRunning: boolean | null }[] | undefined;
+  readonly serversNow?: readonly ServerNow[] | undefined;
   readonly hosts: readonly HostRow[];
   readonly caseDir: string;
   /** The plan in the case, in the situation `recover`. */

@@ -24,11 +24,22 @@ export function partialCopyOf(data: HostData, caseDir: string): PartialCopy {
   const known = findPartialCopy(data, caseDir);
   if (known !== null) return known;
   removeAbandoned(caseDir);
-  if (!process.listeners('exit').includes(removeCopies)) process.on('exit', removeCopies);
+  if (!process.listeners('exit').includes(removeCopies)) removeAtTheEnd();
   const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
   const copy = new PartialCopy(path.join(root, data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
   copies.set(keyOf(data, caseDir), copy);
   return copy;
+}
+
+function removeAtTheEnd(): void {
+  process.on('exit', removeCopies);
+  for (const signal of ['SIGTERM', 'SIGHUP'] as const)
+    process.once(signal, () => {
+      // Another listener decides when the process ends. Without one, it dies of the signal as if it had not been caught.
+      if (process.listenerCount(signal) > 0) return;
+      removeCopies();
+      process.kill(process.pid, signal);
+    });
 }
 
 function removeCopies(): void {

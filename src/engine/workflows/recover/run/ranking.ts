@@ -6,6 +6,7 @@ import { compareDisks } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { makePlan } from '../plan/make-plan.ts';
+import { isOutvoted } from './decide/judge.ts';
 import { recordedMember } from './decide/members.ts';
 import type { HostDisk } from './disks.ts';
 import type { RunOptions } from './options.ts';
@@ -33,8 +34,8 @@ export function planRecovery(
   onUntested?: (server: string) => void,
 ): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
-  // Members that cannot reach each other are no majority, however intact their data is.
-  const hasMoved = disks.some(({ host }) => host.move !== undefined);
+  // A majority is of no use if its members cannot reach each other, or would overwrite committed entries.
+  const isUnfit = disks.some(({ host }) => host.move !== undefined) || isOutvoted(disks, outcome.report.quorum.voters);
   return makePlan({
     disks: [...disks],
     report: outcome.report,
@@ -45,7 +46,7 @@ export function planRecovery(
     bumpRevision: options.bumpRevision ?? null,
     selfAddress: source?.host.move?.to ?? null,
     targetMembers: outcome.report.quorum.voters > 3 ? 5 : 3,
-    overrides: [...(options.overrides ?? []), ...(hasMoved ? ['quorum-present'] : [])],
+    overrides: [...(options.overrides ?? []), ...(isUnfit ? ['quorum-present'] : [])],
     tool: options.tool,
     dead: [],
     connection: null,

@@ -70,6 +70,20 @@ export function undoRunCommand(caseDir: string): Command {
   return command('recover undo', [], { case: caseDir });
 }
 
+/** The command that previews the rest of an unfinished run, or finishes its undo. */
+export function continueRunCommand(journal: RunJournal): Command {
+  if (journal.all('undoing').length > 0) return undoRunCommand(journal.caseDir);
+  const { targets = [], hints = {} } = journal.all('confirmed').at(-1) ?? {};
+  return command('recover run', [], {
+    host: [targets.join(',')],
+    from: hints.from,
+    'service-stop': hints.serviceStop,
+    'service-start': hints.serviceStart,
+    'cluster-kind': hints.kind,
+    case: journal.caseDir,
+  });
+}
+
 /** The cases in the working directory that hold a run, the newest first. */
 export function findRunCases(): RunJournal[] {
   const beganAt = (journal: RunJournal): string => journal.lines[0]?.at ?? '';

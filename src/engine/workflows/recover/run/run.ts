@@ -256,7 +256,8 @@ async function observeServers({ hosts }: Course): Promise<NonNullable<RunReport[
         server.service.isRunning().catch(() => null),
         delay(OBSERVE_MS, null, { ref: false }),
       ]);
-      return { host: name, isRunning };
+      const units = isRunning === false ? await server.service.listStopped?.().catch(() => []) : [];
+      return { host: name, isRunning, stoppedUnits: units ?? [] };
     }),
   );
 }

@@ -1,4 +1,4 @@
-import { isLoopback } from '../../../../live/client-listener.ts';
+import { isLoopback, isWildcard } from '../../../../live/client-listener.ts';
 import { addressOf, joinAddress, splitAddress } from '../../../../system/route.ts';
 import type { Move } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
@@ -14,17 +14,28 @@ export interface Placement {
 
 /** The address at which a server expects the others. Null if its settings have a template, and it does not tell. */
 export function presentAddress({ identity, state }: HostFacts): string | null {
-  return state?.peerAddress ?? identity.address;
+  const address = state?.peerAddress ?? identity.address;
+  return address === null || isWildcard(hostOf(address)) ? null : address;
 }
 
-/** Notes the hosts to which the recorded addresses of their members no longer lead. */
-export function noteMoves(notes: Deliberation, placements: readonly Placement[]): void {
+/**
+ * Notes the hosts to which the recorded addresses of their members no longer lead.
+ * @param needsProof Whether a name that cannot be resolved is left in doubt, because the name service may only be down.
+ */
+export function noteMoves(notes: Deliberation, placements: readonly Placement[], needsProof = true): void {
   const doubtful = placements.filter((each) => each.addresses.length > 0 && !isAsRecorded(each));
   const networks = askNetworks(notes, doubtful);
   for (const [at, placement] of doubtful.entries()) {
-    const move = findMove(placement, networks[at] as NetworkFacts);
+    const network = networks[at] as NetworkFacts;
+    const move = findMove(placement, network);
     if (move === null) continue;
     const { name } = placement.host;
+    if (needsProof && placement.addresses.some((address) => leadsToHost(address, network) === null)) {
+      notes.risks.push(
+        `The member on ${name} is recorded at ${move.from}, which that host cannot resolve. Its settings say ${move.to}.`,
+      );
+      continue;
+    }
     notes.moves.set(placement.host, move);
     notes.risks.push(
       move.to === null
@@ -53,7 +64,10 @@ export function withoutHost<Member extends Pick<Placement, 'addresses'>>(
 function askNetworks({ inquiry }: Deliberation, placements: readonly Placement[]): NetworkFacts[] {
   return inquiry.askAll(
     'network',
-    placements.map(({ host, addresses }) => ({ host: host.name, names: [...new Set(addresses.map(hostOf))] })),
+    placements.map(({ host, addresses }) => ({
+      host: host.name,
+      names: [...new Set([...addresses, presentAddress(host) ?? []].flat().map(hostOf))],
+    })),
   );
 }
 
@@ -80,14 +94,20 @@ function leadsToHost(address: string, { own, resolved }: NetworkFacts): boolean 
 
 /** A name in the data and an IP address in the settings, or the reverse, may mean the same. */
 function leadsToServer(address: string, host: HostFacts, network: NetworkFacts): boolean {
-  return leadsToHost(address, network) === true && portOf(address) === portOf(presentAddress(host) ?? address);
+  const present = presentAddress(host);
+  if (present !== null && portOf(address) !== portOf(present)) return false;
+  // Behind address translation, neither is an address of the host.
+  const ips = (each: string): readonly string[] => network.resolved[hostOf(each)] ?? [];
+  const isSameIp = present !== null && ips(address).some((ip) => ips(present).includes(ip));
+  return isSameIp || leadsToHost(address, network) === true;
 }
 
 function findMove({ host, addresses }: Placement, network: NetworkFacts): Move | null {
   const [from = ''] = addresses;
   const present = presentAddress(host);
   if (addresses.some((address) => leadsToServer(address, host, network))) return null;
-  if (present !== null) return { from, to: present };
+  // Other machines cannot use a loopback address, which is only a default in the settings.
+  if (present !== null && !isLoopback(hostOf(present))) return { from, to: present };
   // Without an address in the settings, only proof that the recorded one leads elsewhere counts.
   if (addresses.some((address) => leadsToHost(address, network) !== false)) return null;
   const isSix = hostOf(from).includes(':');

@@ -1,15 +1,14 @@
 import { RefusedError, UsageError } from '../../../../errors.ts';
 import { showList } from '../../../../model/measure-words.ts';
-import type { PickReport } from '../../../../model/pick-report.ts';
 import { quorumOf } from '../../../../raft/core/types.ts';
 import { NoSourceError } from '../../plan/refusals.ts';
 import { noteMoves } from './addresses.ts';
 import { type Decision, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { BackupFacts, HostFacts, RankingFacts } from './facts.ts';
-import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, serversOf, serversOn } from './judge.ts';
+import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, isOutvoted, serversOf, serversOn } from './judge.ts';
 import { type ReadDisk, recordedMember, votersOn } from './members.ts';
-import { askOtherVoters, checkOtherVoters } from './old-voters.ts';
+import { askOtherVoters, checkOtherVoters, findOriginals } from './old-voters.ts';
 
 interface Ranking extends RankingFacts {
   readonly disks: readonly ReadDisk[];
@@ -79,7 +78,7 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Decision {
     return backup === null ? noSource(notes, ranking) : restore(notes, ranking, 'No host has usable data', null);
 
   const placements = ranking.disks.map((disk) => ({ host: disk.host, addresses: recordedAddresses(disk, source) }));
-  noteMoves(notes, placements);
+  noteMoves(notes, placements, report.nothingToRecover !== undefined && !notes.isOverridden('quorum-present'));
   const cluster = { clusterId, memberId: source.evidence.report.memberId, voters: report.quorum.voters };
   const startable = findStartable(notes, ranking, source);
   if (startable !== null && !notes.isOverridden('quorum-present'))
@@ -120,6 +119,7 @@ function findStartable(notes: Deliberation, ranking: Ranking, source: ReadDisk):
   const intact = ranking.disks.filter(
     (disk) => present?.includes(disk.host.name) ?? (disk.fault === null && isVoter(disk)),
   );
+  if (isOutvoted(intact, voters.length)) return null;
   const hosts = intact.map(({ host }) => host);
   const inPlace = intact.filter(({ host }) => !notes.moves.has(host));
   // A server that is alone needs no address.
@@ -130,6 +130,9 @@ function findStartable(notes: Deliberation, ranking: Ranking, source: ReadDisk):
   const reachable = inPlace.filter(isVoter).length;
   if ((alive === 0 && present === undefined) || reachable === 0 || alive + reachable < quorumOf(voters.length))
     return null;
+  // A member that has moved takes no part in the election, so the others must have all that it knows to be committed.
+  const last = Math.max(...inPlace.map(({ evidence }) => evidence.report.lastEntry.index));
+  if (intact.some(({ evidence }) => evidence.report.commitFloor > last)) return null;
   return notes.facts.product.learnsNewAddresses ? hosts : inPlace.map(({ host }) => host);
 }
 
@@ -210,29 +213,47 @@ function refuseRecovery(
   );
 }
 
-function recover(notes: Deliberation, { outcome, loss }: Ranking, source: ReadDisk): Decision {
+function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk): Decision {
   const { name } = source.host;
   checkSourceIdentity(notes, source);
   checkOtherVoters(notes, source);
-  if (notes.moves.size > 0)
-    notes.risks.push('If a disk at a new address is a copy, keep the machine that it was copied from switched off.');
-  const why = whyRecover(notes, outcome.report);
   return {
     ...NO_CHANGE,
     situation: 'recover',
-    summary: `${why}, and ${name} holds the most data.`,
+    summary: `${whyRecover(notes, ranking)}, and ${name} holds the most data.`,
     hosts: notes.aroundSource(name, 'recover'),
     source: name,
-    loss,
+    loss: qualifyLoss(notes, ranking, source),
   };
 }
 
-function whyRecover(notes: Deliberation, { nothingToRecover, quorum }: PickReport): string {
+function whyRecover(notes: Deliberation, { disks, outcome }: Ranking): string {
+  const { nothingToRecover, quorum } = outcome.report;
+  if (isOutvoted(disks, quorum.voters)) return 'A majority of the disks lacks writes that were committed';
   if (nothingToRecover === undefined) return `The majority of the ${quorum.voters} voters is lost`;
   if (notes.isOverridden('quorum-present')) return 'A recovery is asked for although a majority is intact';
+  notes.risks.push(
+    'If the recorded addresses do lead to these hosts, for example through NAT, start the servers yourself.',
+  );
   return quorum.voters === 1
     ? 'The only member is recorded at an address that has changed'
     : 'The members know each other by addresses that have changed';
+}
+
+/** The proof that nothing is lost assumes that each disk holds what its member last wrote. */
+function qualifyLoss(notes: Deliberation, { disks, outcome, loss }: Ranking, source: ReadDisk): Decision['loss'] {
+  const moved = disks.filter(({ host }) => notes.moves.has(host));
+  const isCopy = findOriginals(notes, source).length > 0;
+  const isStale = isOutvoted(disks, outcome.report.quorum.voters);
+  const doubts = [
+    isStale && 'That is not proven, because other disks are older copies. What only their members had is lost.',
+    moved.length > 0 &&
+      (isCopy
+        ? 'That is not proven, because a disk at a new address is a copy of a member that still runs.'
+        : 'If a disk at a new address is a copy, later writes on the original are lost. Keep that machine switched off.'),
+  ].filter((line) => line !== false);
+  const verdict = loss.verdict === 'none' && (isStale || isCopy) ? 'possible' : loss.verdict;
+  return { verdict, lines: [...loss.lines, ...doubts] };
 }
 
 /** The recovered cluster has one member, and the server on the source has to be that member. */

@@ -1,6 +1,7 @@
 import type { MemberList } from '../../../../live/member-list.ts';
 import type { MemberReport } from '../../../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../../../model/snapshot-file.ts';
+import { quorumOf } from '../../../../raft/core/types.ts';
 import type { PickOutcome } from '../../pick/pick-outcome.ts';
 import type { DiskFacts } from './facts.ts';
 import { findMember, type ReadDisk, type ServingCluster } from './members.ts';
@@ -61,6 +62,16 @@ function findLead({ host, evidence: { report } }: ReadDisk, list: MemberList, is
 /** The pick takes the cluster that most disks belong to. Here a person decides, since the others would be set aside. */
 export function hasSeveralClusters({ isMixed, clusters, findings }: PickOutcome): boolean {
   return (isMixed && clusters.length > 1) || findings.some(({ rule }) => rule === 'foreign-cluster');
+}
+
+/**
+ * Whether a majority of the voters lacks entries that another disk proves committed, as when disks were put back from
+ * older copies. Such a majority could elect a leader and overwrite those entries.
+ */
+export function isOutvoted(disks: readonly Pick<DiskFacts, 'evidence' | 'fault'>[], voters: number): boolean {
+  const reports = disks.filter(({ fault }) => fault === null).map(({ evidence }) => evidence.report);
+  const committed = Math.max(0, ...reports.map(({ commitFloor }) => commitFloor));
+  return reports.filter(({ lastEntry }) => lastEntry.index < committed).length >= quorumOf(voters);
 }
 
 export function hasLog({ evidence }: DiskFacts): boolean {

@@ -24,6 +24,13 @@ export function askOtherVoters(notes: Deliberation, source: ReadDisk): readonly 
   return voters.length === 0 ? [] : notes.inquiry.ask('otherVoters', { host: source.host.name, voters });
 }
 
+/** The ids of members that run at their old addresses, although one of the hosts has their data at a new one. */
+export function findOriginals(notes: Deliberation, source: ReadDisk): string[] {
+  const moved = [...notes.disks.values()].filter(({ host }) => notes.moves.has(host));
+  const alive = askOtherVoters(notes, source).filter(({ life }) => life === 'lives');
+  return alive.map(({ id }) => id).filter((id) => moved.some((disk) => recordedMember(disk)?.id === id));
+}
+
 /** The run asks again before it changes the data. What would refuse it then is known now. */
 export function checkOtherVoters(notes: Deliberation, source: ReadDisk): void {
   const voters = votersOn(source);
@@ -61,7 +68,9 @@ export function findOldVoters(notes: Deliberation, decision: Decision): OldVoter
     decision.ranked !== null && decision.source !== null ? readVoters(notes, decision) : notes.facts.run.oldVoters;
   if (former === null) return null;
   const disks = [...notes.disks.values()].filter((disk) => !isBlank(disk));
-  const held = disks.map((disk) => recordedMember(disk)?.id);
+  const source = decision.situation === 'recover' ? disks.find(({ host }) => host.name === decision.source) : undefined;
+  const originals = source === undefined || decision.ranked === null ? [] : findOriginals(notes, source);
+  const held = disks.map((disk) => recordedMember(disk)?.id).filter((id) => !originals.includes(id ?? ''));
   const elsewhere = former.voters.filter(({ id }) => !held.includes(id));
   const voters = withoutHost(notes, elsewhere);
   return voters.length === 0 ? null : { ...former, voters };
