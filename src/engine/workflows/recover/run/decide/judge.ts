@@ -68,8 +68,11 @@ export function hasSeveralClusters({ isMixed, clusters, findings }: PickOutcome)
  * Whether a majority of the voters lacks entries that another disk proves committed, as when disks were put back from
  * older copies. Such a majority could elect a leader and overwrite those entries.
  */
-export function isOutvoted(disks: readonly Pick<DiskFacts, 'evidence' | 'fault'>[], voters: number): boolean {
-  const reports = disks.filter(({ fault }) => fault === null).map(({ evidence }) => evidence.report);
+export function isOutvoted(disks: readonly ReadDisk[], voters: number): boolean {
+  // The logs of servers that follow a leader grow while they are read, so they cannot be compared.
+  const reports = disks
+    .filter(({ fault, host }) => fault === null && host.state?.state !== 'serving')
+    .map(({ evidence }) => evidence.report);
   const committed = Math.max(0, ...reports.map(({ commitFloor }) => commitFloor));
   return reports.filter(({ lastEntry }) => lastEntry.index < committed).length >= quorumOf(voters);
 }
