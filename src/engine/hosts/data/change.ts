@@ -119,13 +119,13 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
     swap: () => flushed.then(() => runSwap(data, change.journal, attempt, 'end')),
     async discard() {
       await Promise.allSettled([flushed]);
-      await data.host.run(DISCARD, [`${data.dataDir}/${WORK_DIRECTORY}/${change.journal}/steps.${attempt}`, waiting]);
+      await data.host.run(shellScript('hosts/data/shell/discard.sh'), [
+        `${data.dataDir}/${WORK_DIRECTORY}/${change.journal}/steps.${attempt}`,
+        waiting,
+      ]);
     },
   };
 }
-
-/** The swap begins by renaming the file of its steps. */
-const DISCARD = 'rm "$1" && rm -rf "$2"';
 
 async function flush(data: HostData, directory: string): Promise<void> {
   const result = await data.host.run('sync "$1"/* "$1"', [directory]);
