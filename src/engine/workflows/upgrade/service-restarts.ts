@@ -1,5 +1,5 @@
 import { RefusedError, UnreachableError } from '../../errors.ts';
-import type { Service } from '../../hosts/service.ts';
+import { extendService, type Service } from '../../hosts/service.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import { refusalHint } from '../../live/failures.ts';
 import type { LiveMember } from '../../live/member-list.ts';
@@ -49,18 +49,8 @@ export async function serviceRestarts(
       );
     return server;
   };
-  const withStart = (server: HostServer): Service => {
-    const { service } = server;
-    return {
-      kind: service.kind,
-      title: service.title,
-      isRunning: () => service.isRunning(),
-      stop: (onKill) => service.stop(onKill),
-      kill: () => service.kill(),
-      start: () => startServers([server], options),
-      readLog: (lines) => service.readLog(lines),
-    };
-  };
+  const withStart = (server: HostServer): Service =>
+    extendService(server.service, { start: () => startServers([server], options) });
   const forecastMember = (member: LiveMember): Promise<Forecast> => {
     const server = serverOf(member.id);
     return runChecks([

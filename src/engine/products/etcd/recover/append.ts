@@ -330,7 +330,7 @@ function changeVerb(type: AppendParameters['changes'][number]['type'], id: Membe
 }
 
 /** The records that are appended to the log, in order. */
-function appendRecords({ term, vote, commit, changes }: AppendParameters): { type: number; data: Buffer }[] {
+export function appendRecords({ term, vote, commit, changes }: AppendParameters): { type: number; data: Buffer }[] {
   const entries = changes.map(({ index, ...change }) => ({
     type: RECORD.entry as number,
     data: encodeConfChangeEntry({ term, index }, change),
