@@ -101,6 +101,8 @@ export interface ProductRecovery {
   readonly hostAdvice: HostAdvice;
   /** After a recovery from a member's data, and after the restore of a snapshot. */
   readonly returningVoters: Readonly<Record<'recover' | 'restore', ReturningVoters>>;
+  /** What a restored server does outside its cluster, as sentences about "it". */
+  readonly restoreEffects?: readonly string[];
   /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */
   readonly cachingPrograms: readonly string[];
   /** The flag or setting that names the data directory; null if no single flag or setting does. */

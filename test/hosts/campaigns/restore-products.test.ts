@@ -27,6 +27,8 @@ for (const product of ['vault', 'nomad', 'consul'] satisfies ProductName[])
       assert.equal(preview.situation, 'restore', preview.summary);
       const needs = preview.risks.filter((risk) => risk.startsWith('The snapshot needs'));
       assert.equal(needs.length, product === 'vault' ? 1 : 0);
+      const effects = preview.risks.filter((risk) => /revokes the leases|stop the allocations/.test(risk));
+      assert.equal(effects.length, product === 'consul' ? 0 : 1);
 
       const words = ['recover', 'run', ...bed().hostFlags(), ...flags, '--execute', '--confirm', preview.confirm];
       const { code, stdout, stderr } = await bed().cli(words);

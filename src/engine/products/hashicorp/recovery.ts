@@ -7,7 +7,7 @@ import {
 } from '../../disk/recovery-description.ts';
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
-import { hostAdviceFor, returningVotersFor } from './recover/host-advice.ts';
+import { hostAdviceFor, RESTORE_EFFECTS, returningVotersFor } from './recover/host-advice.ts';
 import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
@@ -88,6 +88,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
   return {
     hostAdvice: hostAdviceFor(product),
     returningVoters: returningVotersFor(product),
+    restoreEffects: RESTORE_EFFECTS[product],
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     dataDirSetting: product === 'vault' ? null : '-data-dir',

@@ -44,3 +44,12 @@ export function returningVotersFor(program: string): ProductRecovery['returningV
   const effect = program === 'vault' ? OBEYS_OLD_LEADER : `${OBEYS_OLD_LEADER} ${REJOINS_BY_GOSSIP}`;
   return { recover: { areIgnored: false, effect }, restore: { areIgnored: false, effect } };
 }
+
+/** What a restored server does outside its cluster as soon as it serves. */
+export const RESTORE_EFFECTS = {
+  consul: [],
+  nomad: ['Clients that reach it stop the allocations that were started after the snapshot'],
+  vault: [
+    'Once it is unsealed, it revokes the leases that have expired, in the real databases and clouds that it can reach',
+  ],
+} as const;

@@ -6,6 +6,7 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { HashicorpKind } from '../live/api.ts';
+import { RESTORE_EFFECTS } from './host-advice.ts';
 
 type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
 
@@ -97,7 +98,7 @@ function nomadAdvice(
       ...(needs.some(({ kind }) => kind === 'keystore')
         ? [`Before you start it, copy the keystore of an old server to ${path.posix.join(into, below, 'keystore')}`]
         : []),
-      'Clients that reach it stop the allocations that were started after the snapshot',
+      ...RESTORE_EFFECTS.nomad,
       `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +
         (hasService ? '. Put the original keyring block into keyring.hcl first' : ''),
     ],
@@ -127,7 +128,7 @@ function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: 
     notes: [
       `Its usual configuration must have node_id = ${JSON.stringify(id)} or no node_id, and cluster_addr = ` +
         `"https://${address}". Do not run "vault operator init": the tokens from the time of the snapshot are valid`,
-      'Once it is unsealed, it revokes the leases that have expired, in the real databases and clouds that it can reach',
+      ...RESTORE_EFFECTS.vault,
       `The start command below is for a first look: it serves the API at http://${api}, without TLS` +
         (isAutomatic ? '. Put the original seal block into seal.hcl first' : ''),
     ],

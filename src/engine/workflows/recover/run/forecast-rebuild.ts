@@ -14,7 +14,7 @@ import { type Course, hostsWith } from './course.ts';
 import { dataOf, partialCopyFor } from './disks.ts';
 import type { RunOptions } from './options.ts';
 import { type HostsPick, planRecovery } from './ranking.ts';
-import { describeAlarms, restoreFor } from './rebuild.ts';
+import { describeAlarms, describeRestoreEffects, restoreFor } from './rebuild.ts';
 import { chooseRehearsalPlace } from './rehearsal.ts';
 import type { RunCase } from './run-case.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -158,7 +158,10 @@ async function forecastRestore(host: SurveyedHost, course: Course, { runCase, op
   ];
   // Restored data takes at least the room of its snapshot.
   const file = { path: 'restored', owner: '', mode: '', allocatedBytes: report.snapshot.bytes, local: '', basis: null };
-  const forecast = { warnings: describeAlarms(report), obstacles: findLackOfRoom(listing, [file]) };
+  const forecast = {
+    warnings: [...describeAlarms(report), ...describeRestoreEffects(host)],
+    obstacles: findLackOfRoom(listing, [file]),
+  };
   const [{ rehearsal }, driver] = [options, host.server.product.server];
   if (rehearsal === undefined || driver === null) return mergeForecasts([forecast]);
   const member = { id: report.member.id, name: null, clusterId: null, generation: null };

@@ -296,7 +296,7 @@ async function buildRestored(
     memberId: report.member.id,
     former: { ids: [...ids], lastIndex: replay?.to ?? snapshot.index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
-    notes: describeRestore(report),
+    notes: [...describeRestore(report), ...describeRestoreEffects(source)],
   };
 }
 
@@ -319,6 +319,12 @@ export function describeAlarms({ alarms }: RestoreReport): string[] {
 }
 
 /** The notes of the restore itself are left out. They tell the operator of `snapshot restore` how to start the result. */
+export function describeRestoreEffects({ server: { product } }: SurveyedHost): string[] {
+  return (product.recovery.restoreEffects ?? []).map(
+    (effect) => `The restored ${product.title} affects other systems. ${effect}.`,
+  );
+}
+
 function describeRestore(report: RestoreReport): string[] {
   const needs = (report.snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`);
   return [...describeAlarms(report), ...needs];
