@@ -25,6 +25,8 @@ export interface RestoreRequest {
   readonly name: string | undefined;
   /** Consul, Nomad and Vault: the server's id; native: the member's id. */
   readonly id: string | undefined;
+  /** Set if `id` is from the server's settings. A store that never uses an id twice derives the new one from it. */
+  readonly isIdConfigured?: boolean;
   /** etcd: its peer URLs; else `host:port`. */
   readonly addresses: readonly string[];
   /** etcd: 0 never raises the revision; null raises it for Kubernetes data. */

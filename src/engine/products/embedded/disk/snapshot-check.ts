@@ -119,7 +119,8 @@ export function hasServiceContent(source: FileSource, keys = NO_KEYS): boolean {
   return chunk.ok && chunk.value[0] === SERVICE_STREAM_VERSION;
 }
 
-function readManifest(source: FileSource, problems: SnapshotProblem[]): SnapshotManifest | null {
+/** Reads only the ends of the file, and does not verify its content. */
+export function readManifest(source: FileSource, problems: SnapshotProblem[] = []): SnapshotManifest | null {
   const bad = (check: SnapshotProblem['check'], byteOffset: number, problem: string): null => {
     problems.push({ check, byteOffset, problem });
     return null;

@@ -21,21 +21,24 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { syncDirectory } from '../../../system/new-file.ts';
 import { nativeReader } from '../disk/reader.ts';
-import { baseFilesOf, checkSnapshotFile, hasServiceContent } from '../disk/snapshot-check.ts';
+import { baseFilesOf, checkSnapshotFile, hasServiceContent, readManifest } from '../disk/snapshot-check.ts';
 import { TERM_STEP } from './draft.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { writeReplayedLog } from '../data/replay.ts';
 
-export function nativeRecipe({ file, id, addresses, now, log, keys }: RestoreRequest, from: string): Recipe {
-  const [address] = addresses;
+/** @throws {RefusedError} `id-reused`, `no-address`, so that a preview meets them too. */
+export function nativeRecipe(request: RestoreRequest, from: string): Recipe {
+  const { file, addresses, now, log, keys } = request;
+  const [id, formerId] = request.isIdConfigured === true ? [undefined, request.id] : [request.id, undefined];
+  const member = { address: addresses[0], memberId: id, formerId };
+  checkMember(from, member);
   const recipe: Recipe = {
     member: { id: id ?? null, name: id ?? null, addresses: [...addresses], clusterId: null },
     hostAdvice: HOST_ADVICE,
     start: `${commandText('node start')}, with a configuration that names this member and generation`,
     async build(directory) {
       const made = await restoreNativeSnapshot(from, directory, {
-        ...(address === undefined ? {} : { address }),
-        ...(id === undefined ? {} : { memberId: id }),
+        ...member,
         why: { source: path.basename(file) },
         now,
         log,
@@ -61,6 +64,12 @@ export function nativeRecipe({ file, id, addresses, now, log, keys }: RestoreReq
   return recipe;
 }
 
+function checkMember(archive: string, options: RestoreOptions): void {
+  using source = FileSource.open(archive);
+  const manifest = readManifest(source);
+  if (manifest !== null) planNativeRestore(manifest, toRestore(archive, manifest, options));
+}
+
 function nativeStart({ memberId, generation, machine }: Identity, isOfService: boolean): string {
   const starter = isBuiltIn(machine) && !isOfService ? commandText('node start') : 'startMember in your service';
   return (
@@ -72,8 +81,10 @@ function nativeStart({ memberId, generation, machine }: Identity, isOfService: b
 export interface RestoreOptions {
   /** The `host:port` of the new member. The default is that of the first voter in the snapshot's configuration. */
   readonly address?: string | undefined;
-  /** The default is the id of that voter, with the new generation appended. */
+  /** The default is `formerId`, with the new generation appended. */
   readonly memberId?: MemberId | undefined;
+  /** The id that the server has had until now. The default is that of the first voter. */
+  readonly formerId?: MemberId | undefined;
   /** The default is the snapshot's. */
   readonly clusterId?: string | undefined;
   /** The default follows the snapshot's. If the cluster was recovered since, pass the one after its latest. */
@@ -178,7 +189,7 @@ function toRestore(archive: string, manifest: SnapshotManifest, options: Restore
   const first = configuration.members.find((member) => member.role === 'voter') ?? configuration.members[0];
   const generation = options.generation ?? manifest.generation + 1;
   const used = new Set([...configuration.tombstones, ...configuration.members.map((member) => member.id)]);
-  const memberId = options.memberId ?? recoveredId(first?.id ?? 'n1', generation, used);
+  const memberId = options.memberId ?? recoveredId(options.formerId ?? first?.id ?? 'n1', generation, used);
   const address = options.address ?? first?.address;
   if (address === undefined)
     throw new RefusedError(

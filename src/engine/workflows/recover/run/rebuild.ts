@@ -257,6 +257,7 @@ export async function restoreFor(
     name: name ?? undefined,
     // A server that finds its peers by itself also chooses its own id, and reads it from its data.
     id: id ?? (assignsIds && joinsByItself ? crypto.randomUUID() : undefined),
+    isIdConfigured: id !== null,
     addresses: address === null ? [] : [address],
     bumpRevision: options.bumpRevision ?? null,
     overrides: options.overrides ?? [],

@@ -10,6 +10,7 @@ import { openMachine } from '../../../../../src/engine/raft/runtime/start-up.ts'
 import type { NodePorts } from '../../../../../src/engine/raft/runtime/contract.ts';
 import { LogStorage } from '../../../../../src/engine/raft/storage/log-storage.ts';
 import { SnapshotFileStore } from '../../../../../src/engine/raft/storage/snapshot-files.ts';
+import { restoreSnapshot } from '../../../../../src/engine/workflows/recover/restore/restore.ts';
 import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/native-writer.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { KvMachine } from '../../../../helpers/kv-machine.ts';
@@ -97,6 +98,26 @@ describe('restoring a snapshot of our own engine', () => {
     assert.deepEqual(nativeReader.read(path.join(root, 'b'), {}).report.confState?.members[0]?.addresses, [
       '10.0.0.1:7000',
     ]);
+  });
+
+  const order = { name: undefined, addresses: [], bumpRevision: null, overrides: [], now: NOW };
+
+  // An id of the snapshot, that of a new host, and that of a cluster which was recovered after the snapshot.
+  for (const [id, wanted] of [
+    ['n3', 'n3-g2'],
+    ['n4', 'n4-g2'],
+    ['n2-g3', 'n2-g2'],
+  ] as const)
+    it(`gives a server whose settings say ${id} the id ${wanted}, which the preview does not contradict`, async () => {
+      const request = { ...order, file: archive, into: path.join(root, `host-${id}`), id, isIdConfigured: true };
+      assert.equal((await restoreSnapshot({ ...request, act: false })).member.id, null);
+      const { member } = await restoreSnapshot({ ...request, act: true });
+      assert.deepEqual([member.id, member.generation], [wanted, 2]);
+    });
+
+  it('refuses a used id that the operator has named, in the preview too', async () => {
+    const request = { ...order, file: archive, into: path.join(root, 'named'), id: 'n3' };
+    for (const act of [false, true]) await assert.rejects(restoreSnapshot({ ...request, act }), rule('id-reused'));
   });
 
   it('refuses what it must not do, and leaves nothing behind', async () => {
