@@ -1,5 +1,6 @@
 import type { MembershipPlan } from '../../engine/workflows/membership/plan.ts';
 import type { HostChange, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
+import { showList } from '../../engine/model/measure-words.ts';
 import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import type { Product } from '../../engine/products/product.ts';
 import { showSize } from '../flags/measure.ts';
@@ -46,12 +47,13 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
 
 /** What the command does on each host, or has done there. */
 export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null, style: Style): Lines {
-  const { server, leaving, oldBytes, forecast } = change;
+  const { server, leaving, oldBytes, blockedOn, forecast } = change;
   const { host, product, service, data } = server;
   if (outcome !== null) {
-    const { keptIn, changedFiles } = outcome;
+    const { keptIn, changedFiles, unblockedOn } = outcome;
     const done = [
       ...(keptIn === null ? [] : [`Its earlier data is kept in ${keptIn}.`]),
+      ...(unblockedOn.length === 0 ? [] : [`Its block as an old voter was lifted on ${showList(unblockedOn)}.`]),
       ...changedFiles.map((file) => `${file} was changed, and the host keeps a copy.`),
     ];
     return yield* manualLines(
@@ -63,6 +65,7 @@ export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null
   const steps = [
     change.isRunning && !change.isUnderWay && `Stop ${product.title} (${service.title}).`,
     oldBytes !== null && `Set the earlier data in ${data.dataDir} aside (${showSize(oldBytes)}). Nothing is deleted.`,
+    blockedOn.length > 0 && `Lift its block as an old voter on ${showList(blockedOn)}.`,
     ...forecast.edits.map(
       ({ file, settings }) => `Change the settings in ${file} (${settings.join(', ')}), and keep a copy.`,
     ),

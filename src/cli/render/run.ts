@@ -138,7 +138,8 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* paragraphs(style, [['Report', path.join(caseDir, 'report.html')]], LABEL_WIDTH);
 }
 
-export function* runUndoLines({ state, caseDir, hosts, mayHaveWrites }: RunUndoReport, style: Style): Lines {
+export function* runUndoLines(report: RunUndoReport, style: Style): Lines {
+  const { state, caseDir, hosts, mayHaveWrites } = report;
   yield* head(style, capitals(state), `${state === 'preview' ? 'undo ' : ''}the run in ${caseDir}`);
   if (state === 'already-undone') return;
   const describe = ({ isChanged, isStarted }: UndoneHost): string =>
@@ -151,5 +152,14 @@ export function* runUndoLines({ state, caseDir, hosts, mayHaveWrites }: RunUndoR
   yield* paragraphs(style, [
     ['Loss', state === 'preview' && mayHaveWrites ? lost : null, style.caution],
     ['Set aside', hosts.flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`))],
+    ['Blocks', describeUnblocking(report)],
   ]);
+}
+
+function describeUnblocking({ state, unblocks, hosts }: RunUndoReport): string[] {
+  if (state === 'preview' && unblocks.length > 0)
+    return [`The routing rules that block ${showList(unblocks)} on these hosts are lifted, if you have set them.`];
+  return hosts.flatMap(({ host, unblocked }) =>
+    unblocked.length === 0 ? [] : [`${host} no longer blocks ${showList(unblocked, 'or')}.`],
+  );
 }

@@ -176,3 +176,64 @@ for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
           });
         });
     }
+
+describe('blocks of old voters that the operator has left in place', function () {
+  this.timeout(900_000);
+  const getBed = useBed({ product: 'consul' });
+  const OWN_RULE = 'priority 8 unreachable to 10.77.0.99';
+
+  /** Recovers host 3 alone, and sets the advised blocks beside a rule of the operator's own. */
+  async function recoverAndBlock(bed: Bed): Promise<void> {
+    const cluster = new NewCluster(bed, [3]);
+    await cluster.rebuild('recover');
+    await cluster.type([...cluster.notes.filter(isBlockCommand), `sudo ip rule add ${OWN_RULE}`]);
+    assert.deepEqual(await blockedOn(bed), [bed.address(1), bed.address(2), '10.77.0.99']);
+  }
+
+  async function blockedOn(bed: Bed): Promise<string[]> {
+    return (await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g)?.toSorted() ?? [];
+  }
+
+  async function screenOf(bed: Bed, words: readonly string[]): Promise<string> {
+    const { code, stdout, stderr } = await bed.cli(words);
+    assert.equal(code, 0, stdout + stderr);
+    return stdout.replaceAll(/\s+/g, ' ');
+  }
+
+  /** Runs the command that a preview ends with. */
+  async function runNext(bed: Bed, words: readonly string[]): Promise<string> {
+    const { next } = JSON.parse(await screenOf(bed, [...words, '--json'])) as { next: string[] };
+    const { code, stdout, stderr } = await bed.laptop(next[0]!);
+    assert.equal(code, 0, stdout + stderr);
+    return stdout.replaceAll(/\s+/g, ' ');
+  }
+
+  it('are lifted by recover undo, so that the old cluster gets its member back', async () => {
+    const bed = getBed();
+    await recoverAndBlock(bed);
+    assert.match(
+      await screenOf(bed, ['recover', 'undo']),
+      /block 10\.77\.0\.1[12] and 10\.77\.0\.1[12] on these hosts/,
+    );
+    assert.match(await runNext(bed, ['recover', 'undo']), /consul-3 no longer blocks 10\.77\.0\.1[12] or /);
+    assert.deepEqual(await blockedOn(bed), ['10.77.0.99']);
+    await Promise.all([switchOn(bed, 1), switchOn(bed, 2), bed.startService(3)]);
+    await bed.waitHealthy();
+    assert.equal((await bed.readAll(3))['lost-1'], 'value 1');
+  });
+
+  it('are lifted by member add, only for the host that it adds', async () => {
+    const bed = getBed();
+    await bed.reset();
+    await recoverAndBlock(bed);
+    const keys = await bed.readAll(3);
+    await bed.powerOn(1, { services: false });
+    const add = ['member', 'add', bed.name(1), ...bed.hostFlags([1, 3])];
+    assert.match(await screenOf(bed, add), /Set the earlier data .* Lift its block as an old voter on consul-3\./);
+    assert.equal((await blockedOn(bed)).length, 3);
+    assert.match(await runNext(bed, add), /Its block as an old voter was lifted on consul-3\./);
+    assert.deepEqual(await blockedOn(bed), [bed.address(2), '10.77.0.99']);
+    await bed.waitHealthy([1, 3]);
+    assert.deepEqual(await bed.readAll(1), keys);
+  });
+});

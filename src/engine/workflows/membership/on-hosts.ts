@@ -14,6 +14,7 @@ import type { ClusterAccess } from '../hosts/access.ts';
 import type { HostServer } from '../hosts/find-server.ts';
 import { configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
+import { findBlocks, liftBlocks } from '../recover/run/lift-blocks.ts';
 import { forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
 import { type RunReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
@@ -43,6 +44,8 @@ export interface HostChange {
   readonly leaving: HostServer | null;
   /** Whether the replaced member was on the same host. */
   readonly isInPlace: boolean;
+  /** The hosts of members that still block the new member's host as an old voter. */
+  readonly blockedOn: readonly string[];
   readonly forecast: Forecast;
   /** Why the operator has to confirm what happens on the hosts, or null. */
   readonly severe: string | null;
@@ -114,6 +117,7 @@ export async function planOnHosts(
     request,
     isRunning,
     oldBytes,
+    blockedOn: await findBlocks({ server, address: member.address }, parts.members),
     severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
     forecast: await forecastHosts(parts, { ...list, members: staying }, { authorityKey }),
   };
@@ -183,6 +187,8 @@ export interface HostRunOptions extends Omit<StartOptions, 'access'> {
 export interface HostOutcome {
   keptIn: string | null;
   changedFiles: readonly string[];
+  /** The hosts on which its block as an old voter was lifted. */
+  unblockedOn: readonly string[];
 }
 
 /**
@@ -200,7 +206,7 @@ export async function runOnHosts(
   const lock = await lockHosts([...hosts], options.holder);
   options.onLocked();
   const changeId = `member-${new Date().toISOString().replaceAll(/\D/g, '').slice(0, 17)}`;
-  const outcome: HostOutcome = { keptIn: null, changedFiles: [] };
+  const outcome: HostOutcome = { keptIn: null, changedFiles: [], unblockedOn: [] };
   const given = new Map<string, string>();
   let isCleared = change.isUnderWay;
 
@@ -226,6 +232,7 @@ export async function runOnHosts(
   const join = async (step: PlannedStep): Promise<void> => {
     if (given.has(step.target)) return;
     await clear();
+    outcome.unblockedOn = await liftBlocks({ server, address: member.address }, change.members);
     const wanted = { id: member.id, name: member.name };
     const joined = await joinHost(server, {
       ...options,

@@ -116,7 +116,7 @@ async function rejoin(steps: Steps, host: SurveyedHost, members: readonly Survey
   await makeRoom();
   await steps.take('join', host, async () => {
     const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom };
-    const lifted = await liftBlocks(host.server, host.identity.address, options.members);
+    const lifted = await liftBlocks({ server: host.server, address: host.identity.address }, options.members);
     const { memberId, changedFiles } = await joinHost(host.server, options).catch((error: unknown) => {
       // After a lost connection the join goes on. After any other failure, the next run judges the host afresh.
       if (!(error instanceof HostError)) journal.note({ event: 'join-failed', host: host.name });
@@ -125,7 +125,7 @@ async function rejoin(steps: Steps, host: SurveyedHost, members: readonly Survey
     const { disabledUnit } = host.server;
     return [
       `voter ${memberId}`,
-      ...lifted,
+      ...(lifted.length === 0 ? [] : [`its block was lifted on ${showList(lifted)}`]),
       ...(changedFiles.length === 0 ? [] : [`changed ${showList(changedFiles)}`]),
       ...(disabledUnit === undefined ? [] : [`${disabledUnit} is not enabled, so it does not start after a reboot`]),
     ].join('; ');

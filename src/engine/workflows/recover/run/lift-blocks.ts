@@ -1,30 +1,53 @@
+// Finds and lifts the routing rules that `describeReturningVoters` advises. Other rules of a host are left alone.
 import net from 'node:net';
-import { readHostAddresses } from '../../../hosts/addresses.ts';
-import { showList } from '../../../model/measure-words.ts';
+import { readNetwork } from '../../../hosts/addresses.ts';
+import type { Host } from '../../../hosts/host.ts';
 import { shellScript } from '../../../system/shell-script.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { BLOCK_PRIORITY, hostPart } from './returning-voters.ts';
 
+/** A server that is going to join, with the peer address in its settings. */
+interface Joiner {
+  readonly server: HostServer;
+  readonly address: string | null;
+}
+
+/** Returns the names of the members' hosts that block the joiner. It only reads. */
+export function findBlocks(joiner: Joiner, members: readonly HostServer[]): Promise<string[]> {
+  return visitMembers('find', joiner, members);
+}
+
 /**
- * Lifts the blocks that `describeReturningVoters` has advised against a host, which could not join otherwise. Its old
- * data must have been set aside. Other rules of the members are left alone.
- * @param address The peer address in the joiner's settings.
- * @returns What was lifted, for the detail of a step; nothing if no member blocked the host.
+ * Lifts the blocks against a host, which could not join otherwise. Its old data must have been set aside.
+ * @returns The names of the hosts that had blocked it.
  */
-export async function liftBlocks(
-  joiner: HostServer,
-  address: string | null,
-  members: readonly HostServer[],
-): Promise<string[]> {
-  if (Object.values(joiner.product.recovery.returningVoters).every(({ areIgnored }) => areIgnored)) return [];
-  const known = [...(await readHostAddresses(joiner.host)), hostPart(address ?? '') ?? ''];
-  const addresses = [...new Set(known.filter((each) => net.isIP(each) !== 0))];
-  const script = shellScript('workflows/recover/run/shell/lift-blocks.sh');
-  const lifted = await Promise.all(
-    members.map(async ({ host }) => {
-      const { stdout } = await host.run(script, [String(BLOCK_PRIORITY), ...addresses]);
-      return stdout.trim() === '' ? [] : [host.name];
-    }),
+export function liftBlocks(joiner: Joiner, members: readonly HostServer[]): Promise<string[]> {
+  return visitMembers('lift', joiner, members);
+}
+
+/**
+ * Lifts the blocks on one host, which resolves the names as it did when they were set.
+ * @param machines IP addresses and host names.
+ * @returns The addresses that were blocked.
+ */
+export async function liftBlocksOn(host: Host, machines: readonly string[]): Promise<string[]> {
+  if (machines.length === 0) return [];
+  const { resolved } = await readNetwork(host, machines);
+  return runScript('lift', host, Object.values(resolved).flat());
+}
+
+async function visitMembers(action: 'find' | 'lift', { server, address }: Joiner, members: readonly HostServer[]) {
+  if (Object.values(server.product.recovery.returningVoters).every(({ areIgnored }) => areIgnored)) return [];
+  const addresses = [...(await readNetwork(server.host, [])).own, hostPart(address ?? '') ?? ''];
+  const names = await Promise.all(
+    members.map(async ({ host }) => ((await runScript(action, host, addresses)).length === 0 ? [] : [host.name])),
   );
-  return lifted.flat().length === 0 ? [] : [`its block was lifted on ${showList(lifted.flat())}`];
+  return names.flat();
+}
+
+async function runScript(action: 'find' | 'lift', host: Host, addresses: readonly string[]): Promise<string[]> {
+  const script = shellScript('workflows/recover/run/shell/blocks.sh');
+  const ips = new Set(addresses.filter((each) => net.isIP(each) !== 0));
+  const { stdout } = await host.run(script, [action, String(BLOCK_PRIORITY), ...ips]);
+  return [...new Set(stdout.split('\n').filter((line) => ips.has(line)))];
 }

@@ -4,13 +4,17 @@ import type { Host } from '../../../hosts/host.ts';
 import { lockHosts } from '../../../hosts/lock.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
+import type { RunReport } from '../../../model/run-report.ts';
+import { productNamed } from '../../../products/index.ts';
 import { findDependents } from '../../hosts/dependents.ts';
 import type { ServerHints } from '../../hosts/find-server.ts';
 import { findServer, undoSettingsChange } from '../../hosts/platforms.ts';
 import { operatorName } from '../plan/operator.ts';
 import { settleAll } from './disks.ts';
 import type { RunJournal } from './journal.ts';
+import { liftBlocksOn } from './lift-blocks.ts';
 import { incidentReport, keepReport } from './report.ts';
+import { hostPart } from './returning-voters.ts';
 import { RunCase } from './run-case.ts';
 
 /** The answer of `recover undo` for a case of `recover run`. */
@@ -21,6 +25,8 @@ export interface RunUndoReport {
   readonly confirm: string;
   /** Whether the rebuilt cluster was started, so that it may hold writes which the old data lacks. */
   readonly mayHaveWrites: boolean;
+  /** The machines of the old voters that the operator was told to block. Such blocks are lifted. */
+  readonly unblocks: readonly string[];
   readonly hosts: readonly UndoneHost[];
 }
 
@@ -32,6 +38,8 @@ export interface UndoneHost {
   readonly isStarted: boolean;
   /** Where the data of the rebuilt cluster is kept afterwards. */
   readonly keptIn: readonly string[];
+  /** The addresses of old voters that it had blocked until the undo. */
+  readonly unblocked: readonly string[];
 }
 
 export interface UndoRunOptions {
@@ -74,15 +82,22 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
     const isChanged = changes.some((change) => change.host === host);
     // A server without data would found a cluster of its own.
     const hadData = first?.preview.hosts.find((row) => row.host === host)?.action !== 'join';
-    return { host, isChanged, isStarted: hadData && first?.running.includes(host) === true, keptIn: [] };
+    const isStarted = hadData && first?.running.includes(host) === true;
+    return { host, isChanged, isStarted, keptIn: [], unblocked: [] };
   });
   return {
     state: journal.all('undone').length > 0 ? 'already-undone' : 'preview',
     caseDir,
     confirm: confirmed[0]?.preview.confirm ?? '',
     mayHaveWrites: journal.all('starting').length > 0 && journal.all('undoing').length === 0,
+    unblocks: [...new Set(confirmed.flatMap(({ preview }) => machinesToBlock(preview)))],
     hosts,
   };
+}
+
+function machinesToBlock({ product, oldVoters }: Pick<RunReport, 'product' | 'oldVoters'>): string[] {
+  if (oldVoters == null || productNamed(product).recovery.returningVoters[oldVoters.rebuild].areIgnored) return [];
+  return oldVoters.voters.flatMap(({ addresses }) => addresses.flatMap((address) => hostPart(address) ?? []));
 }
 
 export function movedOnError({ caseDir }: RunUndoReport, next: readonly Command[]): DriftError {
@@ -105,7 +120,7 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
   try {
     const { journal } = runCase;
     if (journal.lines.length === 0)
-      return { state: 'already-undone', caseDir, confirm: '', mayHaveWrites: false, hosts: [] };
+      return { state: 'already-undone', caseDir, confirm: '', mayHaveWrites: false, unblocks: [], hosts: [] };
     const preview = previewRunUndo(journal);
     if (preview.state === 'already-undone') return preview;
     const unnamed = preview.hosts.filter(({ host }) => !hosts.some(({ name }) => name === host));
@@ -141,7 +156,8 @@ async function putBack(journal: RunJournal, preview: RunUndoReport, hosts: reado
         await undoSettingsChange(server, changeId);
         keptIn.push(...[(await undoDataChange(server.data, changeId)).keptIn ?? []].flat());
       }
-      return { ...row, keptIn };
+      // With its old data, the server belongs to the old cluster again, and needs the old voters for a majority.
+      return { ...row, keptIn, unblocked: await liftBlocksOn(server.host, preview.unblocks) };
     }),
   );
   await settleAll(rows.filter(({ row }) => row.isStarted).map(({ server }) => server.service.start()));
