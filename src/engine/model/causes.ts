@@ -1,4 +1,6 @@
 // The causes that `doctor` can establish for any product. Those that only one product's log shows are in its folder.
+import path from 'node:path';
+import { shellCommand } from './command.ts';
 import type { Cause } from './troubles.ts';
 
 export const STOPPED: Cause = {
@@ -23,6 +25,16 @@ export const UNIT_BLOCKED: Cause = {
   check: 'The unit is masked, cannot be loaded, or needs a file that is missing',
   repair: 'Make the unit startable, and start it',
   returns: 'restart',
+};
+
+export const NOT_EXECUTABLE: Cause = {
+  id: 'not-executable',
+  summary: 'The user of the server may not run its program',
+  check: 'The program lacks the permission to execute, as after a download. SELinux and noexec have the same effect',
+  repair: 'Make the program executable, and start the server. With SELinux, also run restorecon on it',
+  returns: 'restart',
+  remedy: ({ program }, line) =>
+    program !== null && line.includes(` ${program}: `) ? shellCommand('chmod', 'a+rx', program) : null,
 };
 
 export const SUSPENDED: Cause = {
@@ -146,12 +158,26 @@ export const KEY_UNREADABLE: Cause = {
   returns: 'restart',
 };
 
+export const SETTINGS_UNREADABLE: Cause = {
+  id: 'settings-unreadable',
+  summary: 'The server may not read its settings',
+  check: 'The file that its last message names belongs to another user, as after it was replaced with sudo',
+  repair: 'Let the user that runs the server read the file, and start the server',
+  returns: 'restart',
+  remedy({ user, settingsPaths }, line) {
+    const file = path.posix.normalize(/open (\/[^:]+): permission denied/.exec(line)?.[1] ?? '');
+    // Others can write to a log, so it must not choose any file that it likes.
+    const isOwn = settingsPaths.includes(file) || settingsPaths.includes(path.posix.dirname(file));
+    return isOwn && user !== null ? shellCommand('chown', '-h', user, file) : null;
+  },
+};
+
 export const KEY_WRONG: Cause = {
   id: 'key-wrong',
   summary: 'The key file does not hold the private key of the certificate',
   check: 'It holds certificates, an encrypted key, or the key of another certificate',
   repair:
-    "Point the setting for the key file at the certificate's own private key, in PEM and without a passphrase, and start the server",
+    "Point the setting for the key file at the certificate's own private key, in PEM and without a passphrase, or issue a new pair. Then start the server",
   returns: 'restart',
 };
 
@@ -161,6 +187,16 @@ export const PORT_IN_USE: Cause = {
   check: 'The list of listening sockets names that process',
   repair: 'Stop that process or give the server another port, and start the server',
   returns: 'restart',
+};
+
+export const PRIVILEGED_PORT: Cause = {
+  id: 'privileged-port',
+  summary: 'The server may not listen on its port',
+  check: 'The port is below 1024, and the server does not run as root',
+  repair: 'Grant it the capability NET_BIND_SERVICE or give it a higher port, and start it',
+  returns: 'restart',
+  remedy: (_site, line) =>
+    Number(/:(\d+): bind/.exec(line)?.[1]) < 1024 ? { unitLines: ['AmbientCapabilities=CAP_NET_BIND_SERVICE'] } : null,
 };
 
 export const DATA_LOCKED: Cause = {
@@ -209,6 +245,7 @@ export const OUT_OF_FILES: Cause = {
   check: 'It uses almost all that its limit allows',
   repair: 'Raise LimitNOFILE in its unit and restart it. Look for clients that do not close their connections',
   returns: 'restart',
+  remedy: () => ({ unitLines: ['LimitNOFILE=1048576'] }),
 };
 
 export const OUT_OF_MEMORY: Cause = {

@@ -1,4 +1,5 @@
 // What can be wrong with a server, and how its log shows it. docs/troubleshooting.md is generated from these tables.
+import type { ShellCommand } from './command.ts';
 
 export interface Cause {
   /** Scripts rely on it. */
@@ -16,7 +17,32 @@ export interface Cause {
    * - `itself`: it works as soon as the repair is made.
    */
   readonly returns: 'recover' | 'replace' | 'restart' | 'itself';
+  /** The repair on a host, if it takes no decision. It must do no harm where the log was misread. */
+  readonly remedy?: (site: RepairSite, logLine: string) => Remedy | null;
 }
+
+/** A server that runs directly on a host. */
+export interface RepairSite {
+  /** How the host is reached. */
+  readonly target: string;
+  readonly product: string;
+  /** Null without systemd. */
+  readonly unit: string | null;
+  readonly program: string | null;
+  readonly user: string | null;
+  readonly dataDir: string;
+  readonly settings: ReadonlyMap<string, string>;
+  /** The files and directories from which it reads its settings. */
+  readonly settingsPaths: readonly string[];
+}
+
+export type Remedy =
+  /** Runs as root. */
+  | ShellCommand
+  /** Lines to add to the section `[Service]` of its unit. */
+  | { readonly unitLines: readonly string[] }
+  /** Files below the data directory, which a healthy server has too. */
+  | { readonly copies: readonly string[] };
 
 export interface KnownMessage {
   /** A part of the line, in any case. `…` stands for any text. */

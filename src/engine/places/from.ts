@@ -193,7 +193,7 @@ function isEnvironment(text: string): boolean {
   return /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*[ \t]*=/.test(line ?? '');
 }
 
-const CONFIG_FLAGS: readonly string[] = ['config', 'config-dir', 'config-file'];
+export const CONFIG_FLAGS: readonly string[] = ['config', 'config-dir', 'config-file'];
 
 /** Combines flags, variables and configuration files by the rules of the program. */
 export async function fromLaunch(

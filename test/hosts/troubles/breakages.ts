@@ -1,10 +1,11 @@
 // Ways to break a real server. Each is done to host 3 of a healthy cluster, unless it says otherwise.
 import fs from 'node:fs';
 import { issueMember } from '../../../src/engine/raft/adapters/certificates.ts';
+import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
 import { type Bed, waitFor } from '../bed/bed.ts';
 import { callApi } from '../bed/products/hashicorp.ts';
 
-export type Troubled = 'etcd' | 'vault' | 'consul' | 'nomad';
+export type Troubled = 'etcd' | 'vault' | 'consul' | 'nomad' | 'kubeadm';
 
 export interface Breakage {
   /** The id that `doctor` has to give. */
@@ -12,6 +13,8 @@ export interface Breakage {
   readonly title: string;
   readonly products: readonly Troubled[];
   readonly make: (bed: Bed) => Promise<unknown>;
+  /** Set if `doctor` is given the addresses of the servers, and no hosts. */
+  readonly asksEndpoints?: true;
   /** The part of the repair that is a decision of the operator, and so is printed as a sentence. */
   readonly byHand?: (bed: Bed) => Promise<unknown>;
 }
@@ -100,6 +103,18 @@ export async function cutPeerPort(bed: Bed, verb: 'add' | 'del'): Promise<void> 
 
 export const MOVE_VAULT = `sed -i 's/:8201"/:8211"/; s/^  address = .*/&\\n  cluster_address = "0.0.0.0:8211"/' $settings/vault.hcl`;
 const setState = (state: string): string => `sed -i '/^ETCD_INITIAL_CLUSTER_STATE=/s/=.*/=${state}/' $settings`;
+
+const addToUnit = (line: string): string =>
+  `mkdir -p /etc/systemd/system/$unit.service.d; printf '[Service]\\n${line}\\n' >/etc/systemd/system/$unit.service.d/override.conf; systemctl daemon-reload`;
+
+/** Runs a script among etcd's certificates, and lets the kubelet start etcd with them. */
+function withKubeadmFiles(script: string, logged: string) {
+  return async (bed: Bed): Promise<void> => {
+    await bed.root(3, `cd /etc/kubernetes/pki/etcd; ${script}`);
+    await bed.root(3, `kill $(ss -Hltnp 'sport = 2380' | sed 's/.*pid=//; s/,.*//')`);
+    await waitFor(logged, () => bed.root(3, 'grep -l "$1" /var/log/pods/*etcd*/etcd/*.log', logged), 120_000, 500);
+  };
+}
 
 export const BREAKAGES: readonly Breakage[] = [
   { cause: 'stopped', title: 'it was stopped', products: ALL, make: whileStopped(':') },
@@ -260,6 +275,120 @@ export const BREAKAGES: readonly Breakage[] = [
     make: (bed) => whileStopped(MOVE_VAULT)(bed).then(() => bed.startService(3)),
   },
   {
+    cause: 'member-down',
+    title: 'it was stopped, and no host is named',
+    products: ['etcd'],
+    asksEndpoints: true,
+    make: whileStopped(':'),
+  },
+  {
+    cause: 'never-joined',
+    title: 'it was added, and never started',
+    products: ['etcd'],
+    make: (bed) =>
+      readdThird(bed).then(() => {
+        const cluster = bed.members.map((n) => `${bed.name(n)}=https://${bed.address(n)}:2380`).join(',');
+        return onHost(
+          bed,
+          `${EMPTY}; ${setState('existing')}; sed -i '/^ETCD_INITIAL_CLUSTER=/s#=.*#=${cluster}#' $settings`,
+        );
+      }),
+  },
+  {
+    cause: 'diverged',
+    title: 'a value in its database has changed',
+    products: ['etcd'],
+    async make(bed) {
+      await bed.readAll(3);
+      await whileStopped(`sed -i 's/value 2/value X/g' $db`, /ready to serve client requests/)(bed);
+    },
+  },
+  {
+    cause: 'out-of-files',
+    title: 'its unit allows too few files',
+    products: ['etcd'],
+    make: whileStopped(addToUnit('LimitNOFILE=100'), FAILED),
+  },
+  {
+    cause: 'no-mlock',
+    title: 'it is set to lock its memory',
+    products: ['vault'],
+    make: whileStopped(
+      `sed -i '/disable_mlock/s/true/false/' $settings/vault.hcl; ${addToUnit('LimitMEMLOCK=64K')}`,
+      FAILED,
+    ),
+  },
+  {
+    cause: 'privileged-port',
+    title: 'it is set to serve DNS on port 53',
+    products: ['consul'],
+    make: whileStopped(`echo 'ports { dns = 53 }' >$settings/dns.hcl`, FAILED),
+  },
+  {
+    cause: 'not-executable',
+    title: 'its program was replaced by a download',
+    products: ['etcd', 'nomad'],
+    make: whileStopped('install -m 644 /usr/bin/$unit /usr/bin/new; mv /usr/bin/new /usr/bin/$unit', FAILED),
+  },
+  {
+    cause: 'settings-unreadable',
+    title: 'root has replaced its settings',
+    products: HASHICORP,
+    make: whileStopped('chown root: $settings/$unit.hcl', FAILED),
+  },
+  {
+    cause: 'gossip-key',
+    title: 'its keyring has another key',
+    products: ['consul', 'nomad'],
+    async make(bed) {
+      const keyring = `printf '["%s"]' $(head -c 32 /dev/urandom | base64) | tee $(find $data -name '*.keyring')`;
+      await whileStopped(keyring, /No installed keys could decrypt/i)(bed);
+      await waitFor('the others to miss it', () =>
+        bed.installer.checkHealth(bed, bed.members).then(
+          () => false,
+          () => true,
+        ),
+      );
+    },
+  },
+  {
+    cause: 'keyring-damaged',
+    title: 'its keyring is empty',
+    products: ['consul', 'nomad'],
+    make: whileStopped(`truncate -s 0 $(find $data -name '*.keyring')`, FAILED),
+  },
+  {
+    cause: 'id-file-damaged',
+    title: 'its node-id is cut off',
+    products: ['consul', 'nomad'],
+    make: whileStopped('truncate -s 9 $(find $data -name node-id)', FAILED),
+  },
+  {
+    cause: 'wrong-identity',
+    title: 'it has a copy of the data of another member',
+    products: ['etcd'],
+    async make(bed) {
+      await whileStopped(EMPTY)(bed);
+      const tar = `sudo tar -C ${bed.installer.dataDir}`;
+      await bed.laptop(`ssh ${bed.name(2)} ${tar} -cS member | ssh ${bed.name(3)} ${tar} -x`);
+    },
+  },
+  {
+    cause: 'key-wrong',
+    title: 'its key was overwritten',
+    products: ['kubeadm'],
+    make: withKubeadmFiles('cp server.key peer.key', 'private key does not match'),
+  },
+  {
+    cause: 'certificate-expired',
+    title: 'its certificates are more than a year old',
+    products: ['kubeadm'],
+    make: withKubeadmFiles(
+      'for name in peer server; do openssl x509 -x509toreq -copy_extensions copy -in $name.crt -key $name.key | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days -1 -out old; mv old $name.crt; done',
+      'tls: .* certificate',
+    ),
+  },
+  {
     cause: 'majority-lost',
     title: 'two servers were emptied',
     products: ALL,
@@ -278,6 +407,18 @@ export const BREAKAGES: readonly Breakage[] = [
       const put = `head -c 900000 /dev/zero | tr '\\0' x | etcdctl --endpoints ${bed.endpoint(3)} put large`;
       await waitFor('the alarm', async () => (await bed.laptop(put)).stderr.includes('database space exceeded'));
       await etcdctl(bed, 'del', 'large');
+    },
+  },
+  {
+    cause: 'mixed-versions',
+    title: 'a new version was installed on all hosts, and one was restarted',
+    products: ['etcd'],
+    async make(bed) {
+      for (const n of bed.members) {
+        fs.copyFileSync(`${etcdBinaries('sid')}/etcd`, bed.path(n, '/opt/etcd-new'));
+        await bed.root(n, 'mv /opt/etcd-new /usr/bin/etcd');
+      }
+      await whileStopped(':', /ready to serve client requests/)(bed);
     },
   },
 ];

@@ -4,8 +4,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
 import type { Envelope } from '../../helpers/cli.ts';
-import { type Bed, type BedOptions, type ProductName, useBed, waitFor } from '../bed/bed.ts';
+import { type Bed, type BedOptions, useBed, waitFor } from '../bed/bed.ts';
 import { callApi } from '../bed/products/hashicorp.ts';
+import { KUBEADM_INSTALLER } from '../bed/products/kubeadm.ts';
 import { writeKeys } from '../run-helpers.ts';
 import { type Breakage, BREAKAGES, type Troubled } from './breakages.ts';
 
@@ -13,14 +14,14 @@ import { type Breakage, BREAKAGES, type Troubled } from './breakages.ts';
 const LOGS = process.env['RAFT_INSPECTOR_KEEP_LOGS'];
 const UNSEAL = /vault operator unseal -address\S* ?\S*:8200'?/g;
 
-async function doctor(bed: Bed): Promise<Envelope<DoctorReport> & { said: string }> {
-  const { stdout, stderr } = await bed.cli(['doctor', ...bed.hostFlags(), '--json']);
+async function doctor(bed: Bed, cluster = bed.hostFlags()): Promise<Envelope<DoctorReport> & { said: string }> {
+  const { stdout, stderr } = await bed.cli(['doctor', ...cluster, '--json']);
   const answer = JSON.parse(stdout) as Envelope<DoctorReport>;
   return { ...answer, said: JSON.stringify([answer.data?.diagnosis, answer.error, answer.findings], null, 1) + stderr };
 }
 
-/** Types a line, the unseal commands that it prints, and the command that carries out its preview. */
-async function type(bed: Bed, line: string): Promise<void> {
+/** Types a line, the unseal commands that it prints, and its next steps up to the one that carries out its preview. */
+async function type(bed: Bed, line: string, followsUp = true): Promise<void> {
   // The key is an argument here, because the test has no terminal to type it into.
   const running = bed.spawnOnLaptop(['sh', '-c', line.replaceAll(UNSEAL, `$& ${bed.secret('unseal-key')}`)]);
   let typed = 0;
@@ -32,8 +33,9 @@ async function type(bed: Bed, line: string): Promise<void> {
   await waitFor(line, unseal, 300_000, 100);
   const { code, stdout, stderr } = await running.ended;
   assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
-  const next = /^Next: (.* --execute.*)$/m.exec(stderr)?.[1];
-  if (next !== undefined) await type(bed, next);
+  const next = /^Next: (.*(?:\n +\S.*)*)/m.exec(stderr)?.[1]?.split(/\n +/) ?? [];
+  const last = followsUp ? next.findIndex((step) => step.includes(' --execute')) : -1;
+  for (const [at, step] of next.slice(0, last + 1).entries()) await type(bed, step, at === last);
 }
 
 /** Autopilot would remove a failed server at a moment that the test cannot know. */
@@ -44,7 +46,7 @@ async function keepFailedServers(bed: Bed): Promise<void> {
 }
 
 /** A bed that is made anew only after a test has failed, because every other test ends with a healthy cluster. */
-export function useHealingBed(product: ProductName, more: Partial<BedOptions> = {}): () => Bed {
+export function useHealingBed(product: BedOptions['product'], more: Partial<BedOptions> = {}): () => Bed {
   const bed = useBed({ product, electionMs: 2000, ...more });
   beforeEach(() => keepFailedServers(bed()));
   afterEach(async function () {
@@ -56,7 +58,7 @@ export function useHealingBed(product: ProductName, more: Partial<BedOptions> = 
 /** @param meanwhile Further checks of the broken cluster. */
 export async function breakAndRepair(
   bed: Bed,
-  { cause, title, make, byHand }: Breakage,
+  { cause, title, make, byHand, asksEndpoints }: Breakage,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   const product = bed.installer.name;
@@ -65,7 +67,7 @@ export async function breakAndRepair(
   // This waits for the election, if the broken server was the leader.
   if (!['majority-lost', 'quota-full'].includes(cause)) await bed.put('kept-1', keys['kept-1']!, 1);
 
-  const { exit, data, next, said } = await doctor(bed);
+  const { exit, data, next, said } = await doctor(bed, asksEndpoints && ['--endpoint', bed.endpoint(1)]);
   if (LOGS !== undefined) {
     const logs = await Promise.all(bed.members.map((n) => bed.log(n, 400)));
     fs.appendFileSync(path.join(LOGS, `${product}.log`), logs.join(''));
@@ -80,12 +82,17 @@ export async function breakAndRepair(
 
   await bed.waitHealthy();
   for (const n of bed.members) assert.deepEqual(await bed.readAll(n), keys, bed.name(n));
+  // A server with one of the milder faults looks healthy to its own client.
+  await waitFor('the diagnosis to end', async () => {
+    const after = await doctor(bed);
+    assert.equal(after.data.diagnosis, null, after.said);
+  });
 }
 
 export function describeTroubles(product: Troubled): void {
   describe(`from doctor to a repaired ${product}`, function () {
     this.timeout(600_000);
-    const theBed = useHealingBed(product);
+    const theBed = useHealingBed(product === 'kubeadm' ? KUBEADM_INSTALLER : product);
 
     for (const each of BREAKAGES.filter(({ products }) => products.includes(product)))
       it(`${each.cause}: ${each.title}${each.byHand ? ', with one step by hand' : ''}`, () =>

@@ -1,11 +1,49 @@
-import type { Cause } from '../../model/troubles.ts';
+import type { Cause, Remedy, RepairSite } from '../../model/troubles.ts';
+
+/** Nomad keeps the files of its server in a directory of their own, unless its settings name that directory. */
+export function serverFile(product: string, settings: ReadonlyMap<string, string>, name: string): string {
+  return product === 'nomad' && !settings.has('server.data-dir') ? `server/${name}` : name;
+}
+
+/** The setting `encrypt` is no help: the files override it, and it lacks the keys of every later rotation. */
+function copyKeyring({ product, settings }: RepairSite): Remedy {
+  const names = product === 'nomad' ? ['serf.keyring'] : ['serf/local.keyring', 'serf/remote.keyring'];
+  return { copies: names.map((name) => serverFile(product, settings, name)) };
+}
 
 export const GOSSIP_KEY: Cause = {
   id: 'gossip-key',
   summary: 'The servers have different gossip keys',
-  check: 'The setting encrypt or the keyring file in the data directory differs from that of the other servers',
+  check: 'The keyring file in its data directory differs from that of the others, as after a rotation that it missed',
   repair:
-    'Give it the encrypt setting of the others, move its keyring file away because that file overrides the setting, and restart it',
+    'Copy the keyring file of a healthy server, and restart it. The setting encrypt counts only while there is no such file, so correct that too',
+  returns: 'restart',
+  remedy: copyKeyring,
+};
+
+export const GOSSIP_UNENCRYPTED: Cause = {
+  id: 'gossip-unencrypted',
+  summary: 'Only some of the agents encrypt their gossip',
+  check: 'An agent has neither the setting encrypt nor a keyring file',
+  repair: 'Give all agents the same encrypt setting, and restart those that lacked it',
+  returns: 'restart',
+};
+
+export const KEYRING_DAMAGED: Cause = {
+  id: 'keyring-damaged',
+  summary: 'The file with the gossip keys is damaged',
+  check: 'The keyring file in the data directory is empty or cut off, as after a power failure or a full disk',
+  repair:
+    'Copy it from a healthy server. If there is none, move it away: the server rewrites it from the setting encrypt',
+  returns: 'restart',
+  remedy: copyKeyring,
+};
+
+export const ID_FILE_DAMAGED: Cause = {
+  id: 'id-file-damaged',
+  summary: 'The file with the id of the server is damaged',
+  check: 'The file node-id is empty or holds no id, as after a power failure or a full disk',
+  repair: 'Write the id into it that the cluster lists for its address, and start the server',
   returns: 'restart',
 };
 
@@ -56,8 +94,9 @@ export const NO_MLOCK: Cause = {
   id: 'no-mlock',
   summary: 'The server may not lock its memory',
   check: 'Its unit or container lacks the capability IPC_LOCK',
-  repair: 'Set disable_mlock = true or grant IPC_LOCK, and start it',
+  repair: 'Grant IPC_LOCK, and start it. If its data may not fit into memory, set disable_mlock = true instead',
   returns: 'restart',
+  remedy: () => ({ unitLines: ['AmbientCapabilities=CAP_IPC_LOCK', 'LimitMEMLOCK=infinity'] }),
 };
 
 export const KEYSTORE_MISSING: Cause = {

@@ -22,6 +22,7 @@ import { hostAdviceFor } from './recover/host-advice.ts';
 import { membership as membershipRules } from './membership.ts';
 import type { AddressChange } from '../../live/membership-rules.ts';
 import { ADDRESS_CHANGED } from '../../model/causes.ts';
+import { ID_FILE_DAMAGED, serverFile } from './causes.ts';
 
 export function hostChecks(kind: HashicorpKind): HostChecks {
   const network = NETWORK_SETTINGS[kind];
@@ -34,6 +35,7 @@ export function hostChecks(kind: HashicorpKind): HostChecks {
 
 const isAboutPeersFile = ({ rule }: Finding): boolean => rule.startsWith('peers-json-');
 const isAboutIdFile = ({ rule }: Finding): boolean => rule === 'node-id-missing' || rule === 'node-id-unlisted';
+const isAboutBadId = ({ rule }: Finding): boolean => rule === 'node-id-invalid';
 
 async function compare(kind: HashicorpKind, server: ConfiguredServer, data: StoredMember): Promise<Comparison> {
   if (data === 'empty') return { checks: [], explained: [] };
@@ -43,18 +45,17 @@ async function compare(kind: HashicorpKind, server: ConfiguredServer, data: Stor
     ...judgeLeftovers(kind, server, data),
     ...(await judgeVersion(kind, server, data.report)),
   ];
-  return { checks, explained: data.findings.filter((found) => isAboutPeersFile(found) || isAboutIdFile(found)) };
+  const hasBadId = checks.some(({ cause }) => cause === ID_FILE_DAMAGED);
+  const isExplained = (found: Finding): boolean =>
+    isAboutPeersFile(found) || isAboutIdFile(found) || (hasBadId && isAboutBadId(found));
+  return { checks, explained: data.findings.filter(isExplained) };
 }
 
 const MOVE_PEERS_FILE = 'Unless a recovery is under way, move the file away before the server starts again';
 
-function peersFile(kind: HashicorpKind, { settings }: Pick<ConfiguredServer, 'settings'>): string {
-  return kind === 'nomad' && !settings.has('server.data-dir') ? 'server/raft/peers.json' : 'raft/peers.json';
-}
-
 async function lookForPeersFile(kind: HashicorpKind, { settings, readFile }: ConfiguredServer): Promise<DoctorCheck[]> {
   const dataDir = settings.get('data-dir');
-  const file = peersFile(kind, { settings });
+  const file = serverFile(kind, settings, 'raft/peers.json');
   if (dataDir === undefined || (await readFile(`${dataDir}/${file}`)) === null) return [];
   return [warning('leftovers', `${file} is present: at the next start it replaces the membership`, MOVE_PEERS_FILE)];
 }
@@ -66,7 +67,7 @@ function judgeLeftovers(
 ): DoctorCheck[] {
   const { settings } = server;
   const dataDir = server.locate(settings.get('data-dir') ?? null);
-  const file = `${dataDir}/${peersFile(kind, server)}`;
+  const file = `${dataDir}/${serverFile(kind, settings, 'raft/peers.json')}`;
   const name = 'leftovers';
   const checks = findings.filter(isAboutPeersFile).map(({ rule, severity, message, fix }): DoctorCheck => {
     const check = (severity === 'error' ? wrong : warning)(name, message, fix || MOVE_PEERS_FILE);
@@ -101,6 +102,13 @@ async function judgeIdentity(
   const configured = await joinRules[kind].identity(server);
   const id = configured.id ?? report.memberId;
   const atAddress = members.find(({ addresses }) => addresses.includes(configured.address ?? ''));
+  const bad = findings.find(isAboutBadId);
+  const dataDir = server.locate(server.settings.get('data-dir') ?? null);
+  if (bad !== undefined && atAddress !== undefined && dataDir !== null) {
+    const file = `${dataDir}/${serverFile(kind, server.settings, 'node-id')}`;
+    const write = shellCommand('printf', '%s', atAddress.id, unquoted('>'), file);
+    return [causedBy(ID_FILE_DAMAGED, wrong('identity', bad.message, write))];
+  }
   if (id === null) {
     const missing = findings.find(isAboutIdFile);
     if (missing !== undefined) return [warning('identity', missing.message, missing.fix)];

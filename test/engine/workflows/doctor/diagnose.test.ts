@@ -20,11 +20,16 @@ function decide(...hosts: Record<string, any>[]): string[] {
     server: {
       isRunning: state !== undefined,
       state: state === undefined ? null : endpointState('', { state }),
-      lastRun: scanLastRun(log, logRules, state === 'closed'),
+      lastRun: scanLastRun(
+        log,
+        logRules,
+        state === undefined ? 'stopped' : state === 'closed' ? 'starting' : 'listening',
+      ),
     },
     checks: [],
     brokenLinks: [],
     restart: shellFix('restart'),
+    site: null,
     unseal: null,
     data: more['isBlank'] ? null : DATA,
     ...more,
@@ -63,6 +68,20 @@ describe('the diagnosis of doctor', () => {
     assert.deepEqual(judgeMounts({ mounts } as never, '/data/etcd', true), []);
   });
 
+  it("changes the owner of a file that the log names only if it is one of the server's settings", () => {
+    const site = { target: 'c', user: 'etcd', settingsPaths: ['/etc/etcd'] };
+    const next = (file: string) => third({ site, log: `open ${file}: permission denied` })[1];
+    assert.equal(next('/etc/etcd/a.yml'), "ssh c 'sudo chown -h etcd /etc/etcd/a.yml'");
+    assert.equal(next('/etc/etcd/../cron.d/a.yml'), RECOVER);
+  });
+
+  it('does not restart a server that would then carry out the leftover of a recovery', () => {
+    const [site, full] = [{ target: 'c', unit: 'etcd.service' }, wrong('open-files', 'all are in use', 'Raise it')];
+    assert.match(third({ ...WAITS, site, checks: [full] })[1]!, /LimitNOFILE.* && restart$/);
+    const checks = [full, wrong('leftovers', 'force-new-cluster is set', 'Remove it')];
+    assert.match(third({ ...WAITS, site, checks })[1]!, /daemon-reload$/);
+  });
+
   it('concludes nothing about the cluster from one empty host', () => {
     assert.equal(decide(EMPTY)[0], 'never-joined a');
   });
@@ -77,6 +96,13 @@ describe('the diagnosis of doctor', () => {
     const log =
       "Starting etcd.service\ncrc mismatch\netcd.service: Failed with result 'exit-code'.\nStarting etcd.service";
     assert.equal(third({ state: 'closed', log })[0], 'data-damaged c');
+    const again = log.replace('.\nStarting', '.\netcd.service: Scheduled restart job\nStarting');
+    assert.equal(third({ log: again })[0], 'data-damaged c');
+  });
+
+  it('reads a failure that journald has recorded before the start', () => {
+    const log = 'etcd.service: Failed at step EXEC spawning /bin/etcd: Permission denied\nStarting etcd.service';
+    assert.equal(third({ log })[0], 'not-executable c');
   });
 
   it('proposes --replace only for data that the serving cluster has too', () => {

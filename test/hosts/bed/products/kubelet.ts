@@ -90,7 +90,8 @@ export function installKubelet(disk: Disk, images: string): void {
     disk.link(`/usr/bin/${name}`, `/opt/runtime/bin/${name}`);
   disk.write('/usr/local/sbin/runc', RUNC, { mode: 0o755 });
   disk.share(KUBERNETES_PROGRAMS, `${IMAGE_PROGRAMS}/kubernetes`);
-  for (const name of ['kubelet', 'kubectl']) disk.link(`/usr/bin/${name}`, `${IMAGE_PROGRAMS}/kubernetes/${name}`);
+  for (const name of ['kubelet', 'kubectl', 'kubeadm'])
+    disk.link(`/usr/bin/${name}`, `${IMAGE_PROGRAMS}/kubernetes/${name}`);
   disk.share(images, '/opt/images.tar');
   disk.write('/etc/containerd/config.toml', CONTAINERD);
   disk.write('/var/lib/kubelet/config.yaml', KUBELET);

@@ -529,7 +529,9 @@ function describeProblem(
   if (health?.healthy === true) return null;
   if (health === undefined) return hasLeader ? 'the leader does not know it' : 'not known without a leader';
   if (!health.isAlive) return SILENT_SERVER;
-  return lag !== null && lag > 0 ? `it is ${lag} entries behind` : 'its leader calls it unhealthy';
+  return lag !== null && lag > 0
+    ? `its leader calls it unhealthy, and it is ${lag} ${lag === 1 ? 'entry' : 'entries'} behind`
+    : 'its leader calls it unhealthy';
 }
 
 export function openHashicorpCluster(kind: HashicorpKind, connection: Connection): HashicorpCluster {

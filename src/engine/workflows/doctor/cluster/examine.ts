@@ -29,6 +29,8 @@ import type { RemoteHostReport } from '../host/examine-remote.ts';
 
 export interface Examination {
   readonly list: MemberList;
+  /** The endpoints that could not give the member list when they were asked alone. */
+  readonly failing?: readonly string[];
   readonly checks: readonly DoctorCheck[];
   readonly cures: readonly Cure[];
   /** The member whose state differs from that of the majority. */
@@ -165,6 +167,7 @@ async function takeSecondSample(
     checks: listChecks(facts, stored, alarmAdvice(storage, health.disarmCommand ?? '')),
     cures,
     odd,
+    failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };
 }
 
@@ -254,10 +257,15 @@ export interface DoctorReport {
 
 export function buildReport(
   kind: string,
-  { list, checks, cures, endpoints }: Examination,
-  { diagnosis, hosts }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts'>>,
+  { list, checks: asked, cures, endpoints }: Examination,
+  {
+    diagnosis,
+    hosts,
+    corrected,
+  }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts'>> & { corrected?: DoctorCheck | undefined },
   isDone: boolean,
 ): DoctorReport {
+  const checks = asked.map((check) => (check.ok === true && check.name === corrected?.name ? corrected : check));
   const state = overallState(checks);
   // Its own advice is to examine the hosts.
   const isExplained = ({ name, fix }: DoctorCheck): boolean =>

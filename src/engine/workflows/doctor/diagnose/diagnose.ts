@@ -5,6 +5,7 @@ import { counted } from '../../../model/measure-words.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 import type { Fault, Patient } from './facts.ts';
+import { remedyCommand } from './remedy.ts';
 import { findFault } from './server-fault.ts';
 import { isAboutTls } from '../log/scan.ts';
 
@@ -122,11 +123,19 @@ function ofCluster({ list, cluster: { fault, next }, patients, recover }: Diagno
  * A restart is a command only after the command that removes the cause. On its own it could do harm: it would carry out a
  * leftover force-new-cluster, and seal a Vault.
  */
-function repairs(ill: readonly Ill[], { returns }: Cause, { list, recover }: DiagnosisFacts): Command[] {
+function repairs(ill: readonly Ill[], cause: Cause, { list, patients, recover }: DiagnosisFacts): Command[] {
+  const { returns } = cause;
+  const others = list?.leader == null ? [] : patients.filter((each) => findFault(each, list) === null);
+  const healthy = others.find(({ member }) => member?.healthy === true)?.site ?? null;
   const commands = inOneLine(
-    ill.flatMap(({ command, patient: { server, restart } }) => {
-      if (command == null) return [];
-      return returns === 'restart' && server?.isRunning === true && restart !== null ? [command, restart] : [command];
+    ill.flatMap(({ command: checked, patient }) => {
+      const { server, restart, checks } = patient;
+      const command = checked ?? remedyCommand(cause, patient, healthy);
+      if (command === null) return [];
+      const keepsLeftover =
+        cause !== causes.RECOVERY_LEFTOVER && checks.some(({ name, ok }) => name === 'leftovers' && ok !== true);
+      const restarts = returns === 'restart' && server?.isRunning === true && !keepsLeftover;
+      return restarts && restart !== null ? [command, restart] : [command];
     }),
   );
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];

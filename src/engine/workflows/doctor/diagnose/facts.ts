@@ -2,7 +2,7 @@ import type { LiveMember } from '../../../live/member-list.ts';
 import type { Command } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { Cause } from '../../../model/troubles.ts';
+import type { Cause, RepairSite } from '../../../model/troubles.ts';
 import type { ServerFacts } from '../host/server-checks.ts';
 
 /** What was found on one host. */
@@ -18,8 +18,12 @@ export interface Patient {
   /** Whether its data is known to hold no entry. */
   readonly isBlank: boolean;
   readonly data: Pick<MemberReport, 'clusterId' | 'memberId' | 'commitFloor' | 'confState'> | null;
+  /** Set if its server could not give the member list when it was asked alone. */
+  readonly failsRequests?: boolean;
   /** A sentence for each connection from or to another running server that fails. */
   readonly brokenLinks: readonly string[];
+  /** Null for a container, and for a server that an installer manages. */
+  readonly site: RepairSite | null;
   readonly restart: Command | null;
   readonly unseal: Command | null;
 }

@@ -5,6 +5,8 @@ import { commandOn } from '../../../hosts/transports.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import type { LiveMember, MemberList } from '../../../live/member-list.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
+import type { RepairSite } from '../../../model/troubles.ts';
+import { CONFIG_FLAGS } from '../../../places/from.ts';
 import { addressOf } from '../../../system/route.ts';
 import { withinTimeLimit } from '../../../system/time-limit.ts';
 import { sleep } from '../../../system/wait.ts';
@@ -83,7 +85,7 @@ async function examineServer(found: HostServer, hosts: Hosts, list: MemberList |
 }
 
 function withoutServer({ report: { host, checks } }: ExaminedHost): Patient {
-  const nothing = { server: null, data: null, restart: null, unseal: null };
+  const nothing = { server: null, data: null, site: null, restart: null, unseal: null };
   return { ...nothing, host, checks, member: undefined, obstacle: 'other', isBlank: false, brokenLinks: [] };
 }
 
@@ -100,8 +102,33 @@ async function toPatient(own: Examined, all: readonly Examined[], access: Cluste
     isBlank: isBlank(facts.data),
     data: reportOf(facts.data),
     brokenLinks: own.isWell || !listens(own) ? [] : await tryLinks(own, all),
+    site: describeSite(found),
     restart: restartOf(found),
     unseal: line === null ? null : { line },
+  };
+}
+
+function describeSite({
+  host,
+  product,
+  service,
+  data,
+  program,
+  settings,
+  launch,
+  owner,
+}: HostServer): RepairSite | null {
+  if (host.container !== undefined || owner !== undefined || program === null) return null;
+  const named = (launch?.flags ?? []).filter(({ name }) => CONFIG_FLAGS.includes(name));
+  return {
+    target: host.target,
+    product: product.name,
+    unit: service.kind === 'systemd' ? service.title : null,
+    program: program[0] ?? null,
+    user: data.owner,
+    dataDir: data.dataDir,
+    settings,
+    settingsPaths: named.map(({ value }) => value.replace(/\/$/, '')),
   };
 }
 

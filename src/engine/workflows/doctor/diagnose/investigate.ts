@@ -8,6 +8,7 @@ import {
   type ToolCommand,
   withFlags,
 } from '../../../model/command.ts';
+import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback, parseHost } from '../cluster/host-commands.ts';
@@ -21,6 +22,8 @@ import type { Patient } from './facts.ts';
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
   readonly hosts: readonly RemoteHostReport[];
+  /** Takes the place of a check that has passed, and that the hosts contradict. */
+  readonly corrected?: DoctorCheck | undefined;
 }
 
 export interface Subject extends Pick<Surveyed, 'hosts'> {
@@ -34,8 +37,13 @@ export interface Subject extends Pick<Surveyed, 'hosts'> {
 export async function investigate(found: Examination | NoListError, subject: Subject): Promise<Investigation> {
   const { hosts, connection } = subject;
   const list = found instanceof NoListError || found.list.members.length === 0 ? null : found.list;
-  const { patients = [], reports = [] } =
+  const { patients: examined = [], reports = [] } =
     hosts === null ? {} : await (await import('./gather.ts')).gatherPatients(hosts, list);
+  const failing = found instanceof NoListError ? [] : (found.failing ?? []);
+  const patients = examined.map((each) => ({
+    ...each,
+    failsRequests: failing.includes(each.server?.state?.endpoint ?? ''),
+  }));
   const recover = recoverAll(list, patients, subject);
   const cluster =
     found instanceof NoListError
@@ -46,10 +54,13 @@ export async function investigate(found: Examination | NoListError, subject: Sub
       : { fault: faultInChecks(found), next: nextInCluster(found, patients, recover, subject) };
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
-  return {
-    ...diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover }),
-    hosts: reports,
-  };
+  const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
+  const unfit = patients.find(
+    ({ host, member, failsRequests }) =>
+      member?.healthy === true && failsRequests && verdict.diagnosis?.servers.includes(host),
+  );
+  const corrected = unfit && wrong('members', `${unfit.host} receives entries, but fails requests`, '');
+  return { ...verdict, hosts: reports, corrected };
 }
 
 function nextInCluster(

@@ -1,6 +1,7 @@
 // Decides why one server does not serve. What a check has seen counts more than what a log suggests.
 import type { MemberList } from '../../../live/member-list.ts';
 import * as causes from '../../../model/causes.ts';
+import { formatCommand } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import { CAUSE_OF_STATE, failsToStart, type ServerFacts } from '../host/server-checks.ts';
@@ -42,7 +43,7 @@ const OF_CLIENTS: readonly Cause[] = [causes.CREDENTIALS_REFUSED, causes.QUOTA_F
 export function findFault(patient: Patient, list: MemberList | null): Fault | null {
   const { server, member, obstacle, checks } = patient;
   const hasLeader = list?.leader != null;
-  if (hasLeader && member?.healthy === true) return null;
+  if (hasLeader && member?.healthy === true) return server && fromLogAlone(patient, server);
   if (server === null) {
     if (obstacle === 'other' || (hasLeader && list.members.every(({ healthy }) => healthy))) return null;
     const cause = obstacle === 'unreachable' ? causes.HOST_UNREACHABLE : causes.BAD_SETTINGS;
@@ -57,6 +58,14 @@ export function findFault(patient: Patient, list: MemberList | null): Fault | nu
   const logged = server.lastRun?.sightings.find(({ message }) => message.causes.includes(fault.cause));
   const said = checks.find(({ name }) => name === 'start')?.detail ?? (logged && server.isRunning ? quote(logged) : []);
   return { ...fault, evidence: [...new Set([fault.evidence, said].flat())] };
+}
+
+/** A member can receive entries and still not find its leader, which Consul and Nomad look up by gossip. */
+function fromLogAlone(patient: Patient, server: ServerFacts): Fault | null {
+  const [{ failsRequests }, { lastRun }] = [patient, server];
+  const missesLeader = lastRun?.sightings.some(({ message }) => message.causes.includes(causes.MAJORITY_LOST)) === true;
+  const fault = failsRequests && missesLeader ? fromLog(patient, server) : null;
+  return fault === null || isAboutTls(fault.cause) ? null : fault;
 }
 
 /** A cluster drops a server whose settings keep it out, and new data would not let it in again. */
@@ -79,8 +88,13 @@ function fromChecks(checks: readonly DoctorCheck[], server: ServerFacts): Fault 
   const first = found.find(({ ok }) => ok === false) ?? (failsToStart(server) ? undefined : found[0]);
   if (first === undefined) return null;
   const { name, cause, detail, fix, fixCommand: command } = first;
-  const isManual = command === undefined && cause.returns === 'restart';
-  return { cause, evidence: [`${name}: ${detail}`], command, repair: isManual ? fix : undefined };
+  const isManual = command === undefined && cause.remedy === undefined && cause.returns === 'restart';
+  // The certificates of one server usually expire together.
+  const lines = found.flatMap((each) =>
+    each.cause === cause && each.fixCommand ? formatCommand(each.fixCommand) : [],
+  );
+  const all = command && lines.length > 1 ? { line: [...new Set(lines)].join(' && ') } : command;
+  return { cause, evidence: [`${name}: ${detail}`], command: all, repair: isManual ? fix : undefined };
 }
 
 function fromCluster({ data, member, isBlank }: Patient, list: MemberList | null): Fault | null {

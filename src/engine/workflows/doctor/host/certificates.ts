@@ -60,7 +60,7 @@ export function checkCertificate(files: ConfiguredCertificate, use: CertificateU
     judgeNames(files, leaf),
     ca === null ? null : judgeIssuer(name, leaf, chain, ca, machine),
     ...[ca ?? [], trusts].flat().map((file) => judgeAuthorities(name, file, nowMs, machine)),
-    key === null ? null : judgeKey(name, leaf, key, usedBy === undefined ? use.uid : null, machine),
+    key === null ? null : judgeKey(files, leaf, key, usedBy === undefined ? use.uid : null, machine),
   ].filter((check) => check !== null);
   const names = usedBy === undefined ? `, for ${showNames(leaf)}` : '';
   const result =
@@ -87,14 +87,17 @@ function judgeValidity(files: ConfiguredCertificate, leaf: X509Certificate, nowM
   const renew = `Renew ${certificate}, then restart ${usedBy} unless it reloads certificates${how}`;
   if (left <= 0) {
     const expired = wrong(name, `expired on ${expiryDate(leaf)}, so members and clients reject it`, renew);
-    return causedBy(
-      CERTIFICATE_EXPIRED,
-      renewal === undefined ? expired : { ...expired, fixCommand: shellFix(renewal) },
-    );
+    return withRenewal(causedBy(CERTIFICATE_EXPIRED, expired), files);
   }
   if (Date.parse(leaf.validFrom) > nowMs)
     return wrong(name, `not valid before ${leaf.validFrom}`, 'Check the clock of this host, and that of the issuer');
   return left < SOON_DAYS ? warning(name, `expires on ${expiryDate(leaf)}, in ${Math.floor(left)} days`, renew) : null;
+}
+
+/** A renewal makes a new key too, beside the certificate. */
+function withRenewal(check: DoctorCheck, { renewal, certificate, key }: ConfiguredCertificate): DoctorCheck {
+  const isBeside = key === null || key === certificate.replace(/crt$/, 'key');
+  return renewal !== undefined && isBeside ? { ...check, fixCommand: shellFix(renewal) } : check;
 }
 
 /** A file may keep an old authority beside its successor, so the one that lasts longest counts. */
@@ -166,12 +169,14 @@ function judgeIssuer(
 }
 
 function judgeKey(
-  name: string,
+  files: ConfiguredCertificate,
   leaf: X509Certificate,
   key: string,
   uid: number | null,
   machine: PemSource,
 ): DoctorCheck | null {
+  const { name } = files;
+  const unfit = (detail: string) => withRenewal(causedBy(KEY_WRONG, wrong(name, detail, KEY_WRONG.repair)), files);
   let file: ReturnType<PemSource['read']>;
   try {
     file = machine.read(key);
@@ -179,10 +184,9 @@ function judgeKey(
     return unreadable(name, key, error);
   }
   try {
-    if (!leaf.checkPrivateKey(createPrivateKey(file.text)))
-      return causedBy(KEY_WRONG, wrong(name, `${key} is the key of another certificate`, KEY_WRONG.repair));
+    if (!leaf.checkPrivateKey(createPrivateKey(file.text))) return unfit(`${key} is the key of another certificate`);
   } catch {
-    return causedBy(KEY_WRONG, wrong(name, `${key} holds no private key that can be used`, KEY_WRONG.repair));
+    return unfit(`${key} holds no private key that can be used`);
   }
   const { mode } = file;
   if (uid !== null && uid !== 0 && file.uid !== uid && (mode & 0o044) === 0)

@@ -215,7 +215,14 @@ async function observeServer(
     : null;
   const isInstalled = UNIT_DIRECTORIES.includes(path.dirname(file));
   const log = isInstalled ? await readUnitLog(LOCAL_HOST, path.basename(file), LOG_LINES) : null;
-  return { isRunning, state, lastRun: await readLastRun(log, product, state), suspendedPid, block: null, mounts: null };
+  return {
+    isRunning,
+    state,
+    lastRun: await readLastRun(log, product, { isRunning, state }),
+    suspendedPid,
+    block: null,
+    mounts: null,
+  };
 }
 
 function describeMember({ profile: byData, config, pid }: LocalMember, uid: number | null): Member {

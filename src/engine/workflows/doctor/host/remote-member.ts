@@ -54,7 +54,14 @@ export async function observeServer(
     forecast?.obstacles.find(
       (each): each is RefusedError => each instanceof RefusedError && each.rule === 'unit-blocked',
     ) ?? null;
-  return { isRunning, state, lastRun: await readLastRun(log, product, state), block, suspendedPid: null, mounts: null };
+  return {
+    isRunning,
+    state,
+    lastRun: await readLastRun(log, product, { isRunning, state }),
+    block,
+    suspendedPid: null,
+    mounts: null,
+  };
 }
 
 export const NOT_READ = good('data', 'it is not read, because the server serves with it');

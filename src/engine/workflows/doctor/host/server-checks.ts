@@ -27,10 +27,13 @@ export interface ServerFacts {
   readonly mounts: { readonly wanted: string; readonly present: string } | null;
 }
 
-export async function readLastRun(log: string | null, product: Product | null, state: EndpointState | null) {
-  return log === null
-    ? null
-    : scanLastRun(log, (await product?.health.loadLogRules?.()) ?? null, state?.state === 'closed');
+export async function readLastRun(
+  log: string | null,
+  product: Product | null,
+  { isRunning, state }: Pick<ServerFacts, 'isRunning' | 'state'>,
+) {
+  const phase = !isRunning ? 'stopped' : state?.state === 'closed' ? 'starting' : 'listening';
+  return log === null ? null : scanLastRun(log, (await product?.health.loadLogRules?.()) ?? null, phase);
 }
 
 /** @param status The text of /proc/<pid>/status. */

@@ -11,6 +11,7 @@ const FADES_AFTER_LINES = 200;
 
 const UNIT_STARTS = /(?:^|: )Start(?:ing|ed) \S+\.service\b/;
 const UNIT_FAILED = /^\S+\.service: Failed with result/;
+const UNIT_RESTARTS = /^\S+\.service: Scheduled restart job/;
 const UNIT_STOPS = /^Stopping \S+\.service\b|^Stopping .*\.\.\.$/;
 
 /** A known message, and the last line that has it. */
@@ -113,12 +114,25 @@ export interface LastRun {
   readonly hasFailed: boolean;
 }
 
-/** @param isStarting Whether it has a process that does not listen yet, as for a moment in every round of a crash loop. */
-export function scanLastRun(log: string, rules: LogRules | null, isStarting: boolean): LastRun {
+/** `starting` means that it has a process that does not listen yet, as for a moment in every round of a crash loop. */
+export type Phase = 'stopped' | 'starting' | 'listening';
+
+/** A start that fails writes fewer lines than this. */
+const ROUND_LINES = 40;
+
+function findLastStart(all: readonly string[], rules: LogRules | null, phase: Phase): number {
+  // The next round of a crash loop may have begun between the look at the processes and that at the log.
+  const isLooping = phase === 'stopped' && all.slice(-ROUND_LINES).some((line) => UNIT_RESTARTS.test(line));
+  const failed = phase === 'starting' || isLooping ? all.findLastIndex((line) => UNIT_FAILED.test(line)) : -1;
+  const until = failed < 0 ? all : all.slice(0, failed);
+  const start = until.findLastIndex((line) => UNIT_STARTS.test(line) || rules?.starts.test(line));
+  // journald may record the failure of a process before systemd's line about its start.
+  return all[start - 1]?.includes('Failed at step') === true ? start - 1 : Math.max(0, start);
+}
+
+export function scanLastRun(log: string, rules: LogRules | null, phase: Phase): LastRun {
   const all = log.split('\n').map(plainLine);
-  const end = isStarting ? all.findLastIndex((line) => UNIT_FAILED.test(line)) + 1 || all.length : all.length;
-  const start = all.slice(0, end).findLastIndex((line) => UNIT_STARTS.test(line) || rules?.starts.test(line));
-  const lines = all.slice(Math.max(0, start));
+  const lines = all.slice(findLastStart(all, rules, phase));
   const scan = new LogScan(rules);
   for (const line of lines) scan.add(line);
   const sightings = scan.sightings.filter(({ isPast }) => !isPast);

@@ -1,0 +1,3 @@
+import { describeTroubles } from '../troubles/follow-doctor.ts';
+
+describeTroubles('kubeadm');
