@@ -37,7 +37,12 @@ export const SLOW = [
   ...named('engine/workflows/rehearsal/', 'circumstances', 'rehearse-etcd', 'start-consul'),
   ...named('commands/', 'encrypted-members', 'not-permitted', 'pick-replay', 'recover-verify'),
   ...named('cli/', 'commands-end', 'host-paths', 'remote-files', 'supervise', 'without-proc'),
-  ...named('engine/workflows/recover/apply/', 'on-host'),
+  // The scripts for hosts and the steps of runbooks, which start thousands of real processes.
+  ...named('engine/workflows/recover/apply/', 'on-host', 'partial-copy'),
+  ...named('engine/hosts/', 'data', 'command-service'),
+  ...named('engine/workflows/', 'hosts/change-settings', 'runbook/run-runbook'),
+  // Campaigns of drawn or very large inputs.
+  ...named('', 'sim/determinism', 'fuzz/campaign', 'engine/workflows/snapshot/hostile-archives'),
   ...named('repository/', 'model'),
   // The embedded engine on real sockets and processes.
   /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,

@@ -36,10 +36,10 @@ function groupOf(scope) {
   return { scope: scope === 'hosts' ? '' : scope, files: filesOf(scope) };
 }
 
-/** Files at a time. Tests of real servers mostly wait, so more of them than there are cores. */
+/** Files at a time. Many tests wait for a disk or a process, and those of real servers mostly wait. */
 function jobsFor(files) {
   const quick = new Set(filesOf('quick'));
-  return files.some((file) => !quick.has(file) && !isSimulated(file)) ? 4 : 2;
+  return files.some((file) => !quick.has(file) && !isSimulated(file)) ? 4 : 3;
 }
 
 function run(script, args, env = {}) {
