@@ -1,6 +1,6 @@
 # Three members of the embedded engine. You supply:
 # - an image with sh, Node and raft-inspector on its PATH;
-# - the Secret raft-tls with ca.crt, raft-0.crt, raft-0.key and so on (docs/certificates.md).
+# - the Secret raft-tls with ca.crt, raft-0.crt, raft-0.key and so on (docs/engine/certificates.md).
 #
 # A member that lost its disk must not come back empty under its old id, so volumes are initialised only on request:
 #   kubectl create configmap raft-first-start --from-literal=allowed=yes

@@ -1,4 +1,4 @@
-# Alerts for members of the embedded engine: see docs/monitoring.md.
+# Alerts for members of the embedded engine: see docs/engine/monitoring.md.
 groups:
   - name: raft-inspector
     rules:

@@ -12,13 +12,13 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 /** The nth block of a language in the guide. */
 function blockOf(text: string, language: string, at: number): string {
   const block = [...text.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, 'g'))][at]?.[1];
-  assert.ok(block !== undefined, `docs/certificates.md has no ${language} block ${at}`);
+  assert.ok(block !== undefined, `docs/engine/certificates.md has no ${language} block ${at}`);
   return block;
 }
 
-describe('docs/certificates.md, carried out as it stands', function () {
+describe('docs/engine/certificates.md, carried out as it stands', function () {
   this.timeout(600_000);
-  const guide = fs.readFileSync(path.join(ROOT, 'docs/certificates.md'), 'utf8');
+  const guide = fs.readFileSync(path.join(ROOT, 'docs/engine/certificates.md'), 'utf8');
   let directory: string;
   let member: ChildProcess | null = null;
 

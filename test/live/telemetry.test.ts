@@ -101,7 +101,7 @@ describe('live: metrics and traces of three members', function () {
       const { status, stderr } = spawnSync('promtool', ['check', ...words], { input, encoding: 'utf8' });
       assert.equal(status, 0, stderr);
     }
-    const manual = fs.readFileSync(path.join(ROOT, 'docs/monitoring.md'), 'utf8');
+    const manual = fs.readFileSync(path.join(ROOT, 'docs/engine/monitoring.md'), 'utf8');
     const names = [...input.matchAll(/^# TYPE (raft_\w+)/gm)].map(([, name]) => `\`${name}\``);
     assert.deepEqual(
       names.filter((name) => !manual.includes(name)),

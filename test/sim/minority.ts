@@ -43,9 +43,9 @@ export function cutMinorityOff(cluster: Cluster, prng: Prng, counters: Counters)
 }
 
 /**
- * A limit of the protocol (docs/simulator.md, seed 5268): a deposed leader counts a learner as a voter, and that learner
- * holds entries of a later term than any connected voter. It grants no vote and never stands itself. Where its vote is
- * needed nobody is elected before one more voter is back, so such a run is healed completely.
+ * A limit of the protocol (docs/engine/simulator.md, seed 5268): a deposed leader counts a learner as a voter, and that
+ * learner holds entries of a later term than any connected voter. It grants no vote and never stands itself. Where its
+ * vote is needed nobody is elected before one more voter is back, so such a run is healed completely.
  */
 function isBlockedByLearner(cluster: Cluster, away: ReadonlySet<string>): boolean {
   const there = [...cluster.hosts.values()].filter(

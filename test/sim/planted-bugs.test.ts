@@ -53,6 +53,6 @@ describe('bugs planted in the engine', () => {
       assert.equal(await confirm('votes-twice', { directory: 'test/engine/raft/core', test }), null);
   });
 
-  it('are counted in docs/planted-bugs.md', () =>
+  it('are counted in docs/engine/planted-bugs.md', () =>
     assert.ok(fs.readFileSync(PAGE, 'utf8').includes(renderResult(readFindings()))));
 });

@@ -1,4 +1,4 @@
-/** The public API for services. See docs/embedding.md. */
+/** The public API for services. See docs/engine/embedding.md. */
 export { JsonClient, RefusedCommandError } from '../raft/client/json-client.ts';
 export { KvClient } from '../raft/client/kv-client.ts';
 export { RaftClient, type RaftClientOptions } from '../raft/client/raft-client.ts';

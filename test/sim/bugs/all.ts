@@ -11,7 +11,7 @@ import { SNAPSHOT_BUGS } from './snapshots.ts';
 import { STORAGE_BUGS } from './storage.ts';
 import { WRITE_AHEAD_BUGS } from './write-ahead.ts';
 
-/** By mechanism, in the order of the table in docs/planted-bugs.md. */
+/** By mechanism, in the order of the table in docs/engine/planted-bugs.md. */
 export const BUGS_BY_MECHANISM: Readonly<Record<string, PlantedBugs>> = {
   elections: ELECTION_BUGS,
   'log and commit': LOG_BUGS,

@@ -4,7 +4,7 @@ import { ROOT } from '../../helpers/cli.ts';
 import { BUGS_BY_MECHANISM, PLANTED_BUGS } from './all.ts';
 
 const FINDINGS = path.join(ROOT, 'test/testdata/sim/planted-bugs.json');
-export const PAGE = path.join(ROOT, 'docs/planted-bugs.md');
+export const PAGE = path.join(ROOT, 'docs/engine/planted-bugs.md');
 
 /** A seed and the rule that it found broken, or a test by its full title and the directory of its file. */
 export type Witness =
