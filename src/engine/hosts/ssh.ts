@@ -13,6 +13,7 @@ import { explainFailure, type SshRoute, wasTurnedAway } from './ssh-faults.ts';
 import { newSocketPath, tether } from './tether.ts';
 import type { Transport } from './transport.ts';
 import { tryConnection } from './try-connection.ts';
+import { withSudo } from '../model/command.ts';
 
 const TARGET = /^(?:(\w[\w.@\\$-]*)@)?(?:(\w[\w.-]*)|\[([\da-f:.]+(?:%[\w.-]+)?)\]|([\da-f]*:[\da-f]*:[\da-f:.]*))$/i;
 const CONNECT_SECONDS = 5;
@@ -52,9 +53,8 @@ export const SSH: Transport = {
   splitPlace: () => null,
   lock: lockWithScripts,
   formatCommand(target, line, { asRoot }) {
-    // The shell of the host reads the line again. sudo would apply only to the first command of several.
-    const elevated = /[;&|<>\n]/.test(line) ? `sudo sh -c ${shellQuote(line)}` : `sudo ${line}`;
-    const remote = asRoot && !target.startsWith('root@') ? elevated : line;
+    // The shell of the host reads the line again.
+    const remote = asRoot && !target.startsWith('root@') ? withSudo(line) : line;
     return `ssh ${shellQuote(target)} ${/^[\w -]+$/.test(remote) ? remote : shellQuote(remote)}`;
   },
 };

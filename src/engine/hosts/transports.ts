@@ -1,6 +1,6 @@
 // The registry of the ways to reach a host. The scheme of a target chooses one, and a target without a scheme is for ssh.
 import { UsageError } from '../errors.ts';
-import { type Command, formatCommand, type ShellCommand } from '../model/command.ts';
+import { type Command, formatCommand, type ShellCommand, withSudo } from '../model/command.ts';
 import { containersOver } from './containers/transport.ts';
 import type { Host } from './host.ts';
 import { KUBERNETES } from './kubernetes/transport.ts';
@@ -76,6 +76,7 @@ export function splitSchemePlace(word: string): ReturnType<Transport['splitPlace
 
 /** The command that the operator types on this machine to run `command` on a target. The empty one is this machine. */
 export function commandOn(target: string, command: Command, options = { asRoot: true }): ShellCommand {
-  if (target === '') return { line: `${options.asRoot ? 'sudo ' : ''}${formatCommand(command)}` };
-  return { line: transportOf(target).formatCommand(target, formatCommand(command), options) };
+  const line = formatCommand(command);
+  if (target === '') return { line: options.asRoot ? withSudo(line) : line };
+  return { line: transportOf(target).formatCommand(target, line, options) };
 }

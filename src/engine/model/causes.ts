@@ -245,7 +245,7 @@ export const OUT_OF_FILES: Cause = {
   check: 'It uses almost all that its limit allows',
   repair: 'Raise LimitNOFILE in its unit and restart it. Look for clients that do not close their connections',
   returns: 'restart',
-  remedy: () => ({ unitLines: ['LimitNOFILE=1048576'] }),
+  remedy: (_site, line) => (line.includes('in system') ? null : { unitLines: ['LimitNOFILE=1048576'] }),
 };
 
 export const OUT_OF_MEMORY: Cause = {

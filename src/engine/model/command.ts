@@ -73,6 +73,11 @@ export function shellCommand(...words: readonly Word[]): ShellCommand {
   return { line: words.map(formatWord).join(' ') };
 }
 
+/** sudo alone would apply neither to a redirection nor to a second command. */
+export function withSudo(line: string): string {
+  return /[;&|<>\n]/.test(line) ? `sudo sh -c ${shellQuote(line)}` : `sudo ${line}`;
+}
+
 /** Text that the shell should interpret, such as a variable, or that is already quoted. */
 export function unquoted(text: string): Word {
   return { unquoted: text };

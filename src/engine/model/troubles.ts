@@ -30,6 +30,8 @@ export interface RepairSite {
   readonly unit: string | null;
   readonly program: string | null;
   readonly user: string | null;
+  /** The id under which the cluster lists it, unless a healthy server has that id. */
+  readonly vacantId: string | null;
   readonly dataDir: string;
   readonly settings: ReadonlyMap<string, string>;
   /** The files and directories from which it reads its settings. */
@@ -41,7 +43,7 @@ export type Remedy =
   | ShellCommand
   /** Lines to add to the section `[Service]` of its unit. */
   | { readonly unitLines: readonly string[] }
-  /** Files below the data directory, which a healthy server has too. */
+  /** Files below the data directory, which are the same on all servers. */
   | { readonly copies: readonly string[] };
 
 export interface KnownMessage {

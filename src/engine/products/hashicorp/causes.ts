@@ -1,3 +1,4 @@
+import { shellCommand, unquoted } from '../../model/command.ts';
 import type { Cause, Remedy, RepairSite } from '../../model/troubles.ts';
 
 /** Nomad keeps the files of its server in a directory of their own, unless its settings name that directory. */
@@ -16,7 +17,7 @@ export const GOSSIP_KEY: Cause = {
   summary: 'The servers have different gossip keys',
   check: 'The keyring file in its data directory differs from that of the others, as after a rotation that it missed',
   repair:
-    'Copy the keyring file of a healthy server, and restart it. The setting encrypt counts only while there is no such file, so correct that too',
+    'Copy the keyring file that most servers have to the one that differs, and restart that one. The setting encrypt counts only while there is no such file, so correct that too',
   returns: 'restart',
   remedy: copyKeyring,
 };
@@ -45,6 +46,12 @@ export const ID_FILE_DAMAGED: Cause = {
   check: 'The file node-id is empty or holds no id, as after a power failure or a full disk',
   repair: 'Write the id into it that the cluster lists for its address, and start the server',
   returns: 'restart',
+  remedy({ product, settings, dataDir, vacantId }) {
+    const file = `${dataDir}/${serverFile(product, settings, 'node-id')}`;
+    return vacantId === null || settings.has('node-id')
+      ? null
+      : shellCommand('printf', '%s', vacantId, unquoted('>'), file);
+  },
 };
 
 export const NAME_CONFLICT: Cause = {

@@ -103,12 +103,7 @@ async function judgeIdentity(
   const id = configured.id ?? report.memberId;
   const atAddress = members.find(({ addresses }) => addresses.includes(configured.address ?? ''));
   const bad = findings.find(isAboutBadId);
-  const dataDir = server.locate(server.settings.get('data-dir') ?? null);
-  if (bad !== undefined && atAddress !== undefined && dataDir !== null) {
-    const file = `${dataDir}/${serverFile(kind, server.settings, 'node-id')}`;
-    const write = shellCommand('printf', '%s', atAddress.id, unquoted('>'), file);
-    return [causedBy(ID_FILE_DAMAGED, wrong('identity', bad.message, write))];
-  }
+  if (bad !== undefined) return [causedBy(ID_FILE_DAMAGED, wrong('identity', bad.message, bad.fix))];
   if (id === null) {
     const missing = findings.find(isAboutIdFile);
     if (missing !== undefined) return [warning('identity', missing.message, missing.fix)];

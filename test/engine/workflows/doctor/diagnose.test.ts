@@ -3,6 +3,7 @@ import { endpointState } from '../../../../src/engine/live/endpoint-state.ts';
 import { command, formatCommand } from '../../../../src/engine/model/command.ts';
 import { good, shellFix, wrong } from '../../../../src/engine/model/doctor-check.ts';
 import { logRules } from '../../../../src/engine/products/etcd/log-messages.ts';
+import { logRules as hashicorpRules } from '../../../../src/engine/products/hashicorp/log-messages.ts';
 import { diagnose } from '../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { judgeMounts } from '../../../../src/engine/workflows/doctor/host/server-checks.ts';
 import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/scan.ts';
@@ -14,17 +15,13 @@ const DATA = { clusterId: 'c1', memberId: null, commitFloor: 40, confState: { vo
 function decide(...hosts: Record<string, any>[]): string[] {
   const members = hosts.map(({ state }, at) => ({ id: 'abc'[at], role: 'voter', healthy: state === 'serving' }));
   const isServing = members.filter(({ healthy }) => healthy).length > 1;
-  const patients = hosts.map(({ state, log = '', ...more }, at) => ({
+  const patients = hosts.map(({ state, log = '', rules = logRules, ...more }, at) => ({
     host: 'abc'[at],
     member: isServing ? members[at] : undefined,
     server: {
       isRunning: state !== undefined,
       state: state === undefined ? null : endpointState('', { state }),
-      lastRun: scanLastRun(
-        log,
-        logRules,
-        state === undefined ? 'stopped' : state === 'closed' ? 'starting' : 'listening',
-      ),
+      lastRun: scanLastRun(log, rules, state === undefined ? 'stopped' : state === 'closed' ? 'starting' : 'listening'),
     },
     checks: [],
     brokenLinks: [],
@@ -79,7 +76,23 @@ describe('the diagnosis of doctor', () => {
     const [site, full] = [{ target: 'c', unit: 'etcd.service' }, wrong('open-files', 'all are in use', 'Raise it')];
     assert.match(third({ ...WAITS, site, checks: [full] })[1]!, /LimitNOFILE.* && restart$/);
     const checks = [full, wrong('leftovers', 'force-new-cluster is set', 'Remove it')];
-    assert.match(third({ ...WAITS, site, checks })[1]!, /daemon-reload$/);
+    assert.equal(third({ ...WAITS, site, checks })[1], RECOVER);
+  });
+
+  it('copies only a keyring that a majority has, and restarts no voter that the majority needs', () => {
+    const host = (target: string, sharedFiles: string, failsRequests = false) => ({
+      ...SERVES,
+      rules: hashicorpRules.nomad,
+      log: 'No cluster leader\nNo installed keys could decrypt the message',
+      site: { target, product: 'nomad', dataDir: '/d', settings: new Map() },
+      sharedFiles,
+      failsRequests,
+    });
+    const [a, b] = [host('a', 'new'), host('b', 'new')];
+    assert.match(decide(a, b, host('c', 'old', true))[1]!, /^ssh a .*serf.keyring' \| ssh c .* && restart$/);
+    assert.equal(decide(a, b, host('c', 'new', true))[1], RECOVER);
+    assert.equal(decide(a, host('b', 'old', true), host('c', 'old', true))[1], RECOVER);
+    assert.equal(decide(a, EMPTY, host('c', 'old', true))[1], RECOVER);
   });
 
   it('concludes nothing about the cluster from one empty host', () => {

@@ -6,7 +6,7 @@ import type { Cause, Diagnosis } from '../../../model/troubles.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
 import type { Fault, Patient } from './facts.ts';
 import { remedyCommand } from './remedy.ts';
-import { findFault } from './server-fault.ts';
+import { findFault, leftoversOf } from './server-fault.ts';
 import { isAboutTls } from '../log/scan.ts';
 
 export interface DiagnosisFacts {
@@ -125,17 +125,19 @@ function ofCluster({ list, cluster: { fault, next }, patients, recover }: Diagno
  */
 function repairs(ill: readonly Ill[], cause: Cause, { list, patients, recover }: DiagnosisFacts): Command[] {
   const { returns } = cause;
-  const others = list?.leader == null ? [] : patients.filter((each) => findFault(each, list) === null);
-  const healthy = others.find(({ member }) => member?.healthy === true)?.site ?? null;
+  const { quorum } = toleranceOf(list?.members ?? []);
+  const isCounted = ({ member }: Patient): boolean => list?.leader != null && member?.healthy === true;
+  const healthy = patients.filter((each) => isCounted(each) && findFault(each, list) === null);
+  const hasMajorityWithout = healthy.filter(({ member }) => member?.role === 'voter').length >= quorum;
   const commands = inOneLine(
     ill.flatMap(({ command: checked, patient }) => {
-      const { server, restart, checks } = patient;
-      const command = checked ?? remedyCommand(cause, patient, healthy);
+      const keepsLeftover = cause !== causes.RECOVERY_LEFTOVER && leftoversOf(patient).length > 0;
+      // In a crash loop, the supervisor starts the server as soon as the remedy is applied.
+      const mayStart = !keepsLeftover && (!isCounted(patient) || hasMajorityWithout);
+      const command = checked ?? (mayStart ? remedyCommand(cause, patient, healthy, quorum) : null);
       if (command === null) return [];
-      const keepsLeftover =
-        cause !== causes.RECOVERY_LEFTOVER && checks.some(({ name, ok }) => name === 'leftovers' && ok !== true);
-      const restarts = returns === 'restart' && server?.isRunning === true && !keepsLeftover;
-      return restarts && restart !== null ? [command, restart] : [command];
+      const restarts = mayStart && returns === 'restart' && patient.server?.isRunning === true;
+      return restarts && patient.restart !== null ? [command, patient.restart] : [command];
     }),
   );
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];

@@ -24,6 +24,8 @@ export interface Patient {
   readonly brokenLinks: readonly string[];
   /** Null for a container, and for a server that an installer manages. */
   readonly site: RepairSite | null;
+  /** A checksum of the files that a remedy would copy. Absent if no log suggests one, or if a file is missing. */
+  readonly sharedFiles?: string | undefined;
   readonly restart: Command | null;
   readonly unseal: Command | null;
 }

@@ -102,22 +102,17 @@ async function toPatient(own: Examined, all: readonly Examined[], access: Cluste
     isBlank: isBlank(facts.data),
     data: reportOf(facts.data),
     brokenLinks: own.isWell || !listens(own) ? [] : await tryLinks(own, all),
-    site: describeSite(found),
+    site: describeSite(found, member),
+    sharedFiles: await sumSharedFiles(own, all),
     restart: restartOf(found),
     unseal: line === null ? null : { line },
   };
 }
 
-function describeSite({
-  host,
-  product,
-  service,
-  data,
-  program,
-  settings,
-  launch,
-  owner,
-}: HostServer): RepairSite | null {
+function describeSite(
+  { host, product, service, data, program, settings, launch, owner }: HostServer,
+  member: LiveMember | undefined,
+): RepairSite | null {
   if (host.container !== undefined || owner !== undefined || program === null) return null;
   const named = (launch?.flags ?? []).filter(({ name }) => CONFIG_FLAGS.includes(name));
   return {
@@ -126,10 +121,21 @@ function describeSite({
     unit: service.kind === 'systemd' ? service.title : null,
     program: program[0] ?? null,
     user: data.owner,
+    vacantId: member?.healthy === false ? member.id : null,
     dataDir: data.dataDir,
     settings,
     settingsPaths: named.map(({ value }) => value.replace(/\/$/, '')),
   };
+}
+
+async function sumSharedFiles({ found, member }: Examined, all: readonly Examined[]): Promise<string | undefined> {
+  const site = describeSite(found, member);
+  const seen = all.flatMap(({ facts }) => facts?.server.lastRun?.sightings ?? []);
+  const remedies = site === null ? [] : seen.map(({ message, line }) => message.causes[0].remedy?.(site, line));
+  const files = remedies.find((remedy) => remedy != null && 'copies' in remedy)?.copies;
+  if (files === undefined) return undefined;
+  const sums = await unlessFailed(found.host.run('cd "$1" && shift && sha256sum "$@"', [found.data.dataDir, ...files]));
+  return sums?.code === 0 ? sums.stdout : undefined;
 }
 
 function restartOf({ host, service }: HostServer): Command | null {

@@ -57,7 +57,13 @@ export function findFault(patient: Patient, list: MemberList | null): Fault | nu
   if (fault === null) return null;
   const logged = server.lastRun?.sightings.find(({ message }) => message.causes.includes(fault.cause));
   const said = checks.find(({ name }) => name === 'start')?.detail ?? (logged && server.isRunning ? quote(logged) : []);
-  return { ...fault, evidence: [...new Set([fault.evidence, said].flat())] };
+  const leftovers = leftoversOf(patient).map(({ name, detail }) => `${name}: ${detail}`);
+  return { ...fault, evidence: [...new Set([fault.evidence, said, leftovers].flat())] };
+}
+
+/** What an earlier recovery has left, and the next start may carry out. */
+export function leftoversOf({ checks }: Patient): DoctorCheck[] {
+  return checks.filter(({ name, ok }) => name === 'leftovers' && ok !== true);
 }
 
 /** A member can receive entries and still not find its leader, which Consul and Nomad look up by gossip. */
@@ -88,12 +94,15 @@ function fromChecks(checks: readonly DoctorCheck[], server: ServerFacts): Fault 
   const first = found.find(({ ok }) => ok === false) ?? (failsToStart(server) ? undefined : found[0]);
   if (first === undefined) return null;
   const { name, cause, detail, fix, fixCommand: command } = first;
-  const isManual = command === undefined && cause.remedy === undefined && cause.returns === 'restart';
-  // The certificates of one server usually expire together.
-  const lines = found.flatMap((each) =>
-    each.cause === cause && each.fixCommand ? formatCommand(each.fixCommand) : [],
-  );
-  const all = command && lines.length > 1 ? { line: [...new Set(lines)].join(' && ') } : command;
+  const isManual = command === undefined && cause.returns === 'restart';
+  // The certificates of a server and of its clients usually expire together.
+  const clients = checks.filter((each) => each.name === 'client-certificate' && each.ok === false);
+  const alike = [
+    ...found.filter((each) => each.cause === cause),
+    ...(cause === causes.CERTIFICATE_EXPIRED ? clients : []),
+  ];
+  const lines = new Set(alike.flatMap(({ fixCommand }) => (fixCommand ? formatCommand(fixCommand) : [])));
+  const all = command && { line: [...lines].join(' && ') };
   return { cause, evidence: [`${name}: ${detail}`], command: all, repair: isManual ? fix : undefined };
 }
 

@@ -97,7 +97,11 @@ function judgeValidity(files: ConfiguredCertificate, leaf: X509Certificate, nowM
 /** A renewal makes a new key too, beside the certificate. */
 function withRenewal(check: DoctorCheck, { renewal, certificate, key }: ConfiguredCertificate): DoctorCheck {
   const isBeside = key === null || key === certificate.replace(/crt$/, 'key');
-  return renewal !== undefined && isBeside ? { ...check, fixCommand: shellFix(renewal) } : check;
+  if (renewal === undefined || !isBeside) return check;
+  // If it is the certificate that was mixed up, this is the only copy of the right key.
+  const keep =
+    check.cause === KEY_WRONG ? `cp -p --backup=numbered ${shellQuote(`${key}`)} ${shellQuote(`${key}.old`)} && ` : '';
+  return { ...check, fixCommand: shellFix(keep + renewal) };
 }
 
 /** A file may keep an old authority beside its successor, so the one that lasts longest counts. */
