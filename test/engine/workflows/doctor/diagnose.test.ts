@@ -111,6 +111,7 @@ describe('the diagnosis of doctor', () => {
     assert.equal(third({ state: 'closed', log })[0], 'data-damaged c');
     const again = log.replace('.\nStarting', '.\netcd.service: Scheduled restart job\nStarting');
     assert.equal(third({ log: again })[0], 'data-damaged c');
+    assert.equal(third({ log: `${again}\netcd.service: Failed with result 'exit-code'.` })[0], 'data-damaged c');
   });
 
   it('reads a failure that journald has recorded before the start', () => {

@@ -119,6 +119,7 @@ export type Phase = 'stopped' | 'starting' | 'listening';
 
 /** A start that fails writes fewer lines than this. */
 const ROUND_LINES = 40;
+const EARLIER_ROUNDS = 4;
 
 function findLastStart(all: readonly string[], rules: LogRules | null, phase: Phase): number {
   // The next round of a crash loop may have begun between the look at the processes and that at the log.
@@ -132,7 +133,19 @@ function findLastStart(all: readonly string[], rules: LogRules | null, phase: Ph
 
 export function scanLastRun(log: string, rules: LogRules | null, phase: Phase): LastRun {
   const all = log.split('\n').map(plainLine);
-  const lines = all.slice(findLastStart(all, rules, phase));
+  let start = findLastStart(all, rules, phase);
+  const last = scanRun(all.slice(start), rules);
+  const isExplained = ({ sightings }: LastRun): boolean => sightings.some(({ message }) => isSpecificEnd(message));
+  if (!last.hasFailed || isExplained(last)) return last;
+  // journald cannot assign a line to its unit if the process has already ended. An earlier round of the loop may have it.
+  const isRestart = (): boolean => all.slice(Math.max(0, start - 4), start).some((line) => UNIT_RESTARTS.test(line));
+  for (let rounds = 0; rounds < EARLIER_ROUNDS && isRestart(); rounds += 1)
+    start = findLastStart(all.slice(0, start), rules, 'starting');
+  const loop = scanRun(all.slice(start), rules);
+  return isExplained(loop) ? loop : last;
+}
+
+function scanRun(lines: readonly string[], rules: LogRules | null): LastRun {
   const scan = new LogScan(rules);
   for (const line of lines) scan.add(line);
   const sightings = scan.sightings.filter(({ isPast }) => !isPast);
