@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../src/engine/errors.ts';
-import { waitForMember, runMembership, type RunReport } from '../../src/engine/workflows/membership/run.ts';
+import { waitForMember, runMembership, type MembershipReport } from '../../src/engine/workflows/membership/run.ts';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import { detectKind } from '../../src/engine/workflows/connect/detect.ts';
 import { joinSettings } from '../../src/engine/workflows/membership/join-settings.ts';
@@ -27,7 +27,7 @@ describe('live: a cluster of real etcd servers, operated', function () {
   let cluster: LiveCluster;
   const joined: StartedEtcd[] = [];
 
-  const run = async (request: MembershipRequest, timeoutMs = 30_000): Promise<RunReport> =>
+  const run = async (request: MembershipRequest, timeoutMs = 30_000): Promise<MembershipReport> =>
     runMembership(cluster, planMembership(request, await cluster.memberList(TIMEOUT), 'etcd'), {
       timeoutMs,
       journal: NO_JOURNAL,

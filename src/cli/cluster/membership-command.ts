@@ -7,7 +7,7 @@ import { parseHost, isLoopback } from '../../engine/workflows/doctor/cluster/hos
 import {
   waitForMember,
   runMembership,
-  type RunReport,
+  type MembershipReport,
   type StepReport,
 } from '../../engine/workflows/membership/run.ts';
 import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
@@ -49,7 +49,7 @@ import { planFiles } from '../../engine/workflows/recover/case/case-files.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { operatorName } from '../../engine/workflows/recover/plan/operator.ts';
 import { hang } from '../render/screen.ts';
-import type { HostChange, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
+import type { MemberChangeOnHosts, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
 import {
   hostChangeLines,
   retireAdviceLines,
@@ -121,7 +121,7 @@ interface Planned {
   /** Null if the operator starts no member. */
   readonly start: StartAdvice | null;
   /** Null if nothing is done on hosts. */
-  readonly onHosts: HostChange | null;
+  readonly onHosts: MemberChangeOnHosts | null;
   /** The command that makes it. */
   readonly again: Command;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
@@ -159,7 +159,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
 
   private async executionOnHosts(
     planned: Planned,
-    onHosts: HostChange,
+    onHosts: MemberChangeOnHosts,
     use: MembershipUse,
     flags: FlagValues,
   ): Promise<Answer<MembershipChangeReport>> {
@@ -315,7 +315,7 @@ async function findHostChange(
   { hosts }: OpenedCluster,
   list: MemberList,
   flags: FlagValues,
-): Promise<HostChange | null> {
+): Promise<MemberChangeOnHosts | null> {
   if (joining === undefined || hosts === null) return null;
   const { planOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
   const change = await planOnHosts(joining, leaving ?? null, list, { ...hosts, ...joinOptions(flags) });
@@ -343,7 +343,7 @@ async function caughtUp(
   cluster: LiveCluster,
   id: string,
   timeoutMs: number,
-): Promise<Pick<RunReport, 'steps' | 'failure'>> {
+): Promise<Pick<MembershipReport, 'steps' | 'failure'>> {
   const step = { id: `wait ${id}`, index: null };
   try {
     const { waitedMs } = await waitForMember(cluster, id, { timeoutMs: Math.max(1, timeoutMs), ...REAL_CLOCK });
@@ -359,7 +359,7 @@ function buildAnswer(
   { opened, plan, settings, start, onHosts, isAsked }: Planned,
   state: ChangeState,
   next: Command[],
-  run: (RunReport & { outcome?: HostOutcome }) | null = null,
+  run: (MembershipReport & { outcome?: HostOutcome }) | null = null,
   journal: string | null = null,
 ): Answer<MembershipChangeReport> {
   const { kind } = opened.cluster;
@@ -394,7 +394,7 @@ function buildAnswer(
   };
 }
 
-function forecastData(onHosts: HostChange | null): Pick<MembershipChangeReport, 'forecast'> {
+function forecastData(onHosts: MemberChangeOnHosts | null): Pick<MembershipChangeReport, 'forecast'> {
   return onHosts === null ? {} : { forecast: { warnings: onHosts.forecast.warnings, edits: onHosts.forecast.edits } };
 }
 
@@ -463,7 +463,7 @@ async function adviseStart(
 function nextCommands(
   { awaits }: Pick<MembershipUse, 'awaits'>,
   { cluster, connection }: OpenedCluster,
-  given: RunReport['given'],
+  given: MembershipReport['given'],
 ): Command[] {
   const { joinsByItself, assignsIds } = productNamed(cluster.kind).membership;
   if (awaits === undefined || joinsByItself) return [command('member list', [], connection)];

@@ -14,7 +14,7 @@ import {
   refuseOtherHosts,
 } from '../../engine/workflows/drill/staging/drill-hosts.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
-import { findUnfinishedDrill, HostJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
+import { findUnfinishedDrill, HostDrillJournal } from '../../engine/workflows/drill/staging/host-journal.ts';
 import { planHostDrill, refuseOnHosts } from '../../engine/workflows/drill/staging/host-plan.ts';
 import { findStoredValues } from '../../engine/workflows/drill/staging/left-cases.ts';
 import { claimForDrill } from '../../engine/workflows/drill/staging/staging-plan.ts';
@@ -107,7 +107,7 @@ export async function onHosts<T>(
   onOpen: (hosts: DrillHosts) => void,
 ): Promise<T> {
   refuseOnHosts(scenarioNamed(source.file.scenario));
-  const journal = new HostJournal(request.history);
+  const journal = new HostDrillJournal(request.history);
   try {
     const hosts = await DrillHosts.open(request.options, journal);
     onOpen(hosts);

@@ -8,7 +8,7 @@ import {
   memberOf,
 } from '../../engine/live/member-list.ts';
 import type { MemberDiff, MembershipPlan } from '../../engine/workflows/membership/plan.ts';
-import type { RunReport } from '../../engine/workflows/membership/run.ts';
+import type { MembershipReport } from '../../engine/workflows/membership/run.ts';
 import { showUnread, UNREAD_FIX } from '../../engine/live/unread-endpoints.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { KvRead } from '../../engine/raft/client/kv-client.ts';
@@ -204,7 +204,7 @@ export interface MembershipChangeScreen {
   readonly state: ChangeState;
   readonly kind: string;
   /** Null in a preview. */
-  readonly run: Pick<RunReport, 'steps' | 'failure' | 'warnings'> | null;
+  readonly run: Pick<MembershipReport, 'steps' | 'failure' | 'warnings'> | null;
   /** Whether `--confirm` is needed. */
   readonly needsConfirm: boolean;
   /** Findings to show. The default is the warnings of the run. */

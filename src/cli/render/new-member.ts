@@ -1,5 +1,5 @@
 import type { MembershipPlan } from '../../engine/workflows/membership/plan.ts';
-import type { HostChange, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
+import type { MemberChangeOnHosts, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
 import { showList } from '../../engine/model/measure-words.ts';
 import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import type { Product } from '../../engine/products/product.ts';
@@ -46,7 +46,7 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
 }
 
 /** What the command does on each host, or has done there. */
-export function* hostChangeLines(change: HostChange, outcome: HostOutcome | null, style: Style): Lines {
+export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutcome | null, style: Style): Lines {
   const { server, leaving, oldBytes, blockedOn, forecast } = change;
   const { host, product, service, data } = server;
   if (outcome !== null) {

@@ -25,7 +25,7 @@ import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/err
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { type ForecastReport, reportForecast, runChecks } from '../../engine/workflows/steps/forecasts.ts';
-import { checkJournalPlace, runPlace } from '../../engine/workflows/steps/run-journal.ts';
+import { checkJournalPlace, runPlace } from '../../engine/workflows/steps/plan-journal.ts';
 import { reportAftermath } from '../../engine/workflows/upgrade/aftermath.ts';
 import { forecastUpgrade } from '../../engine/workflows/upgrade/forecast-upgrade.ts';
 import { releaseCluster } from '../../engine/workflows/upgrade/claim.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
-import { waitForMember, runMembership, type RunReport } from '../../../src/engine/workflows/membership/run.ts';
+import { waitForMember, runMembership, type MembershipReport } from '../../../src/engine/workflows/membership/run.ts';
 import { type MembershipRequest, planMembership } from '../../../src/engine/workflows/membership/plan.ts';
 import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/workflows/membership/step-journal.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 const REPLACE: MembershipRequest = { kind: 'replace', old: 'n3', id: 'n4', name: 'n4', address: '127.0.0.1:7004' };
 const three = () => new FakeCluster(listOf([member('n1'), member('n2'), member('n3')]));
 
-function run(cluster: FakeCluster, request: MembershipRequest, timeoutMs = 10_000): Promise<RunReport> {
+function run(cluster: FakeCluster, request: MembershipRequest, timeoutMs = 10_000): Promise<MembershipReport> {
   return runMembership(cluster, planMembership(request, cluster.list), {
     timeoutMs,
     journal: NO_JOURNAL,

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { AppendLog } from '../../../src/engine/system/append-log.ts';
 import { type FileOps, REAL_FILES } from '../../../src/engine/system/file-ops.ts';
-import { RunJournal } from '../../../src/engine/workflows/steps/run-journal.ts';
+import { PlanJournal } from '../../../src/engine/workflows/steps/plan-journal.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('AppendLog', () => {
@@ -44,7 +44,7 @@ describe('AppendLog', () => {
     fs.mkdirSync(`${file}.run`);
     const line = (at: string): string => JSON.stringify({ at, planId: 'p' });
     fs.writeFileSync(`${file}.run/journal.ndjson`, `${line('1')}\n\n{"at":"2\n${line('3')}\n{"at":"4`);
-    const journal = new RunJournal(file, 'p', assert.fail);
+    const journal = new PlanJournal(file, 'p', assert.fail);
     journal.close();
     assert.deepEqual(
       journal.events.map(({ at }) => at),

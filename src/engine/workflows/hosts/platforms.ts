@@ -3,11 +3,10 @@ import type { Host } from '../../hosts/host.ts';
 import type { Transport } from '../../hosts/transport.ts';
 import { BUILT_IN_TRANSPORTS, registerTransport, transportOf } from '../../hosts/transports.ts';
 import * as settingsFiles from './change-settings.ts';
+import type { HostServer } from './find-server.ts';
 import * as linuxHost from './find-server.ts';
 import { findServerInContainer, findServerOrContainer } from './find/container.ts';
 import { findServerInPod } from './find/pod.ts';
-
-type HostServer = linuxHost.HostServer;
 
 /**
  * A kind of place in which servers run, such as machines that ssh reaches. The server that it finds brings its own

@@ -12,7 +12,7 @@ import type { HostServer } from '../hosts/find-server.ts';
 import { forecastServer } from '../hosts/forecast.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
 
-/** The servers that a change concerns. The fields are those of `HostChange`. */
+/** The servers that a change concerns. The fields are those of `MemberChangeOnHosts`. */
 interface Servers {
   readonly member: NewMember;
   readonly access: ClusterAccess;

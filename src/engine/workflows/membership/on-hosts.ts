@@ -18,7 +18,7 @@ import { ASK_MS } from '../hosts/start-server.ts';
 import { findBlocks, liftBlocks } from '../recover/run/lift-blocks.ts';
 import { forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
-import { type RunReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
+import { type MembershipReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
 import { NO_JOURNAL } from './step-journal.ts';
 
 /** A member that the operator named. Its address may be left to the settings of its host. */
@@ -29,7 +29,7 @@ export interface NamedMember {
 }
 
 /** The part of `member add` or `member replace` that happens on hosts. */
-export interface HostChange {
+export interface MemberChangeOnHosts {
   readonly request: MembershipRequest;
   readonly member: NewMember;
   readonly access: ClusterAccess;
@@ -71,7 +71,7 @@ export async function planOnHosts(
     access,
     authorityKey,
   }: { servers: readonly HostServer[]; access: ClusterAccess; authorityKey: string | undefined },
-): Promise<HostChange | null> {
+): Promise<MemberChangeOnHosts | null> {
   const all = await Promise.all(servers.map(async (server) => ({ server, ...(await configuredIdentity(server)) })));
   const found =
     all.find(({ address }) => address !== null && address === named.address) ??
@@ -203,9 +203,9 @@ export interface HostOutcome {
 export async function runOnHosts(
   cluster: LiveCluster,
   plan: MembershipPlan,
-  change: HostChange,
+  change: MemberChangeOnHosts,
   options: HostRunOptions,
-): Promise<RunReport & { outcome: HostOutcome }> {
+): Promise<MembershipReport & { outcome: HostOutcome }> {
   const { server, leaving, member } = change;
   const hosts = new Set([server, leaving, ...change.members].flatMap((other) => other?.host ?? []));
   const lock = await lockHosts([...hosts], options.holder);

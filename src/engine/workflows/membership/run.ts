@@ -42,7 +42,7 @@ interface WaitOptions extends Clock {
 
 type RunOptions = WaitOptions & Pick<ChangeOptions, 'controlsServer'> & { readonly journal: StepJournal };
 
-export interface RunReport {
+export interface MembershipReport {
   readonly steps: readonly StepReport[];
   /** Why the run ended before its last step, or null if it completed. */
   readonly failure: Error | null;
@@ -64,7 +64,7 @@ export async function runMembership(
   cluster: LiveCluster,
   plan: MembershipPlan,
   options: RunOptions,
-): Promise<RunReport> {
+): Promise<MembershipReport> {
   const endsAt = options.nowMs() + options.timeoutMs;
   const reports: StepReport[] = [];
   let failure: Error | null = null;

@@ -1,10 +1,10 @@
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { canonicalDigest } from '../../model/evidence.ts';
-import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
+import { readPlanEvents, type PlanEvent, PlanJournal } from '../steps/plan-journal.ts';
 import type { FileStep, RunbookFile } from './runbook-file.ts';
 
-export interface RunbookEvent extends RunEvent {
+export interface RunbookEvent extends PlanEvent {
   /** `checked` refers to a command in `before`. `started` and `ran` refer to one in `run`. */
   readonly event: 'run' | 'begun' | 'checked' | 'started' | 'ran' | 'failed' | 'answered' | 'done' | 'skipped';
   readonly step?: string;
@@ -22,9 +22,9 @@ export interface RunbookEvent extends RunEvent {
 const BY_HAND = 'runbook';
 
 /** The progress of a runbook. */
-export class RunbookJournal extends RunJournal<RunbookEvent> {
+export class RunbookJournal extends PlanJournal<RunbookEvent> {
   static read(file: string, { id = BY_HAND }: RunbookFile): RunbookEvent[] {
-    return readRunEvents(file, id);
+    return readPlanEvents(file, id);
   }
 
   /** @throws {RefusedError} `runbook-running`. @throws {UsageError} When the place cannot be written. */

@@ -4,11 +4,11 @@ import { RefusedError } from '../../errors.ts';
 import type { LiveMember } from '../../live/member-list.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../steps/command-once.ts';
-import { readRunEvents, type RunEvent, RunJournal } from '../steps/run-journal.ts';
+import { readPlanEvents, type PlanEvent, PlanJournal } from '../steps/plan-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import { isTargetVersion } from './version-rules.ts';
 
-export interface UpgradeEvent extends RunEvent {
+export interface UpgradeEvent extends PlanEvent {
   /** `stopped`: the member's process was seen to be gone, so any that runs later is a new one. */
   readonly event: 'run' | 'restart' | 'stopped' | 'upgraded' | 'hand-over' | 'failed' | 'aborted';
   readonly member?: string;
@@ -60,9 +60,9 @@ function firstWithCutName(id: string, events: readonly UpgradeEvent[]): string {
 }
 
 /** The progress of an upgrade. */
-export class UpgradeJournal extends RunJournal<UpgradeEvent> {
+export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
   static read(planFile: string, planId: string): UpgradeEvent[] {
-    return readRunEvents(planFile, planId);
+    return readPlanEvents(planFile, planId);
   }
 
   /** @throws {RefusedError} `upgrade-running`. @throws {UsageError} When the place cannot be written. */

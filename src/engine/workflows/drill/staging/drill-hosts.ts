@@ -18,7 +18,7 @@ import { settleAll } from '../../recover/run/disks.ts';
 import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
 import { undoRun } from '../../recover/run/undo.ts';
 import { observeStopped, type StoppedServer } from '../../steps/stopped-servers.ts';
-import type { HostJournal } from './host-journal.ts';
+import type { HostDrillJournal } from './host-journal.ts';
 import { removeDrillKeys } from './staging-keys.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 
@@ -37,13 +37,13 @@ export class DrillHosts {
 
   private constructor(
     readonly options: DrillHostOptions,
-    readonly journal: HostJournal,
+    readonly journal: HostDrillJournal,
     private lock: HostLock,
     public servers: readonly HostServer[] = [],
   ) {}
 
   /** Locks the hosts and finds their servers. @throws {RefusedError} `hosts-locked`. */
-  static async open(options: DrillHostOptions, journal: HostJournal): Promise<DrillHosts> {
+  static async open(options: DrillHostOptions, journal: HostDrillJournal): Promise<DrillHosts> {
     const hosts = new DrillHosts(options, journal, await lockFor(options));
     try {
       await hosts.findServers();

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
-import { type RunEvent, RunJournal } from '../../steps/run-journal.ts';
+import { type PlanEvent, PlanJournal } from '../../steps/plan-journal.ts';
 
 /** The keys of a drill, which range from `<prefix>1` to `<prefix><upTo>`. */
 export interface DrillKeys {
@@ -15,7 +15,7 @@ export interface DrillKeys {
 }
 
 /** `keys` is written before the keys are, and `removed` after they are gone. */
-export interface DrillEvent<Name extends string> extends RunEvent {
+export interface DrillEvent<Name extends string> extends PlanEvent {
   readonly event: Name | 'keys' | 'removed';
   readonly keys?: DrillKeys;
 }
@@ -27,7 +27,7 @@ export type KeyJournal = Pick<DrillJournal<DrillEvent<never>>, 'keys' | 'noteKey
  * Records what a drill does to the operator's own cluster before it does it, so that the next run can undo it. All drills
  * of one kind in a history directory share a journal, so only one of them can run at a time.
  */
-export abstract class DrillJournal<Event extends DrillEvent<string>> extends RunJournal<Event> {
+export abstract class DrillJournal<Event extends DrillEvent<string>> extends PlanJournal<Event> {
   /** @throws {RefusedError} `drill-running`. @throws {UsageError} When the directory cannot be written. */
   constructor(history: string, name: string) {
     const inUse = (holder: string): RefusedError =>
@@ -48,11 +48,11 @@ export abstract class DrillJournal<Event extends DrillEvent<string>> extends Run
   }
 
   noteKeys(keys: DrillKeys): void {
-    this.add({ event: 'keys', keys } as Omit<Event, keyof RunEvent>);
+    this.add({ event: 'keys', keys } as Omit<Event, keyof PlanEvent>);
   }
 
   noteRemoved(): void {
-    this.add({ event: 'removed' } as Omit<Event, keyof RunEvent>);
+    this.add({ event: 'removed' } as Omit<Event, keyof PlanEvent>);
   }
 
   /** Removes the journal if nothing is left to undo. */

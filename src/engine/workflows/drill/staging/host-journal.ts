@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { readRunEvents } from '../../steps/run-journal.ts';
+import { readPlanEvents } from '../../steps/plan-journal.ts';
 import { type DrillEvent, DrillJournal, keysIn } from './drill-journal.ts';
 
 /** Each event is written before the change that it names, except `settled` and `removed`. */
@@ -23,7 +23,7 @@ export interface HostChanges {
 const PLAN_ID = 'hosts';
 
 /** Records what a drill does to the operator's hosts, so that the next run can put things right if it is killed. */
-export class HostJournal extends DrillJournal<HostEvent> {
+export class HostDrillJournal extends DrillJournal<HostEvent> {
   constructor(private readonly history: string) {
     super(history, PLAN_ID);
   }
@@ -50,7 +50,7 @@ export class HostJournal extends DrillJournal<HostEvent> {
 
 /** Like `unfinished`, without writing anything. */
 export function findUnfinishedDrill(history: string): readonly string[] | null {
-  return unfinishedIn(readRunEvents<HostEvent>(path.join(history, PLAN_ID), PLAN_ID));
+  return unfinishedIn(readPlanEvents<HostEvent>(path.join(history, PLAN_ID), PLAN_ID));
 }
 
 function unfinishedIn(events: readonly HostEvent[]): readonly string[] | null {

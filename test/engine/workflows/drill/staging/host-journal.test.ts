@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { findUnfinishedDrill, HostJournal } from '../../../../../src/engine/workflows/drill/staging/host-journal.ts';
+import {
+  findUnfinishedDrill,
+  HostDrillJournal,
+} from '../../../../../src/engine/workflows/drill/staging/host-journal.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('drill: the journal of a drill on hosts', () => {
@@ -10,25 +13,25 @@ describe('drill: the journal of a drill on hosts', () => {
   afterEach(() => fs.rmSync(history, { recursive: true, force: true }));
 
   it('tells the next run what was done since the cluster was last healthy', () => {
-    const first = new HostJournal(history);
+    const first = new HostDrillJournal(history);
     first.add({ event: 'begin', runId: 'one', hosts });
     first.add({ event: 'stop', hosts: ['c'] });
     first.add({ event: 'settled' });
     first.add({ event: 'stop', hosts: ['a'] });
     first.add({ event: 'stop', hosts: ['b'] });
     first.add({ event: 'aside', hosts: ['a'] });
-    assert.throws(() => new HostJournal(history), { rule: 'drill-running' });
+    assert.throws(() => new HostDrillJournal(history), { rule: 'drill-running' });
     first.close();
 
     assert.deepEqual(findUnfinishedDrill(history), hosts);
-    const next = new HostJournal(history);
+    const next = new HostDrillJournal(history);
     const flags = { isRecovering: false, isPuttingBack: false };
     assert.deepEqual(next.changes(), { runId: 'one', hosts, stopped: ['a', 'b'], setAside: ['a'], ...flags });
     next.close();
   });
 
   it('is kept until the keys are removed too', () => {
-    const journal = new HostJournal(history);
+    const journal = new HostDrillJournal(history);
     journal.add({ event: 'begin', runId: 'one', hosts });
     journal.noteKeys({ kind: 'etcd', clusterId: '1', runId: 'one', prefix: 'p/', upTo: 1000 });
     assert.deepEqual([journal.changes(), journal.unfinished()], [null, hosts]);

@@ -10,7 +10,7 @@ import { thisHost } from '../../raft/adapters/host-facts.ts';
 const JOURNAL = 'journal.ndjson';
 
 /** An event in the journal of a run. */
-export interface RunEvent {
+export interface PlanEvent {
   /** The id of the plan or runbook, because an earlier one may have had the same file name. */
   readonly planId: string;
   readonly at: string;
@@ -20,7 +20,7 @@ export interface RunEvent {
  * The progress of a plan or runbook, kept in a directory beside its file. The directory holds the journal, whose lines
  * are synced before the run continues, and the state of each command. Only one run can hold it at a time.
  */
-export class RunJournal<Event extends RunEvent> {
+export class PlanJournal<Event extends PlanEvent> {
   readonly directory: string;
   readonly events: Event[];
   /** Distinguishes this run from one that uses a copy of the same file. */
@@ -52,7 +52,7 @@ export class RunJournal<Event extends RunEvent> {
   }
 
   /** @throws {UsageError} When the journal can no longer be written, for example because the disk is full. */
-  add(event: Omit<Event, keyof RunEvent>): void {
+  add(event: Omit<Event, keyof PlanEvent>): void {
     const line = { at: new Date().toISOString(), planId: this.planId, ...event } as unknown as Event;
     try {
       this.log.append(line);
@@ -99,12 +99,12 @@ export function checkJournalPlace(planFile: string): void {
 }
 
 /** Returns the events of this plan, which are none if it was never run. */
-export function readRunEvents<Event extends RunEvent>(planFile: string, planId: string): Event[] {
+export function readPlanEvents<Event extends PlanEvent>(planFile: string, planId: string): Event[] {
   return fs.existsSync(path.join(runDirectory(planFile), JOURNAL)) ? readLog<Event>(planFile, planId).lines : [];
 }
 
 /** Skips lines that are not JSON, because earlier versions left empty and unfinished lines in the middle of the file. */
-function readLog<Event extends RunEvent>(planFile: string, planId: string): AppendLog<Event> {
+function readLog<Event extends PlanEvent>(planFile: string, planId: string): AppendLog<Event> {
   return AppendLog.read(REAL_FILES, path.join(runDirectory(planFile), JOURNAL), (value) =>
     isRecord(value) && value['planId'] === planId ? (value as unknown as Event) : null,
   );
