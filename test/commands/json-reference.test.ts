@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { CORPUS } from '../helpers/corpus.ts';
-import { ensureBuilt, runCli } from '../helpers/cli.ts';
+import { ensureBuilt, ROOT, runCli, runNode } from '../helpers/cli.ts';
 import { assertFields } from '../helpers/json-reference.ts';
 import { TestLab } from '../helpers/lab.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -48,6 +48,11 @@ describe('docs/json.md', function () {
       assertFields(command, data);
     });
   }
+
+  it('has the fields of the current types in docs/json-fields.md', () => {
+    const ran = runNode([path.join(ROOT, 'scripts/json-fields.mjs'), '--check']);
+    assert.equal(ran.code, 0, ran.stderr);
+  });
 
   it('the envelope, an error and a finding', () => {
     const failed = answer('inspect', 'member');

@@ -8,38 +8,34 @@ interface Field {
   isOptional: boolean;
 }
 
-/** The fields of the first table below a heading of docs/json.md; one that ends in `?` may be left out. */
-function documented(heading: string): Field[] {
-  const lines = fs.readFileSync(path.join(ROOT, 'docs/json.md'), 'utf8').split('\n');
-  const start = lines.findIndex(
-    (line) =>
-      /^##/.test(line) &&
-      line
-        .replaceAll('`', '')
-        .split(/^#+ |, /)
-        .includes(heading),
-  );
-  assert.notEqual(start, -1, `docs/json.md has no heading for ${heading}`);
-  const first = lines.findIndex((line, at) => at > start && /^\| field /.test(line));
-  const rows = lines.slice(first + 2);
-  return rows
-    .slice(0, rows.indexOf(''))
-    .flatMap((row) => [...(row.split(' | ')[0] ?? '').matchAll(/`(\w+)`(\?)?/g)])
-    .map(([, name = '', mark]) => ({ name, isOptional: mark === '?' }));
+/** The lines between a heading and the next one. */
+function readSection(page: string, heading: string): string[] {
+  const sections = fs.readFileSync(path.join(ROOT, page), 'utf8').split(/^#+ /m);
+  return sections.find((section) => section.startsWith(`${heading}\n`))?.split('\n') ?? [];
 }
 
-/** Both ways: what is documented is there, and what is there is documented. */
+function parseFields(text = ''): Field[] {
+  return [...text.matchAll(/`(\w+)[[\]]*`(\?)?/g)].map(([, name = '', mark]) => ({ name, isOptional: mark === '?' }));
+}
+
+/** The forms of a command's result in docs/json-fields.md, or a part of the envelope in docs/json.md. */
+function readForms(heading: string): Field[][] {
+  const results = readSection('docs/json-fields.md', heading).filter((line) => line.startsWith('| `data` |'));
+  if (results.length > 0) return results.map((row) => parseFields(row.split(' | ')[1]));
+  const rows = readSection('docs/json.md', heading).filter((line) => line.startsWith('| `'));
+  assert.notEqual(rows.length, 0, `${heading} is not documented`);
+  return [rows.flatMap((row) => parseFields(row.split(' | ')[0]))];
+}
+
+/** Asserts that the value has the fields of one documented form, and no others. */
 export function assertFields(heading: string, value: object): void {
-  const fields = documented(heading);
-  const names = new Set(fields.map((field) => field.name));
-  assert.deepEqual(
-    Object.keys(value).filter((name) => !names.has(name)),
-    [],
-    `${heading}: not in docs/json.md`,
-  );
-  assert.deepEqual(
-    fields.filter((field) => !field.isOptional && !(field.name in value)).map((field) => field.name),
-    [],
-    `${heading}: not in the answer`,
-  );
+  const differences = readForms(heading).map((fields) => [
+    ...Object.keys(value)
+      .filter((key) => !fields.some(({ name }) => name === key))
+      .map((key) => `${key} is not documented`),
+    ...fields
+      .filter(({ name, isOptional }) => !isOptional && !(name in value))
+      .map(({ name }) => `${name} is not in the answer`),
+  ]);
+  assert.deepEqual(differences.toSorted((a, b) => a.length - b.length)[0], [], heading);
 }
