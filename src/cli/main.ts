@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, Config, type Interfaces, settings, Plugin } from '@oclif/core';
 import { UsageError } from '../engine/errors.ts';
-import { type Asked, type Catalogue, readCommandLine } from './frame/command-line.ts';
+import { type Asked, type Catalogue, readCommandLine, wordsBeforeData } from './frame/command-line.ts';
 import { presentFailure, type Run, toFailure } from './frame/failure.ts';
 import { globalFlags } from './flags/common.ts';
 import { manner } from './frame/output-options.ts';
@@ -31,7 +31,8 @@ export async function main(words: string[], root: URL, carried?: BundledCommands
       return;
     }
     const { help } = await import('./help/help.ts');
-    const lines = help(asked, config.commands, Math.min(100, terminalWidth()));
+    const id = asked.kind === 'command' ? asked.id : asked.kind === 'topic' ? asked.topic : '';
+    const lines = help(id, config.commands, wordsBeforeData(words).includes('-h') ? 'short' : 'full', terminalWidth());
     writeAll(1, `${lines.join('\n')}\n`);
   } catch (error) {
     if (error instanceof ClosedPipe) return;

@@ -14,10 +14,11 @@ export default class Autocomplete extends BaseCommand<CompletionData> {
   static override description = `The script completes commands, flags, flag values, drill names and recovery plan ids.
 It does not run this tool, so completion is fast.`;
   static override examples = [
-    'source <(<%= config.bin %> autocomplete bash)',
-    '<%= config.bin %> autocomplete zsh > ~/.zfunc/_raft-inspector',
-    '<%= config.bin %> autocomplete fish | source',
+    'source <(raft-inspector autocomplete bash)',
+    'zsh > ~/.zfunc/_raft-inspector',
+    'fish | source',
   ];
+  static override commonFlags = ['json'];
   static override args = {
     shell: Args.string({ description: 'bash, zsh or fish (default: from $SHELL)', options: [...SHELLS] }),
   };

@@ -13,7 +13,8 @@ export interface VersionData {
 export default class Version extends BaseCommand<VersionData> {
   static override summary = 'Show the version of this tool and of Node';
   static override description = 'Include the output when you report a problem.';
-  static override examples = ['<%= config.bin %> version', '<%= config.bin %> version --json'];
+  static override examples = ['', '--json'];
+  static override commonFlags = ['json'];
 
   protected async execute(): Promise<Answer<VersionData>> {
     await this.parse(Version);

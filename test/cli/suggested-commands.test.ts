@@ -11,6 +11,7 @@ import {
   shellCommand,
   withFlags,
 } from '../../src/engine/model/command.ts';
+import { pageOf } from '../../src/cli/help/pages.ts';
 import { commandOn } from '../../src/engine/hosts/transports.ts';
 import { ROOT, runNode } from '../helpers/cli.ts';
 
@@ -94,11 +95,9 @@ describe('commands that the tool suggests', () => {
   });
 
   it('exist, with their flags, in the examples of the help', () => {
-    const lines = [...COMMANDS].flatMap(([id, { examples = [] }]) =>
-      examples
-        .map((example) => (typeof example === 'string' ? example : example.command))
-        .flatMap((example) => example.replaceAll('<%= command.id %>', id).split('<%= config.bin %> ').slice(1)),
-    );
+    const all = [...COMMANDS.values()];
+    const examples = all.flatMap(({ id }) => pageOf(id, all).examples.flat());
+    const lines = examples.flatMap((example) => example.split('raft-inspector ').slice(1));
     assert.ok(lines.length > COMMANDS.size);
     assert.deepEqual(lines.flatMap(problemsIn), []);
   });

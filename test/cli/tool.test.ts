@@ -133,39 +133,20 @@ describe('the tool as shipped', function () {
     const ids = Object.keys(manifest());
     const topics = [...new Set(ids.filter((id) => id.includes(':')).map((id) => id.split(':')[0] ?? ''))];
     const named = new RegExp(`\\b(${topics.join('|')}) ([a-z]+)`, 'g');
-    const [above = '', below = ''] = help.stdout.split('\n\nInspecting');
+    const [above = ''] = help.stdout.split('\n\nChanges');
     for (const [, topic, verb] of above.matchAll(named))
       assert.ok(ids.includes(`${topic}:${verb}`), `${topic} ${verb}`);
-    for (const topic of topics) assert.match(below, new RegExp(`\\b${topic}\\b`));
+    for (const topic of topics) assert.match(above, new RegExp(`\\b${topic}\\b`));
   });
 
-  it('helps with every topic and every command in lines that fit, examples first', () => {
-    const ids = Object.keys(manifest());
-    const env = { COLUMNS: '80' };
-    for (const topic of new Set(ids.filter((id) => id.includes(':')).map((id) => id.split(':')[0] ?? ''))) {
-      const help = runCli([topic, '--help'], { env });
-      assert.equal(help.code, 0);
-      for (const id of ids.filter((id) => id.startsWith(`${topic}:`)))
-        assert.ok(help.stdout.includes(id.replace(':', ' ')), id);
-    }
-    const recover = runCli(['recover', '--help'], { env }).stdout;
-    assert.deepEqual(
-      [...recover.matchAll(/^ +\d {2}(\S+ \S+)/gm)].map(([, name]) => name),
-      ['recover pick', 'recover plan', 'recover rehearse', 'recover apply', 'recover verify', 'member add'],
-    );
-    const help = runCli(['help', 'version']).stdout;
-    assert.ok(help.indexOf('EXAMPLES') !== -1 && help.indexOf('EXAMPLES') < help.indexOf('USAGE'));
-    assert.match(help, /raft-inspector help options\n$/);
+  it('prints short help for -h, and full help for --help and help', () => {
+    const [short, full] = [runCli(['kv', 'get', '-h']), runCli(['kv', 'get', '--help'])];
+    assert.deepEqual([short.code, full.code], [0, 0]);
+    assert.match(short.stdout, /raft-inspector kv get --help\n$/);
+    assert.match(full.stdout, /DESCRIPTION[^]*help options/);
+    assert.equal(runCli(['help', 'kv', 'get']).stdout, full.stdout);
+    assert.match(runCli(['recover', '--help']).stdout, /recover run/);
     assert.match(runCli(['help', 'options']).stdout, /--timeout/);
-  });
-
-  it('wraps the help of every command to the terminal', async () => {
-    const { help } = await import('../../src/cli/help/help.ts');
-    const commands = Object.values(manifest()) as unknown as Parameters<typeof help>[1];
-    for (const { id } of commands)
-      for (const width of [80, 100])
-        for (const line of help({ kind: 'command', id, argv: [] }, commands, width))
-          assert.ok(line.length <= width, `${id}: ${line}`);
   });
 
   it('refuses unknown commands with a suggestion and never runs it', () => {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { TOPICS } from '../../src/cli/help/help.ts';
+import { help } from '../../src/cli/help/help.ts';
+import type { Described } from '../../src/cli/help/pages.ts';
+import { FLAG_TOPICS, TOPICS } from '../../src/cli/help/topics.ts';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { corpusCases, truthOf, unpackCase } from '../helpers/corpus.ts';
 import { keyText } from '../helpers/sample-keys.ts';
@@ -131,13 +133,17 @@ describe('golden screens', function () {
 
   it('help', () => {
     const manifest = JSON.parse(fs.readFileSync(path.join(ROOT, 'oclif.manifest.json'), 'utf8')) as {
-      commands: object;
+      commands: Record<string, Described>;
     };
     const subjects = new Set([...Object.keys(TOPICS), ...Object.keys(manifest.commands)]);
     transcript = new Transcript();
     transcript.screen('--help');
-    transcript.screen('help', 'options');
-    for (const subject of [...subjects].sort()) transcript.screen(...subject.split(':'), '--help');
+    for (const topic of Object.keys(FLAG_TOPICS)) transcript.screen('help', topic);
+    for (const id of [...subjects].sort())
+      for (const length of ['short', 'full'] as const) {
+        const stdout = `${help(id, Object.values(manifest.commands), length, 100).join('\n')}\n`;
+        transcript.record([...id.split(':'), length === 'short' ? '-h' : '--help'], { code: 0, stdout, stderr: '' });
+      }
     transcript.check('help');
   });
 

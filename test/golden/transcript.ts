@@ -88,7 +88,8 @@ export class Transcript {
     return runModule(PROGRAM, words, { cwd: this.directory });
   }
 
-  private record(words: readonly string[], { code, stdout, stderr }: Ran): void {
+  /** Records output, which may also have been produced in this process. */
+  record(words: readonly string[], { code, stdout, stderr }: Pick<Ran, 'code' | 'stdout' | 'stderr'>): void {
     const errors = stderr === '' ? '' : `--- stderr\n${stderr}`;
     this.parts.push(`$ ${['raft-inspector', ...words].join(' ')}\n${stdout}${errors}--- exit ${code}\n`);
   }

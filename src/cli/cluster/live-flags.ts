@@ -5,7 +5,7 @@ import type { Connection } from '../../engine/live/connection.ts';
 import { CLUSTER_KINDS, productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { OperatorCredentials } from '../../engine/workflows/hosts/access.ts';
-import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import { engineFlag, flagsIn, splitCommas, type Values } from '../flags/common.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
 import {
   authorityOf,
@@ -20,54 +20,39 @@ import {
 } from './client-environment.ts';
 
 const onHosts = flagsIn('HOSTS');
+const service = flagsIn('SERVICE');
 
 export const kubernetesFlags = {
-  statefulset: onHosts.text(
-    '<[namespace/]name>',
-    'StatefulSet of the cluster, in place of --host; reached with kubectl',
-  ),
+  statefulset: onHosts.text('<[ns/]name>', 'Kubernetes StatefulSet, reached with kubectl'),
   context: onHosts.text('<name>', 'Context of kubectl (default: the current one)'),
   kubeconfig: onHosts.text('<file>', 'Configuration of kubectl (default: $KUBECONFIG, else ~/.kube/config)'),
-  'helper-image': onHosts.text(
-    '<image>',
-    'Image with BusyBox for the helpers that read volumes (default: busybox:1.37)',
-  ),
+  'helper-image': onHosts.text('<image>', 'BusyBox image that is used to read volumes (default: busybox:1.37)'),
 };
 
 /** Every command that takes hosts takes all these flags, so that they can be repeated from one command to the next. */
 export const hostFlags = {
-  host: onHosts.texts('<[user@]name>', 'Machines of the cluster, separated by commas; reached with ssh and sudo'),
+  host: onHosts.texts('<[user@]name>', 'Hosts of the cluster, reached with ssh and sudo'),
   container: onHosts.texts('<name>', 'Docker or Podman containers on this machine; with --host, the one on each host'),
   ...kubernetesFlags,
   from: onHosts.text(
     '<file>',
     'Static pod manifest, systemd unit, environment file or configuration of the server; with --host, a path on each host',
   ),
-  'service-stop': onHosts.text(
-    '<command>',
-    'Shell command that stops the server, run on its host as root (default: detected)',
-  ),
-  'service-start': onHosts.text(
-    '<command>',
-    'Shell command that starts the server, run on its host as root (default: detected)',
-  ),
+  'service-stop': service.text('<command>', 'Command that stops a server, run on its host as root (default: detected)'),
+  'service-start': service.text('<command>', 'Command that starts it again (default: detected)'),
 };
 
 const { certificates, text, texts } = flagsIn('CLUSTER');
 
 /** The flags of every command that connects to a running cluster. */
 export const liveFlags = {
-  endpoint: texts(
-    '<host:port>',
-    'Members to connect to, separated by commas; also URLs (default: $RAFT_INSPECTOR_ENDPOINTS, ' +
-      '$ETCDCTL_ENDPOINTS, $CONSUL_HTTP_ADDR, $NOMAD_ADDR, $BAO_ADDR, $VAULT_ADDR)',
-  ),
-  profile: text('<name>', 'Name of a cluster in your configuration file (default: $RAFT_INSPECTOR_PROFILE)'),
-  lab: text('<dir>', 'Connect to the practice cluster in this directory; needs no endpoints or certificates'),
+  endpoint: texts('<host:port>', 'API addresses or URLs of the servers'),
+  profile: text('<name>', 'Cluster from your configuration file'),
+  lab: engineFlag('<dir>', 'Use the practice cluster in this directory', 'It needs no endpoints or certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',
     options: CLUSTER_KINDS,
-    summary: 'Type of the cluster (default: detected)',
+    summary: 'Product that the cluster runs (default: detected)',
   }),
   region: text('<name>', 'Region of a Nomad cluster (default: $NOMAD_REGION, else the region of the endpoint)'),
   ...certificates,

@@ -1,5 +1,7 @@
 import type { Command } from '@oclif/core';
 import { commandText } from '../../engine/model/command.ts';
+import { FLAG_TOPIC_NAMES } from '../frame/command-line.ts';
+import { offeredFlags } from '../help/pages.ts';
 
 export interface FlagWords {
   /** With dashes: `--format`, `-o`. */
@@ -35,12 +37,11 @@ export function buildVocabulary(
       const [argument = '', { options } = {}] = Object.entries(command.args)[0] ?? [];
       return {
         name: command.id.replaceAll(':', ' '),
-        summary: firstLine(command.summary),
-        flags: Object.values(command.flags)
-          .filter((flag) => !flag.hidden)
+        summary: command.summary ?? '',
+        flags: offeredFlags(command)
           .map((flag) => ({
             names: [`--${flag.name}`, ...(flag.char === undefined ? [] : [`-${flag.char}`])],
-            summary: firstLine(flag.summary),
+            summary: flag.summary ?? '',
             takesValue: flag.type === 'option',
             values: flag.type === 'option' ? (flag.options ?? []) : [],
           }))
@@ -62,10 +63,6 @@ function groupByTopic(commands: readonly CommandWords[]): Map<string, string[]> 
     topics.set(first, verbs);
   }
   return topics;
-}
-
-function firstLine(text: string | undefined): string {
-  return (text ?? '').split('\n')[0]?.replace(/<%.*?%>/g, '') ?? '';
 }
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -111,7 +108,7 @@ function branches(
 
 function wordBranches(commands: readonly CommandWords[], offer: (words: readonly string[]) => string): string[] {
   const topics = groupByTopic(commands);
-  const verbs = [...topics]
+  const verbs = [...topics, ['help', [...topics.keys(), ...FLAG_TOPIC_NAMES]] as const]
     .filter(([, list]) => list.length > 0)
     .map(([topic, list]) => `    ${single(topic)}) ${offer(list)} ;;`);
   return [`    '') ${offer([...topics.keys(), 'help', '--version'])}`, '      FILES ;;', ...verbs];

@@ -27,10 +27,7 @@ export const repoRestoreFlags = {
 
 export const repoWriteFlags = {
   repo: repoFlag,
-  recipient: repository.texts(
-    '<age1...>',
-    'Encrypt to this public age key; may be repeated (default: as the last snapshot)',
-  ),
+  recipient: repository.texts('<age1...>', 'Encrypt to this public age key (default: as the last snapshot)'),
   scratch: repository.text(
     '<dir>',
     'Where a snapshot is verified before it is stored (default: the temporary directory)',

@@ -30,9 +30,10 @@ export const countFlag = (min: number, summary: string, helpValue = '<n>') =>
 /** `--output`, also spelled `-o`. */
 export const outputFlag = (helpValue: string, summary: string) => Flags.string({ char: 'o', helpValue, summary });
 
-/** Shorthands for declaring the flags of one section of a command's help. */
+/** Shorthands for declaring the flags of one section of a command's help. Only `--help` shows a `description`. */
 export function flagsIn(helpGroup: string) {
-  const text = (helpValue: string, summary: string) => Flags.string({ helpGroup, helpValue, summary });
+  const text = (helpValue: string, summary: string, description?: string) =>
+    Flags.string({ helpGroup, helpValue, summary, ...(description && { description }) });
   return {
     text,
     texts: (helpValue: string, summary: string, options?: readonly string[]) =>
@@ -50,6 +51,9 @@ export function flagsIn(helpGroup: string) {
     },
   };
 }
+
+/** Declares the flags that `help engine` explains. */
+export const engineFlag = flagsIn('EMBEDDED ENGINE').text;
 
 /** The parsed values of a set of flags. Each may be left out. */
 export type Values<F extends Interfaces.FlagInput> = Partial<Interfaces.InferredFlags<F>>;
@@ -85,18 +89,18 @@ const { text, texts, toggle } = flagsIn(helpGroup);
 
 /** The flags that every command takes. A subclass lists only its own flags. */
 export const globalFlags = {
-  json: toggle('Print one JSON document, and nothing else on stdout'),
+  json: toggle('Print the result as JSON'),
   format: Flags.string({
     helpGroup,
     options: [...FORMATS],
     helpValue: FORMATS.join('|'),
     summary: 'Output format (default table)',
   }),
-  'no-color': toggle('No colours (NO_COLOR and TERM=dumb do the same)'),
+  'no-color': toggle('Turn colours off (NO_COLOR and TERM=dumb do the same)'),
   quiet: toggle('Do not print progress or suggested next steps to stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
   yes: toggle('Skip the question before the last restart of an upgrade', { hidden: true }),
-  override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it; may be repeated'),
+  override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it'),
   'no-wait': toggle('Do not wait for the change to take effect', { hidden: true }),
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({

@@ -2,14 +2,12 @@ import type { Interfaces } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import type { Keyring } from '../../engine/raft/native/keyring.ts';
 import { type KeySource, readKeyring } from '../../engine/raft/node/key-source.ts';
-import { flagsIn } from './common.ts';
-
-const { text } = flagsIn('ENCRYPTION');
+import { engineFlag } from './common.ts';
 
 /** For data of the embedded engine that is encrypted at rest. */
 export const encryptionFlags = {
-  'encryption-key-file': text('<file>', 'File with the encryption keys for data of the embedded engine, one per line'),
-  'encryption-key-command': text('<command>', 'Shell command that prints those keys'),
+  'encryption-key-file': engineFlag('<file>', 'File with the keys of encrypted data, one per line'),
+  'encryption-key-command': engineFlag('<command>', 'Shell command that prints those keys'),
 };
 
 export type EncryptionFlagValues = Partial<Interfaces.InferredFlags<typeof encryptionFlags>>;

@@ -1,23 +1,20 @@
 import { createPrivateKey } from 'node:crypto';
 import { UsageError } from '../../engine/errors.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
-import { flagsIn, type Values } from './common.ts';
+import { engineFlag, flagsIn, type Values } from './common.ts';
 
 const MAX_KEY_BYTES = 64 * 1024;
-const { text } = flagsIn('HOSTS');
+const { text } = flagsIn('VAULT');
 
 /** The flags of commands that start servers on hosts. The value of `--unseal-command` may hold keys: never repeat it. */
 export const unsealFlags = {
-  'unseal-command': text(
-    '<command>',
-    'Vault: shell command that unseals the node at $VAULT_ADDR; runs on this machine',
-  ),
+  'unseal-command': text('<command>', 'Local command that unseals Vault at $VAULT_ADDR'),
 };
 
 /** The flags of commands that also give servers new ids. */
 export const joinFlags = {
   ...unsealFlags,
-  'ca-key': text('<file>', 'Embedded engine: key of the authority, to issue certificates for new member ids (PEM)'),
+  'ca-key': engineFlag('<file>', 'Private key of the CA, to issue certificates for new members (PEM)'),
 };
 
 /** @throws {UsageError} When `--ca-key` is not a private key. */

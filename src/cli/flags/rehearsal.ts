@@ -2,18 +2,16 @@ import type { RehearsalServerOptions } from '../../engine/live/servers/rehearsal
 import { clientEnvironment, readToken } from '../cluster/client-environment.ts';
 import { toolProgram } from '../practice/lab-frame.ts';
 import { showInstruction } from '../render/new-member.ts';
-import { flagsIn, textFlag, type Values } from './common.ts';
+import { engineFlag, flagsIn, textFlag, type Values } from './common.ts';
 import { encryptionFlags, parseKeySource } from './encryption.ts';
 
 const vault = flagsIn('VAULT');
-
-export const MACHINE_MODULE_SUMMARY = "Module that creates a service's own state machine for the rehearsal";
 
 /** The flags of commands that start a server on a copy. The value of `--unseal-command` may hold keys: never repeat it. */
 export const rehearsalFlags = {
   scratch: textFlag('<dir>', 'Where to make the copy (default: the directory for temporary files)'),
   binary: textFlag('<file>', 'Server program to start (default: ETCD_BINARY and its like, then PATH)'),
-  'machine-module': textFlag('<file>', MACHINE_MODULE_SUMMARY),
+  'machine-module': engineFlag('<file>', "Module that creates a service's own state machine for the rehearsal"),
   'unseal-command': vault.text('<command>', 'Shell command that unseals the copy at $VAULT_ADDR'),
   'unseal-by-hand': vault.toggle('Show the address of the copy, and wait until you have unsealed it'),
   'token-file': vault.text('<file>', "Token to read and write the copy with (default: that of Vault's own client)"),

@@ -124,6 +124,12 @@ export type EarlyEnd = 'interrupt' | 'timeout';
  */
 export abstract class BaseCommand<T> extends OclifCommand {
   static override baseFlags = globalFlags;
+  /** The words after the command's name, or a whole line that names the program. Each may end in a `# comment`. */
+  declare static examples: string[];
+  /** The flags that `-h` shows, in addition to the required ones. */
+  declare static commonFlags: readonly string[];
+  /** Whether help and completion offer `--service-stop` and `--service-start`. */
+  declare static controlsServices?: boolean;
 
   /** Set by `parse`. */
   protected globals: Globals = {

@@ -10,15 +10,13 @@ import type { Style } from '../render/style.ts';
 /** Shortest part of a cluster id that confirms. */
 export const CONFIRM_CHARS = 8;
 
-const group = 'CHANGE';
-
 /** What every command that changes something takes. */
 export const changeFlags = {
-  execute: Flags.boolean({ helpGroup: group, summary: 'Make the change; without this flag, only preview it' }),
+  execute: Flags.boolean({ summary: 'Make the change instead of previewing it' }),
   confirm: Flags.string({
-    helpGroup: group,
     helpValue: '<cluster id>',
-    summary: `Confirm a risky change with the cluster id (at least its first ${CONFIRM_CHARS} characters)`,
+    summary: 'Confirm a risky change without being asked',
+    description: `Give at least the first ${CONFIRM_CHARS} characters of the cluster id`,
   }),
 };
 

@@ -6,6 +6,9 @@ export interface Catalogue {
   readonly flags: Readonly<Record<string, boolean>>;
 }
 
+/** The help topics that explain shared flags. Their text is loaded only when help is shown. */
+export const FLAG_TOPIC_NAMES = ['connection', 'engine', 'options'];
+
 /** What a command line asks for. */
 export type Asked =
   | { kind: 'root'; flags: string[] }
@@ -43,7 +46,7 @@ function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
     const id = named.slice(0, count).join(':');
     if (ids.includes(id)) return { kind: 'command', id, argv: [...lead, ...rest.slice(count)] };
   }
-  const isTopic = first === 'options' || ids.some((id) => id.startsWith(`${first}:`));
+  const isTopic = FLAG_TOPIC_NAMES.includes(first) || ids.some((id) => id.startsWith(`${first}:`));
   if (isTopic && second === undefined) return { kind: 'topic', topic: first };
   if (!isTopic && /[/.]/.test(first)) return { kind: 'command', id: 'inspect:member', argv: [...lead, ...rest] };
   const asked = isTopic ? `${first} ${second}` : first;

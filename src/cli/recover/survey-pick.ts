@@ -38,7 +38,7 @@ export const factFlags = {
   'cluster-id': text('<id>', 'The cluster to recover, when the data is from several'),
   'seen-revision': count(0, 'Highest revision that a client or your monitoring has seen'),
   'seen-commit': count(0, 'Highest commit index that your monitoring has seen'),
-  acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged; may be repeated'),
+  acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged'),
   restored: texts(
     '<label>',
     'Treat the data of this member as an old or restored copy: it can be the source, but proves nothing about loss',

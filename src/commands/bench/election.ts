@@ -6,7 +6,8 @@ export default class BenchElection extends BenchCommand {
   static override description = `Kills the leader with SIGKILL, waits for the next acknowledged write, and restarts the
 member. With --against etcd, etcd uses the same election timeouts (150 to 300 ms) as the embedded engine, this tool's
 own Raft implementation.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> --members 5 --runs 100'];
+  static override examples = ['--members 5 --runs 100', '--against etcd'];
+  static override commonFlags = ['members', 'runs', 'against', 'max-gap'];
   static override flags = {
     members: membersFlag(['3', '5', '7'], '3'),
     runs: runsFlag(20, 'Number of times to kill the leader'),

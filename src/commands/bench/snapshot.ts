@@ -5,7 +5,8 @@ export default class BenchSnapshot extends BenchCommand {
   static override summary = 'Measure how long a snapshot and log compaction take';
   static override description = `Fills the state with 16 KiB values. Each member needs five times --size of free disk
 space.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> --size 1GB --scratch /var/lib'];
+  static override examples = ['', '--size 1GB --scratch /mnt/big'];
+  static override commonFlags = ['size', 'scratch', 'max-time', 'max-stall'];
   static override flags = {
     members: membersFlag(['1', '3', '5', '7'], '1'),
     size: sizeFlag({ summary: 'Size of the state (default 100MB)' }),

@@ -10,11 +10,8 @@ ms.
 
 With --clients or --rate, measures that load instead and checks only the limits that you give. With --clients alone,
 each client writes as fast as it can.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> --size 256 --members 3',
-    '<%= config.bin %> <%= command.id %> --clients 256 --against etcd',
-    '<%= config.bin %> <%= command.id %> --clients 64 --baseline before.json',
-  ];
+  static override examples = ['', '--clients 256 --against etcd', '--clients 64 --baseline before.json'];
+  static override commonFlags = ['size', 'clients', 'rate', 'against', 'output', 'baseline'];
   static override flags = loadFlags;
 
   protected async execute() {

@@ -29,11 +29,12 @@ other members for their list.
 To measure disk latency, it makes up to 100 small writes, for at most one second, to a temporary file in the data
 directory. It always removes the file and changes nothing else. Use --no-write to skip this check.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --host etcd-1,etcd-2,etcd-3',
-    'sudo <%= config.bin %> <%= command.id %>',
-    '<%= config.bin %> <%= command.id %> /var/lib/etcd --no-write',
-    '<%= config.bin %> <%= command.id %> --from /etc/kubernetes/manifests/etcd.yaml',
+    '--host etcd-1,etcd-2,etcd-3',
+    'sudo raft-inspector doctor host # On the host of a member',
+    '/var/lib/etcd --no-write',
+    '--from /etc/kubernetes/manifests/etcd.yaml',
   ];
+  static override commonFlags = ['host', 'statefulset', 'from', 'no-write'];
   static override args = {
     directory: Args.string({
       description: 'Data directory, or [user@]host:path (default: the one that the server uses)',

@@ -44,12 +44,13 @@ database, and a corruption alarm only if its member was removed and all voters h
 Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
 not be read. With --log, it exits 3 if it recognises a fault.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --host etcd-1,etcd-2,etcd-3',
-    '<%= config.bin %> <%= command.id %> --statefulset vault/vault',
-    '<%= config.bin %> <%= command.id %> --log etcd.log',
-    '<%= config.bin %> <%= command.id %> --endpoint 10.0.0.11:2379,10.0.0.12:2379,10.0.0.13:2379',
-    '<%= config.bin %> <%= command.id %> --endpoint https://10.0.0.11:2379 --execute',
+    '--host etcd-1,etcd-2,etcd-3',
+    '--statefulset vault/vault',
+    '--log etcd.log',
+    '--endpoint etcd-1:2379,etcd-2:2379,etcd-3:2379',
+    '--host etcd-1,etcd-2,etcd-3 --execute # Free space in a full etcd database',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'container', 'token-file', 'log'];
   static override flags = {
     log: textFlag('<file>', "Explain a server's log without contacting its cluster; - reads stdin"),
     'step-timeout': durationFlag({ summary: 'Timeout for each step of --execute (default 5m)' }),

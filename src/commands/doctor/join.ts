@@ -23,9 +23,11 @@ If you run it on the new member's host, it also checks the port, data directory,
 It changes nothing, and connects only to the endpoints that you give and to the new address. Exits 3 if the member
 cannot join, and 11 if an endpoint or the data directory could not be read.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> 10.0.0.14:2380 --endpoint 10.0.0.11:2379 --data /var/lib/etcd',
-    '<%= config.bin %> <%= command.id %> https://etcd-4:2380 --endpoint https://etcd-1:2379 --peer-cert peer.crt',
+    'https://etcd-4:2380 --host etcd-1,etcd-2,etcd-3',
+    '10.0.0.14:2380 --endpoint 10.0.0.11:2379 --data /var/lib/etcd',
+    'https://etcd-4:2380 --endpoint https://etcd-1:2379 --peer-cert peer.crt',
   ];
+  static override commonFlags = ['host', 'endpoint', 'name', 'data', 'peer-cert'];
   static override args = {
     address: Args.string({
       required: true,

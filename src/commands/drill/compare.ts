@@ -9,10 +9,8 @@ export default class DrillCompare extends BaseCommand<DrillComparison> {
   static override summary = 'Compare two runs of a drill';
   static override description = `Shows the measurements, phases and checks of both runs side by side, and warns about
 anything that is more than 50% worse. Runs of different drills are shown without warnings.`;
-  static override examples = [
-    '<%= config.bin %> drill compare 2025-12-16-a3f0 2026-03-14-7f21',
-    '<%= config.bin %> drill compare results-old results-new --json',
-  ];
+  static override examples = ['2025-12-16-a3f0 2026-03-14-7f21', 'results-old results-new --json'];
+  static override commonFlags = ['history', 'json'];
   static override args = {
     a: Args.string({
       required: true,

@@ -29,10 +29,11 @@ export default class DrillInit extends BaseCommand<DrillInitReport> {
   static override description = `Without a name, lists all drills and how long they take. With a name, prints a drill
 file that explains every field, or writes it to the file given with -o.`;
   static override examples = [
-    '<%= config.bin %> drill init',
-    '<%= config.bin %> drill init quorum-loss-3 -o drills/quorum-loss.yaml',
-    '<%= config.bin %> drill init quorum-loss-3 --cluster-kind consul -o drills/consul.yaml',
+    '',
+    'quorum-loss-3 -o drills/quorum-loss.yaml',
+    'quorum-loss-3 --cluster-kind consul -o drills/consul.yaml',
   ];
+  static override commonFlags = ['output', 'cluster-kind'];
   static override args = { scenario: Args.string({ description: 'Name of a drill' }) };
   static override flags = {
     output: outputFlag('<file>', 'File to create'),

@@ -16,10 +16,8 @@ export default class DrillReport extends BaseCommand<DrillRecord> {
   static override summary = 'Print or write the report of a drill';
   static override description = `Reads the directory that drill run --output wrote, or a record from the history. The
 HTML report is a single printable file without scripts, and includes the trend over past runs.`;
-  static override examples = [
-    '<%= config.bin %> drill report results --format html -o report.html',
-    '<%= config.bin %> drill report drills/history/2026-03-14-7f21.json --format junit',
-  ];
+  static override examples = ['results -o report.html', 'drills/history/2026-03-14-7f21.json --format junit'];
+  static override commonFlags = ['output', 'format', 'history'];
   static override args = {
     record: Args.string({
       required: true,

@@ -20,7 +20,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand, placeholder } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
-const { text } = flagsIn('CLUSTER');
+const { text } = flagsIn('HOOKS');
 const hookFlags = {
   'hook-stop': text('<command>', 'Command that stops the member $RAFT_INSPECTOR_MEMBER'),
   'hook-start': text('<command>', 'Command that starts it again'),
@@ -52,13 +52,13 @@ No other cluster is touched. Ctrl-C stops the processes that the drill started a
 Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective such as the
 RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
-    '<%= config.bin %> drill run quorum-loss-3 --output results',
-    '<%= config.bin %> drill run backup-only --engine vault --output results',
-    '<%= config.bin %> drill run drills/quorum-loss.yaml --output results --history drills/history',
-    '<%= config.bin %> drill run partition-3-2 --seed 4711 --json',
-    '<%= config.bin %> drill run quorum-loss-3 --host etcd-1,etcd-2,etcd-3 --output results',
-    '<%= config.bin %> drill run failover --endpoint 10.0.0.11:2379 --hook-stop ./stop.sh --hook-start ./start.sh',
+    'quorum-loss-3 --host stage-1,stage-2,stage-3 # Preview a drill on your staging cluster',
+    'quorum-loss-3 --engine etcd -o results # Run it now, on temporary servers on this machine',
+    'drills/quorum-loss.yaml --seed 4711 -o results',
+    'failover --endpoint stage-1:2379 --hook-stop ./stop.sh --hook-start ./start.sh # This has no preview',
   ];
+  static override commonFlags = ['host', 'execute', 'engine', 'output'];
+  static override controlsServices = true;
   static override args = {
     scenario: Args.string({
       description: 'Name of a drill (drill init lists them), or a drill file. Default on your own cluster: failover',
@@ -78,8 +78,7 @@ RTO was missed, and 11 if the drill could not run.`;
     ...liveFlags,
     ...onHostFlags,
     execute: Flags.boolean({
-      helpGroup: 'CHANGE',
-      summary: 'With hosts: run the drill; without this flag, only preview it',
+      summary: 'With hosts: run the drill instead of previewing it. Without hosts, there is no preview',
     }),
     confirm: changeFlags.confirm,
   };

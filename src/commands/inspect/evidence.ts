@@ -12,7 +12,8 @@ export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] 
   static override summary = 'Show and verify the contents of evidence files';
   static override description = `An evidence file, written by recover collect, holds enough to choose a recovery source
 on another machine. This command reads only the files themselves.`;
-  static override examples = ['<%= config.bin %> inspect evidence n1.evidence.json n2.evidence.json'];
+  static override examples = ['n1.evidence.json n2.evidence.json', 'evidence/*.json --json'];
+  static override commonFlags = ['json'];
   static override strict = false;
   static override args = {
     file: Args.string({ required: true, description: 'Evidence file, written by recover collect' }),

@@ -25,10 +25,8 @@ export default class InspectFsck extends BaseCommand<FsckReport> {
   static override summary = 'Check logs and snapshots, and compare the members';
   static override description = `Each finding names its rule, file and byte offset. Exits 3 if there is an error, or a
 warning when you use --fail-on warn.`;
-  static override examples = [
-    '<%= config.bin %> inspect fsck n1 n2 n3',
-    '<%= config.bin %> inspect fsck n1 --fail-on warn',
-  ];
+  static override examples = ['etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd', '/var/lib/etcd --fail-on warn'];
+  static override commonFlags = ['fail-on', 'wal-dir', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {

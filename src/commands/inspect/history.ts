@@ -27,10 +27,11 @@ whole timeline of a backup repository, from its oldest snapshot on.
 A log also holds requests that failed. They are marked as having no effect, or as possibly failed if the sources do not
 show what came of them. Values are hidden unless you add --redact none.`;
   static override examples = [
-    '<%= config.bin %> inspect history /var/lib/etcd --prefix /config/',
-    '<%= config.bin %> inspect history night.db n1.tgz n2.tgz --namespace team-3 --tail 50',
-    '<%= config.bin %> inspect history --repo s3://backups/etcd --identity key.txt --prefix /config/',
+    'etcd-1:/var/lib/etcd --prefix /config/',
+    'backup.db etcd-1.tgz --namespace shop --tail 50',
+    '--repo s3://backups/etcd --identity key.txt --prefix /config/',
   ];
+  static override commonFlags = ['key', 'prefix', 'namespace', 'tail', 'repo', 'identity'];
   static override strict = false;
   static override args = { source: sourceArg };
   static override flags = {

@@ -34,11 +34,12 @@ installed here, a scratch server confirms the values that only the log of an etc
 Values are hidden unless you add --redact none. --value prints the exact bytes of one value into a pipe or a file, and
 exits 3 if the key does not exist.`;
   static override examples = [
-    '<%= config.bin %> inspect keys backup.db --prefix /config/',
-    '<%= config.bin %> inspect keys /var/lib/etcd --limit 0',
-    '<%= config.bin %> inspect keys --repo s3://backups/etcd --before 2026-03-14T09:30Z --prefix /config/',
-    "<%= config.bin %> inspect keys backup.db --value /registry/secrets/shop/db --decode 'auger decode'",
+    'backup.db --prefix /config/',
+    'etcd-1:/var/lib/etcd --limit 0 # Show only what fills the database',
+    '--repo s3://backups/etcd --before 2026-03-14T09:30Z --prefix /config/',
+    "backup.db --value /registry/secrets/shop/db --decode 'auger decode'",
   ];
+  static override commonFlags = ['prefix', 'namespace', 'value', 'limit', 'repo'];
   static override args = { source: sourceArg };
   static override flags = {
     ...selectionFlags,

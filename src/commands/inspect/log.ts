@@ -22,10 +22,11 @@ comparisons fail. The log does not record which branch ran.
 
 Memory use does not grow with the size of the log.`;
   static override examples = [
-    '<%= config.bin %> inspect log n1 --tail 20',
-    '<%= config.bin %> inspect log n1.tgz --around 2172',
-    '<%= config.bin %> inspect log n1 --kind conf-change --format ndjson',
+    'etcd-1:/var/lib/etcd --tail 20',
+    'etcd-1.tgz --around 2172',
+    '/opt/consul --kind conf-change --format ndjson',
   ];
+  static override commonFlags = ['tail', 'around', 'from-index', 'to-index', 'redact'];
   static override args = { place: placeArg() };
   static override flags = {
     ...placeFlags,

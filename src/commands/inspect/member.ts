@@ -22,10 +22,11 @@ export default class InspectMember extends BaseCommand<{ members: ShownMember[] 
 reads, and works while the server is running. For a damaged member, it shows everything that can still be read. Exits 3
 if anything is damaged.`;
   static override examples = [
-    '<%= config.bin %> inspect member n1 n2 n3',
-    '<%= config.bin %> inspect member /var/lib/etcd --json',
-    '<%= config.bin %> inspect member cp-1=root@cp-1:/var/lib/etcd n2.tgz',
+    'etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd',
+    '/opt/consul --json',
+    'old=etcd-1.tgz new=/var/lib/etcd',
   ];
+  static override commonFlags = ['from', 'wal-dir', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = placeFlags;

@@ -12,7 +12,8 @@ export default class InspectMembership extends BaseCommand<MembershipView> {
   static override summary = 'Show the membership in log, snapshot and state machine';
   static override description = `If the log, the snapshot and the state machine disagree, each version is shown and the
 difference is reported as a finding.`;
-  static override examples = ['<%= config.bin %> inspect membership n1 --history'];
+  static override examples = ['etcd-1:/var/lib/etcd', '/opt/consul --history'];
+  static override commonFlags = ['history', 'json'];
   static override args = { place: placeArg() };
   static override flags = { ...placeFlags, history: Flags.boolean({ summary: 'Show every change, with its index' }) };
 

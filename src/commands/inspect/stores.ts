@@ -9,7 +9,8 @@ export default class InspectStores extends BaseCommand<Stores> {
   static override summary = 'List the data formats that can be read';
   static override description = `For each format, shows the products and versions that write it and the files that
 identify it.`;
-  static override examples = ['<%= config.bin %> inspect stores'];
+  static override examples = ['', '--json'];
+  static override commonFlags = ['json'];
 
   protected async execute(): Promise<Answer<Stores>> {
     await this.parse(InspectStores);

@@ -12,7 +12,8 @@ export default class InspectTimeline extends BaseCommand<Timeline> {
   static override summary = 'Show logs side by side: terms, snapshots, divergence';
   static override description = `Draws one row per member over the same range of indexes, so that you can see where the
 logs diverge. Membership changes and damage are marked too.`;
-  static override examples = ['<%= config.bin %> inspect timeline n1 n2 n3'];
+  static override examples = ['etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd', 'etcd-1.tgz etcd-2.tgz etcd-3.tgz'];
+  static override commonFlags = ['wal-dir', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = placeFlags;

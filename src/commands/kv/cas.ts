@@ -33,10 +33,11 @@ export default class KvCas extends BaseCommand<KvCasReport> {
 --value-is, --revision-is or --absent. If the key does not match, the command writes nothing, shows the current value,
 and exits 3.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> owner me --absent --lab ./lab',
-    '<%= config.bin %> <%= command.id %> owner you --value-is me --lab ./lab',
-    '<%= config.bin %> <%= command.id %> owner you --revision-is 812 --lab ./lab --json',
+    '/owner blue --absent --host etcd-1',
+    '/owner green --value-is blue --endpoint etcd-1:2379',
+    '/owner green --revision-is 812 --lab ./lab',
   ];
+  static override commonFlags = ['value-is', 'revision-is', 'absent', 'host', 'statefulset', 'endpoint'];
   static override args = { key: keyArg, value: valueArg };
   static override flags = {
     'value-is': textFlag('<value>', 'Expect this value; - reads it from stdin, @file from a file'),

@@ -14,7 +14,8 @@ export default class KvDelete extends BaseCommand<KvDeleteReport> {
   static override summary = 'Delete a key';
   static override description = `Deletes the key immediately (no --execute is needed). Deleting a missing key is not an
 error: the command exits 0, and the JSON has "deleted": false.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> greeting --lab ./lab'];
+  static override examples = ['/config/mode --host etcd-1', 'config/mode --endpoint consul-1:8500'];
+  static override commonFlags = ['host', 'statefulset', 'endpoint'];
   static override args = { key: keyArg };
   static override flags = { ...liveFlags };
 

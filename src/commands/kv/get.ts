@@ -34,10 +34,11 @@ A missing key is not an error: the value is null and the command exits 0, or 3 w
 pipe, only the value is printed, with control characters escaped. Use --json to get the exact value, as text or
 base64.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> greeting --lab ./lab',
-    '<%= config.bin %> <%= command.id %> greeting --consistency follower --max-staleness 200ms --lab ./lab',
-    '<%= config.bin %> <%= command.id %> greeting --consistency stale --endpoint 127.0.0.1:7001 --json',
+    '/config/mode --host etcd-1',
+    '/config/mode --consistency stale --endpoint etcd-1:2379 # Read even if there is no leader',
+    'greeting --consistency follower --max-staleness 200ms --lab ./lab',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'must-exist', 'consistency', 'json'];
   static override args = { key: keyArg };
   static override flags = {
     consistency: Flags.string({

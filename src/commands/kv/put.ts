@@ -20,9 +20,11 @@ on disk. The revision is the index of its log entry.
 Exit 6 with the error code OUTCOME_UNKNOWN means that the write was sent but no answer came. Read the key to see whether
 the write took effect.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> greeting hello --lab ./lab',
-    'date | <%= config.bin %> <%= command.id %> now - --endpoint 10.0.0.11:7001',
+    '/config/mode on --host etcd-1',
+    'config/app @app.json --endpoint consul-1:8500',
+    'date | raft-inspector kv put now - --lab ./lab',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'literal'];
   static override args = { key: keyArg, value: valueArg };
   static override flags = { literal: literalFlag, ...liveFlags };
 

@@ -43,11 +43,12 @@ same time is never overwritten. Kubernetes objects come back as they were before
 
 Every write is recorded in a journal, which --undo takes back. Exits 3 if the sources hold none of the selected keys.`;
   static override examples = [
-    '<%= config.bin %> kv restore --prefix /config/ --source now.db --endpoint 10.0.0.11:2379',
-    '<%= config.bin %> kv restore --namespace team-3 --source night.db cp-1:/var/lib/etcd --host cp-1 --execute',
-    '<%= config.bin %> kv restore --prefix /config/ --repo s3://backups/etcd --before 2026-03-14T09:30Z --host cp-1',
-    '<%= config.bin %> kv restore --undo kv-restore-20260314T093000.ndjson --endpoint 10.0.0.11:2379 --execute',
+    '--prefix /config/ --source backup.db --host etcd-1',
+    '--namespace shop --source backup.db cp-1:/var/lib/etcd --host cp-1 --execute',
+    '--prefix /config/ --repo s3://backups/etcd --before 2026-03-14T09:30Z --host etcd-1',
+    '--undo kv-restore-20260314T093000.ndjson --host etcd-1 --execute',
   ];
+  static override commonFlags = ['prefix', 'namespace', 'source', 'repo', 'host', 'statefulset', 'execute'];
   static override flags = {
     ...selectionFlags,
     source: Flags.string({
@@ -65,7 +66,7 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     include: Flags.string({
       ...REPEATABLE,
       options: ['deleted-earlier', 'unproven', 'leased'],
-      summary: 'Do not skip keys of this kind; may be repeated',
+      summary: 'Do not skip keys of this kind',
     }),
     journal: textFlag('<file>', 'Where to record the writes (default: ./kv-restore-<time>.ndjson)'),
     undo: Flags.string({

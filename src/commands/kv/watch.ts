@@ -18,9 +18,10 @@ Ctrl-C ends the command with exit 0.
 With --json, or when the output is a pipe, it prints one line of JSON per change: {type: put|delete, key, value,
 encoding, revision}. Exits 4 (compacted) if --from-revision is older than the history that the cluster keeps.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --lab ./lab',
-    '<%= config.bin %> <%= command.id %> /config/ --prefix --from-revision 812 --count 10 --lab ./lab --json',
+    '/config/ --prefix --host etcd-1',
+    '--from-revision 812 --count 10 --endpoint etcd-1:2379',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'prefix', 'from-revision', 'count'];
   static override args = {
     key: Args.string({ description: 'Key, or key prefix with --prefix (default: all keys)' }),
   };

@@ -17,7 +17,8 @@ export interface LabDownReport {
 export default class LabDown extends BaseCommand<LabDownReport> {
   static override summary = 'Stop the practice cluster and keep its data';
   static override description = 'Returns when every process has ended. --purge also removes the directory.';
-  static override examples = ['<%= config.bin %> lab down', '<%= config.bin %> lab down --dir ./lab --purge'];
+  static override examples = ['', '--dir ./lab --purge'];
+  static override commonFlags = ['dir', 'purge'];
   static override flags = {
     dir: labDirFlag,
     purge: Flags.boolean({ summary: 'Also remove the directory with all data' }),

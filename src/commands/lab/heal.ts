@@ -10,7 +10,8 @@ export interface LabHealReport extends LabStatus {
 export default class LabHeal extends BaseCommand<LabHealReport> {
   static override summary = 'Remove all faults: links, pauses, disks, clocks';
   static override description = `Killed members stay down. Use lab start to restart them.`;
-  static override examples = ['<%= config.bin %> lab heal'];
+  static override examples = ['', '--dir /tmp/lab'];
+  static override commonFlags = ['dir'];
   static override flags = { dir: labDirFlag };
 
   protected async execute(): Promise<Answer<LabHealReport>> {

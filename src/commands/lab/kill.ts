@@ -14,12 +14,8 @@ export default class LabKill extends BaseCommand<LabKillReport> {
   static override summary = 'Kill members, or pause and resume them';
   static override description = `A killed member (SIGKILL) keeps its data, and lab start restarts it. A paused member
 (--stop) keeps its connections open.`;
-  static override examples = [
-    '<%= config.bin %> lab kill n1',
-    '<%= config.bin %> lab kill --all',
-    '<%= config.bin %> lab kill n1 --stop',
-    '<%= config.bin %> lab kill n1 --cont',
-  ];
+  static override examples = ['n1', '--all', 'n1 --stop', 'n1 --cont'];
+  static override commonFlags = ['all', 'stop', 'cont', 'dir'];
   static override strict = false;
   static override usage = ['lab kill <id...> [--dir <dir>] [--stop|--cont]', 'lab kill --all'];
   static override flags = {

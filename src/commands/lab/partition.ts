@@ -17,12 +17,13 @@ export default class LabPartition extends BaseCommand<LabPartitionReport> {
 --delay, --jitter and --throttle slow links down without breaking them. Partitions accumulate until lab heal removes
 them all. Clients connect to members directly and are not affected.`;
   static override examples = [
-    '<%= config.bin %> lab partition --isolate n1',
-    '<%= config.bin %> lab partition --groups n1,n2/n3,n4,n5 --mode stall',
-    '<%= config.bin %> lab partition --one-way n1:n2',
-    '<%= config.bin %> lab partition --bridge n3',
-    '<%= config.bin %> lab partition --delay 50ms --jitter 20ms',
+    '--isolate n1',
+    '--groups n1,n2/n3,n4,n5 --mode stall',
+    '--one-way n1:n2',
+    '--bridge n3',
+    '--delay 50ms --jitter 20ms',
   ];
+  static override commonFlags = ['isolate', 'groups', 'one-way', 'mode', 'delay', 'dir'];
   static override flags = {
     dir: labDirFlag,
     isolate: Flags.string({

@@ -20,7 +20,8 @@ members. The member then waits for member add.
 
 After recover apply (in place, or into the lab directory), the recovered member starts under its new id as a one-member
 cluster. If you then start the old members, you can see that they are refused.`;
-  static override examples = ['<%= config.bin %> lab start n2', '<%= config.bin %> lab start n4 --dir ./lab'];
+  static override examples = ['n2', 'n4 --dir ./lab'];
+  static override commonFlags = ['dir'];
   static override args = {
     id: Args.string({
       required: true,

@@ -10,7 +10,8 @@ export default class LabStatusCommand extends BaseCommand<LabStatus> {
   static override summary = 'Show the members and links, and what is broken';
   static override description = `Also shows members that are partitioned from the others. Exits 6 if there is no leader,
 and 0 if the practice cluster is stopped.`;
-  static override examples = ['<%= config.bin %> lab status', '<%= config.bin %> lab status --dir ./lab --json'];
+  static override examples = ['', '--dir ./lab --json'];
+  static override commonFlags = ['dir', 'json'];
   static override flags = { dir: labDirFlag };
 
   protected async execute(): Promise<Answer<LabStatus>> {

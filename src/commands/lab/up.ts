@@ -31,10 +31,8 @@ export default class LabUp extends BaseCommand<LabUpReport> {
   static override description = `Creates certificates, configuration files and data directories, starts real member
 processes, and returns when the cluster accepts a write. If the directory already holds a practice cluster, it is
 restarted with its data. All processes stop automatically after --lifetime.`;
-  static override examples = [
-    '<%= config.bin %> lab up --dir ./lab --members 3',
-    '<%= config.bin %> lab up --dir ./lab --members 5 --timing calm --lifetime 1h',
-  ];
+  static override examples = ['', '--dir /tmp/lab --members 5 --timing calm --lifetime 1h'];
+  static override commonFlags = ['dir', 'members', 'timing', 'lifetime'];
   static override flags = {
     dir: labDirFlag,
     members: Flags.option({ options: ['1', '3', '5', '7'] as const })({

@@ -12,9 +12,11 @@ export default class LeaderShow extends BaseCommand<LeaderView> {
   static override description = `Queries every endpoint and uses the answer with the highest term. Exits 6 if there is
 no leader.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --lab ./lab',
-    '<%= config.bin %> <%= command.id %> --endpoint 127.0.0.1:7001,127.0.0.1:7002 --json',
+    '--host etcd-1,etcd-2,etcd-3',
+    '--statefulset vault/vault',
+    '--endpoint etcd-1:2379 --json',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'json'];
   static override flags = { ...liveFlags };
 
   protected async execute(): Promise<Answer<LeaderView>> {

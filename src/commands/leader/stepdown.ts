@@ -37,10 +37,8 @@ gap. Writes are unavailable for the same time.
 
 Refusals (exit 4): target-lagging if the new leader is more than --max-lag behind (you can override this),
 transfer-target if it is down or not a voter, and no-leader.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> --lab ./lab',
-    '<%= config.bin %> <%= command.id %> --to n2 --execute --lab ./lab --json',
-  ];
+  static override examples = ['--host etcd-1,etcd-2,etcd-3', '--statefulset vault/vault --to vault-1 --execute'];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'to', 'execute'];
   static override flags = {
     to: textFlag('<id>', 'The member that should become leader'),
     'max-lag': Flags.integer({

@@ -27,11 +27,12 @@ then sets earlier data there aside, changes the settings, starts the server, wai
 Exits 0 if it is already a member, and 8 if it was added but did not catch up in time. Refusals (exit 4): id-reused,
 name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
-    '<%= config.bin %> <%= command.id %> n4 127.0.0.1:7104 --lab ./lab --execute',
-    '<%= config.bin %> <%= command.id %> n2 https://10.0.0.12:2380 --endpoint https://10.0.0.11:2379',
-    '<%= config.bin %> <%= command.id %> etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4',
+    'etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4',
+    'etcd-4 https://etcd-4:2380 --endpoint https://etcd-1:2379 --execute # Add a server that you start yourself',
+    'n4 --lab ./lab --execute',
   ];
+  static override commonFlags = ['host', 'endpoint', 'execute', 'confirm'];
+  static override controlsServices = true;
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = {
     ...newMemberFlags,

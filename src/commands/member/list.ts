@@ -55,10 +55,11 @@ JSON.
 Exits 3 if a member is down, 6 if there is no leader, and 11 if all members are up but one of the given endpoints could
 not be read.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --lab ./lab',
-    '<%= config.bin %> <%= command.id %> --watch --endpoint 127.0.0.1:7001',
-    '<%= config.bin %> <%= command.id %> --format prom --endpoint 127.0.0.1:7001',
+    '--host etcd-1,etcd-2,etcd-3',
+    '--statefulset vault/vault --watch',
+    '--endpoint etcd-1:2379 --format prom',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'watch', 'json'];
   static override flags = {
     watch: Flags.boolean({ summary: 'Refresh every 2 s; --watch=<duration> sets another interval' }),
     format: Flags.string({

@@ -12,10 +12,8 @@ entries behind, the command waits up to --timeout for it to catch up. If it is f
 
 If one more failure would then cost the cluster its majority, you must confirm with the cluster id. Exits 0 if the
 member is already a voter.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> n4 --lab ./lab',
-    '<%= config.bin %> <%= command.id %> n4 --execute --lab ./lab --json',
-  ];
+  static override examples = ['etcd-4 --host etcd-1,etcd-2,etcd-3', 'etcd-4 --endpoint etcd-1:2379 --execute'];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'execute', 'confirm'];
   static override args = { id: memberIdArg };
   static override flags = { ...membershipFlags };
 

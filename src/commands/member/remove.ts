@@ -25,9 +25,10 @@ already removed.
 Refusals (exit 4): margin-lost if the remaining healthy voters would not be a majority, last-voter, unknown-member,
 change-pending, and member-up (only if --if-down is given).`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> n2 --lab ./lab',
-    '<%= config.bin %> <%= command.id %> n2 --execute --confirm 55c00990 --endpoint 10.0.0.11:7001',
+    'etcd-2 --host etcd-1,etcd-2,etcd-3',
+    'etcd-2 --endpoint etcd-1:2379 --execute --confirm 8c6d8b45',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'if-down', 'execute', 'confirm'];
   static override args = { id: memberIdArg };
   static override flags = { ...EARLIER, ...membershipFlags };
 

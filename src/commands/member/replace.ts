@@ -17,10 +17,12 @@ whose data is lost or damaged in its place, give its name twice.
 
 After an interruption (exit 8), run the same command again. It continues where it stopped and repeats nothing.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> n2 n4 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
-    '<%= config.bin %> <%= command.id %> n2 n4 127.0.0.1:7104 --execute --lab ./lab',
-    '<%= config.bin %> <%= command.id %> etcd-2 etcd-2 --host etcd-1,etcd-2,etcd-3',
+    'etcd-2 etcd-2 --host etcd-1,etcd-2,etcd-3 # Rebuild a member whose data is lost or damaged',
+    'etcd-2 etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4 # Move a member to a new host',
+    'etcd-2 etcd-4 https://etcd-4:2380 --endpoint https://etcd-1:2379 --execute',
   ];
+  static override commonFlags = ['host', 'statefulset', 'execute', 'confirm'];
+  static override controlsServices = true;
   static override args = {
     old: Args.string({ required: true, description: 'Member to replace' }),
     new: Args.string({ required: true, description: 'Id of the new member; it must not have been used before' }),

@@ -13,9 +13,10 @@ cluster first, then restart the member so that it listens there.
 A member that was restored from a snapshot often has localhost as its address. No other host can join until you change
 it.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> cp-1 https://10.0.0.11:2380 --endpoint https://10.0.0.11:2379',
-    '<%= config.bin %> <%= command.id %> n2 10.0.0.12:7001 --execute --endpoint 10.0.0.11:7001',
+    'etcd-1 https://10.0.0.11:2380 --host etcd-1',
+    'etcd-1 https://10.0.0.11:2380 --endpoint https://10.0.0.11:2379 --execute',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'execute'];
   static override args = { id: memberIdArg, address: addressArg };
   static override flags = { ...membershipFlags };
 

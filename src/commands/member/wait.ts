@@ -21,9 +21,10 @@ export default class MemberWait extends BaseCommand<MemberWaitReport> {
   static override description = `A member has caught up when it has every entry that was committed when the command
 started. Exits 6 if that takes longer than --timeout (default 1m), and 4 if the member does not exist.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> n4 --lab ./lab',
-    '<%= config.bin %> <%= command.id %> n4 --timeout 5m --endpoint 127.0.0.1:7001 --json',
+    'etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4',
+    'etcd-4 --timeout 5m --endpoint etcd-1:2379',
   ];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'timeout'];
   static override args = { id: memberIdArg };
   static override flags = { ...liveFlags };
 

@@ -51,7 +51,8 @@ also takes {heartbeatMs, electionMinMs, electionMaxMs}.
 
 A recovery increases the cluster's generation. A member that joins afterwards must omit initialMembers, and set the
 generation in its configuration or with --generation.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> --config n1.yaml'];
+  static override examples = ['--config n1.yaml', '--config n4.yaml --generation 2 # Join after a recovery'];
+  static override commonFlags = ['generation'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
     generation: countFlag(

@@ -15,10 +15,8 @@ retire a key.
 
 Each file is written under a temporary name and then renamed. If the command is interrupted, keep all keys and run it
 again.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> --config n1.yaml',
-    '<%= config.bin %> <%= command.id %> --config n1.yaml --decrypt',
-  ];
+  static override examples = ['--config n1.yaml', '--config n1.yaml --decrypt'];
+  static override commonFlags = ['decrypt'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
     decrypt: Flags.boolean({ summary: 'Write the data unencrypted, to turn encryption off' }),

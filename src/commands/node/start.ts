@@ -18,10 +18,8 @@ shuts down cleanly and exits 0. A second signal ends it immediately.
 
 Exits 3 if a disk fails or the data is damaged; a member never repairs itself. Refusals (exit 4): directory-in-use,
 member-mismatch, not-initialised, fenced, address-in-use.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> --config n1.yaml',
-    '<%= config.bin %> <%= command.id %> --config n1.yaml --ready-file /run/n1.ready',
-  ];
+  static override examples = ['--config n1.yaml', '--config n1.yaml --ready-file /run/n1.ready'];
+  static override commonFlags = ['ready-file', 'machine-module'];
   static override flags = {
     config: Flags.string({ required: true, helpValue: '<file>', summary: 'Configuration of the member (YAML)' }),
     'ready-file': textFlag('<file>', 'File to create while the member is serving, for process supervisors'),

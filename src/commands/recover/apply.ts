@@ -45,10 +45,11 @@ A plan for several data directories (recover plan --new-address) is applied to a
 After an interruption (Ctrl-C, a full disk, kill -9), run the same command again to continue. recover undo restores the
 original data.`;
   static override examples = [
-    '<%= config.bin %> recover apply',
-    '<%= config.bin %> recover apply --execute --confirm 8c6d8b45',
-    '<%= config.bin %> recover apply plan.json --into /srv/restored --execute --confirm 8c6d8b45',
+    '',
+    '--execute --confirm 8c6d8b45',
+    'plan.json --into /srv/restored --execute --confirm 8c6d8b45',
   ];
+  static override commonFlags = ['execute', 'confirm', 'into', 'data'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag('<[host:]dir>', 'Data directory of this member, if it differs from the one in the plan'),

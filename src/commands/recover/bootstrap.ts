@@ -53,10 +53,11 @@ prove that no write is lost.
 After an interruption, run recover apply to continue with the plan that was written. recover undo restores the original
 data.`;
   static override examples = [
-    '<%= config.bin %> recover bootstrap /var/lib/etcd',
-    '<%= config.bin %> recover bootstrap /var/lib/etcd --execute --confirm 8c6d8b45',
-    '<%= config.bin %> recover bootstrap --from /etc/systemd/system/etcd.service',
+    '/var/lib/etcd',
+    '/var/lib/etcd --execute --confirm 8c6d8b45',
+    '--from /etc/systemd/system/etcd.service',
   ];
+  static override commonFlags = ['execute', 'confirm', 'from', 'self-address'];
   static override args = { place: placeArg() };
   static override flags = {
     ...planFlags,

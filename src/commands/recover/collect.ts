@@ -32,11 +32,8 @@ accept them in place of data directories.
 
 The file contains no values. It contains the top-level prefixes of keys, and one full key if exactly one entry is in
 doubt (may or may not be committed). It is not written next to the data unless you ask for that with -o.`;
-  static override examples = [
-    '<%= config.bin %> recover collect /var/lib/etcd',
-    '<%= config.bin %> recover collect n1 n2 -o evidence',
-    '<%= config.bin %> recover collect n1 -o n1.json',
-  ];
+  static override examples = ['/var/lib/etcd', 'etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd -o evidence'];
+  static override commonFlags = ['output', 'from'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {

@@ -18,10 +18,8 @@ export default class RecoverCompare extends BaseCommand<CompareReport> {
   static override description = `For each pair of members, shows how far their logs are equal, where they diverge, and
 which entries only one of them has. It also checks the invariants that every Raft cluster must satisfy, and exits 3 if
 one is violated.`;
-  static override examples = [
-    '<%= config.bin %> recover compare n1 n2 n3',
-    '<%= config.bin %> recover compare n1 n2 --json',
-  ];
+  static override examples = ['etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd', 'etcd-1.tgz etcd-2.tgz --json'];
+  static override commonFlags = ['json'];
   static override strict = false;
   static override args = { place: placeArg({ required: true }) };
   static override flags = {

@@ -16,10 +16,8 @@ export default class RecoverDiff extends PlanCommand<PlanDiffReport> {
   static override summary = 'Show the differences between two plans';
   static override description = `Ignores the ids, creation times and digests of the plans. Exits 0 whether or not they
 differ.`;
-  static override examples = [
-    '<%= config.bin %> recover diff case-8c6d8b45/plan.json case-8c6d8b45/plan-2.json',
-    '<%= config.bin %> recover diff 5c2e91 77a0b3 --json',
-  ];
+  static override examples = ['case-8c6d8b45/plan.json case-8c6d8b45/plan-2.json', '5c2e91 77a0b3 --json'];
+  static override commonFlags = ['case', 'json'];
   static override args = {
     a: Args.string({ required: true, description: "A plan file, or the start of a plan's id" }),
     b: Args.string({ required: true, description: 'The other plan' }),

@@ -21,10 +21,11 @@ adds a file that prevents the member from starting instead. --lift reverses eith
 
 It refuses to fence a directory that a running server is using, or the data that the plan recovers from.`;
   static override examples = [
-    '<%= config.bin %> recover fence /var/lib/etcd --plan 5c2e91',
-    '<%= config.bin %> recover fence lab/n2 --execute',
-    '<%= config.bin %> recover fence lab/n2 --lift --execute',
+    'etcd-2:/var/lib/etcd',
+    '/var/lib/etcd --plan 5c2e91 --execute',
+    '/var/lib/etcd --lift --execute',
   ];
+  static override commonFlags = ['execute', 'lift', 'plan'];
   static override args = {
     place: Args.string({
       required: true,

@@ -18,7 +18,8 @@ export default class RecoverLint extends PlanCommand<LintReport> {
   static override summary = 'Check that a plan file is complete and unmodified';
   static override description = `Checks only the plan; recover apply checks whether the data still matches it. Exits 3
 if the plan has a problem, and 4 if it was edited or written by a newer version.`;
-  static override examples = ['<%= config.bin %> recover lint', '<%= config.bin %> recover lint plan.json --json'];
+  static override examples = ['', 'plan.json --json'];
+  static override commonFlags = ['case', 'json'];
   static override args = { plan: planArg };
   static override flags = { ...caseFlags };
 

@@ -38,10 +38,11 @@ The entries that can be replayed on it count too, even from the logs of damaged 
 
 Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse than --max-loss.`;
   static override examples = [
-    '<%= config.bin %> recover pick n1 n2 --explain',
-    '<%= config.bin %> recover pick n1.tgz cp-2:/var/lib/etcd --json',
-    '<%= config.bin %> recover pick n1 --seen-revision 520 --max-loss none',
+    'etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd',
+    'etcd-1.tgz etcd-2.tgz backup.db --explain',
+    '/var/lib/etcd --seen-revision 520 --max-loss none',
   ];
+  static override commonFlags = ['explain', 'dead', 'seen-revision'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {

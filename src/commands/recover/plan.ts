@@ -44,10 +44,11 @@ For Kubernetes data, the revision is raised if any write may have been lost. Use
 A refusal (exit 4) names its rule. You can override certain-loss (committed writes will be lost), other-source (the
 source is not the best member) and quorum-present (a majority is intact), each with its own --override.`;
   static override examples = [
-    '<%= config.bin %> recover plan n1',
-    '<%= config.bin %> recover plan n1 n2.tgz case-8c6d8b45/evidence/n3.json --dead n4,n5',
-    '<%= config.bin %> recover plan --from /etc/kubernetes/manifests/etcd.yaml --target-members 3',
+    'etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd',
+    'etcd-1.tgz etcd-2.evidence.json --dead etcd-3',
+    '--from /etc/kubernetes/manifests/etcd.yaml',
   ];
+  static override commonFlags = ['from', 'dead', 'self-address', 'output'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {

@@ -32,11 +32,8 @@ The result is stored in the case directory, where recover apply and recover veri
 
 Exits 0 if the rehearsal passed, 3 if it failed, 7 if the source has changed since the plan was made, and 11 if the
 offline checks passed but no server is available to run the copy, or it stayed sealed.`;
-  static override examples = [
-    '<%= config.bin %> recover rehearse',
-    '<%= config.bin %> recover rehearse plan.json --scratch /mnt/big',
-    '<%= config.bin %> recover rehearse 5c2e91 --binary /opt/etcd-3.5.16/etcd --json',
-  ];
+  static override examples = ['', 'plan.json --scratch /mnt/big', '5c2e91 --binary /opt/etcd-3.5.16/etcd --json'];
+  static override commonFlags = ['binary', 'scratch', 'unseal-command'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag('<[host:]dir>', 'Data directory of the source, if it differs from the one in the plan'),

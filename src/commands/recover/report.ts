@@ -46,11 +46,8 @@ every command, check and digest in the case directory. You can also report on an
 unfinished.
 
 The HTML report is a single printable file without scripts.`;
-  static override examples = [
-    '<%= config.bin %> recover report',
-    '<%= config.bin %> recover report -o report.html',
-    '<%= config.bin %> recover report 5c2e91 --format md',
-  ];
+  static override examples = ['', '-o report.html', '5c2e91 --format md'];
+  static override commonFlags = ['output', 'format', 'case'];
   static override args = { plan: planArg };
   static override flags = {
     format: Flags.string({

@@ -4,7 +4,7 @@ import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { repoRestoreFlags } from '../../cli/data/flags.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag, withJoinedLists } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
-import { MACHINE_MODULE_SUMMARY } from '../../cli/flags/rehearsal.ts';
+import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
 import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
 import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
@@ -50,13 +50,24 @@ the old cluster back.
 Exits 0 when the cluster has all its voters and they are healthy, 8 while voters are missing, 4 if the hosts disagree,
 and 9 if there is no data to recover from.`;
   static override examples = [
-    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3',
-    '<%= config.bin %> recover run --host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute --confirm 8c6d8b45',
-    '<%= config.bin %> recover run --statefulset vault/vault',
-    '<%= config.bin %> recover run --container etcd-1,etcd-2,etcd-3',
-    '<%= config.bin %> recover run --profile production --snapshot backup.db',
-    '<%= config.bin %> recover run --profile production --repo s3://backups/etcd --identity key.txt',
+    '--host etcd-1,etcd-2,etcd-3',
+    '--host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute',
+    '--statefulset vault/vault',
+    '--container etcd-1,etcd-2,etcd-3',
+    '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # In a script, where nobody can be asked',
+    '--profile prod --repo s3://backups/etcd --identity key.txt',
   ];
+  static override commonFlags = [
+    'host',
+    'statefulset',
+    'execute',
+    'confirm',
+    'data-on-hosts',
+    'snapshot',
+    'repo',
+    'unseal-command',
+  ];
+  static override controlsServices = true;
   static override flags = {
     ...hostFlags,
     ...joinFlags,
@@ -70,7 +81,7 @@ and 9 if there is no data to recover from.`;
       '<file>',
       'Server program for rehearsal and replay (default: ETCD_BINARY and its like, then PATH)',
     ),
-    'machine-module': choices.text('<file>', MACHINE_MODULE_SUMMARY),
+    'machine-module': rehearsalFlags['machine-module'],
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy first'),
     'data-on-hosts': choices.toggle('Keep the backup on each host, and fetch only what is needed (recommended)'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),

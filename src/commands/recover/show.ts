@@ -13,11 +13,8 @@ export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override description = `Reads only the plan, not the data. It shows the voters before and after, what happens
 to entries in doubt, each file that changes, which members to fence, and how to undo the plan. --verbose adds the
 reasons, the steps for adding members again, the evidence and the digests.`;
-  static override examples = [
-    '<%= config.bin %> recover show',
-    '<%= config.bin %> recover show plan.json --verbose',
-    '<%= config.bin %> recover show 5c2e91 --case case-8c6d8b45',
-  ];
+  static override examples = ['', 'plan.json --verbose', '5c2e91 --case case-8c6d8b45'];
+  static override commonFlags = ['case', 'verbose'];
   static override args = { plan: planArg };
   static override flags = { ...caseFlags };
 

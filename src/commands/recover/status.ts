@@ -40,7 +40,8 @@ export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
   static override description = `Reads the journal, which is stored with the data and written before and after each
 step. Exits 8 if a step was started but not finished. If the host of a finished recover run cannot be reached, it shows
 what the case has recorded.`;
-  static override examples = ['<%= config.bin %> recover status', '<%= config.bin %> recover status 5c2e91 --json'];
+  static override examples = ['', '5c2e91 --json'];
+  static override commonFlags = ['case', 'json'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag('<[host:]dir>', 'Data directory, if it differs from the one in the plan'),

@@ -54,10 +54,12 @@ directory.
 
 If the disk has been moved or mounted elsewhere since, give the data directory with --data.`;
   static override examples = [
-    '<%= config.bin %> recover undo',
-    '<%= config.bin %> recover undo 5c2e91 --execute',
-    '<%= config.bin %> recover undo --data /var/lib/etcd --execute',
+    '# Preview, in the directory where you ran the recovery',
+    '--statefulset vault/vault --execute',
+    '5c2e91 --execute',
+    '--data /var/lib/etcd --execute',
   ];
+  static override commonFlags = ['execute', 'confirm', 'statefulset', 'case'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag(

@@ -17,13 +17,14 @@ It connects to the endpoints in the plan, or to --endpoint. Endpoints of former 
 A check that could not be made is shown with a dash and does not count as a failure. Exits 3 if a check failed, 6 if no
 member answers, and 11 if an endpoint could not be read or a check was not permitted.`;
   static override examples = [
-    '<%= config.bin %> recover verify',
-    '<%= config.bin %> recover verify --endpoint https://10.0.0.11:2379 --cacert ca.crt --cert me.crt --key me.key',
-    "<%= config.bin %> recover verify 5c2e91 --check './smoke.sh' --json",
+    '',
+    '--host etcd-1 --check ./smoke.sh',
+    '--endpoint https://etcd-1:2379 --cacert ca.crt --cert client.crt --key client.key',
   ];
+  static override commonFlags = ['host', 'endpoint', 'check', 'timeout'];
   static override args = { plan: planArg };
   static override flags = {
-    check: textsFlag('<command>', 'Your own check: a shell command that exits 0 on success; may be repeated'),
+    check: textsFlag('<command>', 'Your own check: a shell command that exits 0 on success'),
     'check-timeout': durationFlag({ summary: 'Time limit for each --check (default 1m)' }),
     ...caseFlags,
     ...liveFlags,

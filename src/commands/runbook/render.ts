@@ -51,12 +51,12 @@ tool.
 --hook-start is your command for starting a member, whose name is in RAFT_INSPECTOR_MEMBER. Without it, the runbook asks
 you to start the members.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %>',
-    '<%= config.bin %> <%= command.id %> plan.json -o runbook.md',
-    '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml -o upgrade-steps.yaml',
-    '<%= config.bin %> <%= command.id %> --replace n3 --endpoint https://10.0.0.11:2379 -o replace-n3.yaml',
-    '<%= config.bin %> <%= command.id %> --replace n2 --by n4 --address 10.0.0.14:7001 --endpoint 10.0.0.11:7001',
+    'plan.json -o runbook.md',
+    'upgrade-3.5.16.yaml -o upgrade-steps.yaml',
+    '--replace etcd-3 --endpoint https://etcd-1:2379 -o replace.yaml',
+    '--replace etcd-2 --by etcd-4 --address https://etcd-4:2380 --endpoint https://etcd-1:2379',
   ];
+  static override commonFlags = ['output', 'format', 'replace', 'endpoint'];
   static override args = { plan: planArg };
   static override flags = {
     format: Flags.string({

@@ -42,17 +42,18 @@ command that is still running.
 On a terminal, it asks you the runbook's questions. Otherwise, answer them with --answer <step>=<text>. Answers are
 recorded in the journal.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> recovery.yaml',
-    '<%= config.bin %> <%= command.id %> recovery.yaml --execute --step',
-    "<%= config.bin %> <%= command.id %> recovery.yaml --execute --answer 'stop-writes=firewall closed, Ann'",
+    'recovery.yaml',
+    'recovery.yaml --execute --step',
+    "recovery.yaml --execute --answer 'stop-writes=firewall closed'",
   ];
+  static override commonFlags = ['execute', 'step', 'answer', 'skip'];
   static override args = { runbook: Args.string({ required: true, description: 'YAML file' }) };
   static override flags = {
     execute: changeFlags.execute,
     step: Flags.boolean({ summary: 'Run one step, then stop' }),
-    answer: textsFlag('<step>=<text>', 'Answer the question of a step; may be repeated'),
-    skip: textsFlag('<step>', 'Skip a step that you did by hand; may be repeated'),
-    repeat: textsFlag('<step>', 'Rerun an interrupted step; may be repeated'),
+    answer: textsFlag('<step>=<text>', 'Answer the question of a step'),
+    skip: textsFlag('<step>', 'Skip a step that you did by hand'),
+    repeat: textsFlag('<step>', 'Rerun an interrupted step'),
   };
 
   protected async execute(): Promise<Answer<RunbookRunReport>> {

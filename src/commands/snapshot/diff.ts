@@ -16,10 +16,8 @@ for Consul, Nomad and Vault, and fields for JSON states. Values are never shown.
 read, and a damaged one causes exit 3.
 
 Vault re-encrypts a value on every write, so for Vault "changed" only means that the value was written.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> monday.snap tuesday.snap',
-    '<%= config.bin %> <%= command.id %> before.db after.db --limit 1000 --json',
-  ];
+  static override examples = ['monday.snap tuesday.snap', 'before.db after.db --limit 1000 --json'];
+  static override commonFlags = ['limit', 'json'];
   static override args = {
     older: Args.string({ required: true, description: 'Snapshot file or directory: path or [user@]host:path' }),
     newer: Args.string({ required: true, description: 'A later snapshot of the same kind' }),

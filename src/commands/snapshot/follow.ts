@@ -40,9 +40,10 @@ a time. Run one on each member with --standby, and another takes over when a hos
 
 With --json, or when the output is a pipe, it prints one line of JSON for each event. --verbose adds each upload.`;
   static override examples = [
-    '<%= config.bin %> snapshot follow /var/lib/etcd --repo /backups/etcd --endpoint 127.0.0.1:2379',
-    '<%= config.bin %> snapshot follow /var/lib/etcd --repo s3://backups/etcd --recipient age1... --standby --profile production',
+    '/var/lib/etcd --repo /backups/etcd --endpoint etcd-1:2379,etcd-2:2379,etcd-3:2379 # Run this on the host of a member',
+    '/var/lib/etcd --repo s3://backups/etcd --recipient age1... --standby --profile prod',
   ];
+  static override commonFlags = ['repo', 'endpoint', 'recipient', 'standby', 'metrics'];
   static override args = {
     dir: Args.string({ required: true, description: 'Data directory of a member on this machine' }),
   };

@@ -13,10 +13,8 @@ export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
   static override summary = 'Show the contents of a snapshot';
   static override description = `Shows the last entry, the membership, and the number and size of the records. It reads
 the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if it has no checksum.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> backup.snap',
-    '<%= config.bin %> <%= command.id %> raft/snapshots/2-1212-1795167984921 --json',
-  ];
+  static override examples = ['backup.snap', 'raft/snapshots/2-1212-1795167984921 --json'];
+  static override commonFlags = ['json'];
   static override strict = false;
   static override args = { snapshot: snapshotArg };
   static override flags = encryptionFlags;

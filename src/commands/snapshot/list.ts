@@ -38,10 +38,8 @@ log refers to one that is missing.
 A [user@]host:path is copied over ssh to a temporary directory, and verified there.
 
 With --repo, it shows the ranges of time that a backup repository can restore. That needs no key.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> /var/lib/etcd',
-    '<%= config.bin %> <%= command.id %> n1 n2 n3 --json',
-  ];
+  static override examples = ['--repo s3://backups/etcd', 'etcd-1:/var/lib/etcd', '/backups/*.snap --json'];
+  static override commonFlags = ['repo', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...recordedAgeFlags, ...encryptionFlags };

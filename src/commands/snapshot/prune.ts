@@ -31,8 +31,10 @@ needs no private key, and can run beside snapshot follow.
 
 Without --execute, this command only previews the change.`;
   static override examples = [
-    '<%= config.bin %> snapshot prune --repo /backups/etcd --keep 3 --keep-within 7d --execute',
+    '--repo s3://backups/etcd --keep 3',
+    '--repo /backups/etcd --keep 3 --keep-within 7d --execute',
   ];
+  static override commonFlags = ['repo', 'keep', 'keep-within', 'execute'];
   static override flags = {
     repo: repoFlag,
     keep: countFlag(1, 'Keep this many of the newest intact snapshots'),

@@ -40,15 +40,17 @@ only that Vault opens the restored storage. No key is stored.
 Exits 0 if the backup is proven, 3 if it is damaged or does not serve, and 11 if the proof is incomplete, for example
 because the server program is not installed or Vault stayed sealed.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> night.snap',
-    '<%= config.bin %> <%= command.id %> etcd.db --binary /opt/etcd-3.5.16/etcd --scratch /mnt/big --label prod',
-    "<%= config.bin %> <%= command.id %> vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
+    'backup.db',
+    '--repo s3://backups/etcd --identity key.txt',
+    "vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
+    'backup.db --binary /opt/etcd-3.5.16/etcd --scratch /mnt/big --label prod',
   ];
+  static override commonFlags = ['repo', 'identity', 'binary', 'unseal-command', 'check'];
   static override args = {
     snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
   static override flags = {
-    check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy; may be repeated"),
+    check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy"),
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
     ...repoRestoreFlags,

@@ -51,14 +51,13 @@ stops earlier, and the preview shows the entries on both sides. To replay its lo
 For Kubernetes data, the revision is bumped. A NOSPACE alarm is cleared. The output says what to do on the other
 hosts.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> backup.db --into /var/lib/etcd-new --name n1 --address https://10.0.0.11:2380',
-    '<%= config.bin %> <%= command.id %> backup.snap --into ./n1-g2 --execute',
-    '<%= config.bin %> <%= command.id %> backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',
-    '<%= config.bin %> <%= command.id %> consul.snap --into /opt/consul --id 6f2b4f1e-... --address 10.0.0.11:8300',
-    '<%= config.bin %> <%= command.id %> vault.snap --into /opt/vault/data --id vault-1 --address 10.0.0.11:8201',
-    '<%= config.bin %> <%= command.id %> night.db --replay n1.tgz n2.tgz --until 48211 --into restored',
-    '<%= config.bin %> <%= command.id %> --repo s3://backups/etcd --identity key.txt --before 2026-03-14T09:30Z --into restored',
+    'backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',
+    'vault.snap --into /opt/vault/data --id vault-1 --address 10.0.0.11:8201 --execute',
+    'consul.snap --into /opt/consul --id "$(uuidgen)" --address 10.0.0.11:8300',
+    'backup.db --replay etcd-1.tgz etcd-2.tgz --until 48211 --into restored # Also apply later writes from logs',
+    '--repo s3://backups/etcd --identity key.txt --before 2026-03-14T09:30Z --into restored # Restore to a point in time',
   ];
+  static override commonFlags = ['name', 'address', 'repo', 'execute'];
   static override args = {
     snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
@@ -70,7 +69,7 @@ hosts.`;
     }),
     name: textFlag('<name>', 'etcd: name of the member (default: "default")'),
     id: textFlag('<id>', 'Id of the restored member: a UUID for Consul and Nomad, the node_id for Vault'),
-    address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd; may be repeated'),
+    address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd'),
     'bump-revision': countFlag(0, BUMP_SUMMARY),
     ...recordedAgeFlags,
     replay: replayFlag,

@@ -39,11 +39,11 @@ is copied. The snapshot comes from one of the endpoints that you name, unless th
 With --repo, the snapshot is stored in a backup repository, together with its time and its cluster. A snapshot
 of a member that is cut off and behind is stored with a warning, and does not count as the newest state.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> -o backup.snap --lab ./lab',
-    '<%= config.bin %> <%= command.id %> -o backup.snap --endpoint 10.0.0.11:7001 ' +
-      '--cacert ca.crt --cert me.crt --key me.key',
-    '<%= config.bin %> <%= command.id %> --repo s3://backups/etcd --recipient age1... --profile production',
+    '-o backup.db --host etcd-1,etcd-2,etcd-3',
+    '-o vault.snap --statefulset vault/vault',
+    '--repo s3://backups/etcd --recipient age1... --profile prod',
   ];
+  static override commonFlags = ['output', 'repo', 'recipient', 'host', 'statefulset', 'endpoint'];
   static override flags = {
     output: outputFlag('<[host:]file>', 'File to create'),
     ...repoWriteFlags,

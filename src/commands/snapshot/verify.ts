@@ -40,10 +40,11 @@ With --repo, it reads every snapshot and the whole log of a backup repository.
 Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, or if its
 encryption key is missing.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> backup.snap.db --max-age 24h',
-    '<%= config.bin %> <%= command.id %> /var/lib/consul --trial-restore',
-    '<%= config.bin %> <%= command.id %> backup.snap --against /var/lib/etcd --json',
+    'backup.db --max-age 24h',
+    '--repo s3://backups/etcd --identity key.txt',
+    'backup.db --against /var/lib/etcd',
   ];
+  static override commonFlags = ['max-age', 'repo', 'identity'];
   static override strict = false;
   static override args = { snapshot: { ...snapshotArg, required: false } };
   static override flags = {

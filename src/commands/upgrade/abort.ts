@@ -23,7 +23,8 @@ export default class UpgradeAbort extends ChangeCommand<UpgradeReport> {
   static override description = `Without --execute, this command only previews the change. No further member is
 restarted, and no server is changed. The command shows which version each member runs, and how to go back to the old
 version if that is still possible.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute'];
+  static override examples = ['upgrade-3.5.16.yaml', 'upgrade-3.5.16.yaml --execute'];
+  static override commonFlags = ['execute'];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = { ...changeFlags, ...liveFlags };
 

@@ -29,10 +29,8 @@ You must confirm with the cluster id, because no member can go back to the old v
 
 Refusals (exit 4): member-down; version-mixed if a member runs another version or still behaves like the old one;
 old-member if a member does not support the new features.`;
-  static override examples = [
-    '<%= config.bin %> <%= command.id %> --endpoint 10.0.0.11:2379',
-    '<%= config.bin %> <%= command.id %> --execute --lab ./lab',
-  ];
+  static override examples = ['--host etcd-1,etcd-2,etcd-3', '--lab ./lab --execute'];
+  static override commonFlags = ['host', 'statefulset', 'endpoint', 'execute', 'confirm'];
   static override flags = { ...changeFlags, ...liveFlags };
 
   protected async execute(): Promise<Answer<UpgradeEnableReport>> {

@@ -54,10 +54,10 @@ docs/refusals.md explains each rule. --override accepts patch-too-old, bad-relea
 and upgrade-migration, and version-skipped for a release that is newer than this tool. If an endpoint could not be
 read, the plan is written without it and the command exits 11.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint https://10.0.0.11:2379',
-    '<%= config.bin %> <%= command.id %> --to 3.5.16 --host etcd-1,etcd-2,etcd-3',
-    `<%= config.bin %> <%= command.id %> --to 3.5.16 --endpoint 10.0.0.11:2379 --hook-restart './restart.sh'`,
+    '--to 3.5.16 --host etcd-1,etcd-2,etcd-3',
+    '--to 3.5.16 --endpoint etcd-1:2379 --snapshot backup.db --hook-restart ./restart.sh',
   ];
+  static override commonFlags = ['host', 'endpoint', 'snapshot', 'hook-restart', 'output'];
   static override flags = {
     to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version to upgrade to' }),
     'hook-restart': textFlag('<command>', 'Command that upgrades and restarts one member'),

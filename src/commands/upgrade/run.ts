@@ -85,10 +85,12 @@ After an interruption or an error (exit 8), run the same command again. It finds
 and repeats only a restart that failed. With fewer than three voters, every restart is an outage, so you must confirm
 with the cluster id.`;
   static override examples = [
-    '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml',
-    '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute --step',
-    '<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml --execute --host etcd-1,etcd-2,etcd-3',
+    'upgrade-3.5.16.yaml',
+    'upgrade-3.5.16.yaml --host etcd-1,etcd-2,etcd-3 --execute',
+    'upgrade-3.5.16.yaml --execute --step',
   ];
+  static override commonFlags = ['execute', 'step', 'host', 'unseal-command'];
+  static override controlsServices = true;
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = {
     step: Flags.boolean({ summary: 'Upgrade one member, then stop' }),

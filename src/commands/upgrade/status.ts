@@ -19,7 +19,8 @@ export default class UpgradeStatus extends BaseCommand<UpgradeReport> {
   static override description = `Reads the members' versions from the cluster. It shows whether it is safe to pause the
 upgrade, and whether you can still go back to the old version. Exits 11 if all members are done but the result could not
 be verified.`;
-  static override examples = ['<%= config.bin %> <%= command.id %> upgrade-3.5.16.yaml'];
+  static override examples = ['upgrade-3.5.16.yaml', 'upgrade-3.5.16.yaml --json'];
+  static override commonFlags = ['json'];
   static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
   static override flags = { ...liveFlags };
 
