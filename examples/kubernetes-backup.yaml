@@ -1,5 +1,5 @@
 # A nightly snapshot of the etcd of a kubeadm control plane, kept in a repository on its host.
-# Build the image yourself: Node, and `npm install -g ./raft-inspector-<version>.tgz` with the file that `npm pack` makes (docs/install.md).
+# Build the image yourself: Node, and `npm install -g ./raft-inspector-<version>.tgz` with the file that `npm pack` makes (docs/guide/1-install.md).
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -9,7 +9,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v4
         with: { node-version: 22 }
-      # Replace this address with that of your copy of the raft-inspector repository. docs/install.md has other ways to install it.
+      # Replace this address with that of your copy of the raft-inspector repository. docs/guide/1-install.md has other ways to install it.
       - run: npm install -g git+https://git.example.com/raft-inspector.git
       - run: raft-inspector drill run quorum-loss-3 --output results
       - uses: actions/upload-artifact@v4

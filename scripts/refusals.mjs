@@ -39,7 +39,7 @@ const page = [
   '',
   '`--override <rule>` lifts a rule only for the commands in the last column. A plan records the rules that it lifted,',
   'and apply and undo record them in their journal. Apply, undo and `leader stepdown` then ask you to confirm the',
-  'cluster id, except in a practice cluster ([recovery.md](recovery.md)).',
+  'cluster id, except in a practice cluster ([3-recover.md](guide/3-recover.md)).',
   '',
   'A rule that several commands check is listed under the topic where it is most common.',
   '',

@@ -37,7 +37,7 @@ function messageTable({ title, messages, seen }) {
 }
 
 function causeSection({ id, summary, check, repair, returns }) {
-  const command = ['recover', 'replace'].includes(returns) ? ' Use [`recover run`](recover-run.md) for that.' : '';
+  const command = ['recover', 'replace'].includes(returns) ? ' Use [`recover run`](guide/3-recover.md) for that.' : '';
   return [`### ${id}`, '', `${summary}.`, '', `- **Check:** ${check}.`, `- **Repair:** ${repair}.${command}`, ''];
 }
 
@@ -46,7 +46,7 @@ const page = [
   '',
   "<!-- Generated from each product's log-messages.ts by `npm run docs`. Do not edit. -->",
   '',
-  'Search this page for your message, or let [`doctor`](doctor.md) do it. With access to the hosts, it makes the checks',
+  'Search this page for your message, or let [`doctor`](guide/2-diagnose.md) do it. With access to the hosts, it makes the checks',
   'that tell the causes apart, and prints the commands for your cluster.',
   '',
   '```sh',

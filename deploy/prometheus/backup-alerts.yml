@@ -1,4 +1,4 @@
-# Alerts for `raft-inspector snapshot follow --metrics`. See docs/repository.md. Scrape at least once a minute.
+# Alerts for `raft-inspector snapshot follow --metrics`. See docs/guide/4-back-up.md. Scrape at least once a minute.
 groups:
   - name: raft-backup
     rules:

@@ -11,11 +11,62 @@ const pages = [...fs.readdirSync(root).filter((name) => name.endsWith('.md')), .
 const sources = ['src', 'test', 'scripts', 'bin'].flatMap((folder) => walk(folder, '.ts', '.mjs', '.cjs', '.js'));
 const commands = Object.keys(JSON.parse(read('test/testdata/contract.json')) as Record<string, unknown>);
 
+/** What released versions point at in their messages, help, rules, examples and deployment files. */
+const RELEASED = [
+  ...['certificates', 'drills', 'embedding', 'install', 'monitoring', 'refusals', 'repository', 'runbooks'],
+  ...['statefulsets', 'stores', 'troubleshooting', 'formats/lmdb', 'formats/native', 'formats/repository'],
+]
+  .map((name) => `${name}.md`)
+  .concat('getting-data-back.md#continuous-backup', 'recovery.md#generations-and-lineages', 'recovery.md#mount-points');
+const INDEX = 'docs/README.md';
+
 describe('references', () => {
+  it('of released versions still lead to a page', () => {
+    assert.deepEqual(
+      RELEASED.filter((target) => !isLinkTarget(INDEX, target)),
+      [],
+    );
+  });
+
+  it('in messages, help, alert rules and examples lead to a page', () => {
+    const targets = ['src', 'deploy', 'drills', 'examples']
+      .flatMap((folder) => walk(folder, ''))
+      .flatMap((file) => read(file).match(/(?<!\w\/)\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? []);
+    assert.ok(targets.length > 0);
+    assert.deepEqual(
+      targets.filter((target) => !isLinkTarget('README.md', target)),
+      [],
+    );
+  });
+
+  it('lead from the index to every page, except those that only point to a new place', () => {
+    const reached = new Set([INDEX]);
+    for (const page of reached)
+      for (const target of linksOf(page)) {
+        const file = path.join(path.dirname(page), target.split('#')[0]!);
+        if (target.startsWith('#') || !file.startsWith('docs/')) continue;
+        for (const next of path.extname(file) === '' ? walk(file, '.md') : [file])
+          if (next.endsWith('.md')) reached.add(next);
+      }
+    const isPointer = (page: string): boolean =>
+      RELEASED.some((target) => `docs/${target}`.startsWith(page)) && read(page).trim().split(/\n+/).length === 2;
+    assert.deepEqual(
+      walk('docs', '.md').filter((page) => !reached.has(page) && !isPointer(page)),
+      [],
+    );
+  });
+
+  it('lead from the end of each chapter to the next', () => {
+    const chapters = walk('docs/guide', '.md').sort();
+    assert.deepEqual(
+      chapters.map((page) => linksOf(page).at(-1)),
+      [...chapters.slice(1).map((page) => path.basename(page)), '../troubleshooting.md'],
+    );
+  });
+
   it('lead from one page to another, and to headings that are there', () => {
     const lost = pages.flatMap((page) =>
-      [...withoutFences(read(page)).matchAll(/\]\((?!https?:)([^)\s]*)\)/g)]
-        .map(([, target]) => target as string)
+      linksOf(page)
         .filter((target) => !isLinkTarget(page, target))
         .map((target) => `${page}: ${target}`),
     );
@@ -86,11 +137,15 @@ function withoutFences(text: string): string {
   return text.replace(/^```.*?^```/gms, '');
 }
 
+function linksOf(page: string): string[] {
+  return [...withoutFences(read(page)).matchAll(/\]\((?!https?:)([^)\s]*)\)/g)].map(([, target]) => target as string);
+}
+
 function isLinkTarget(page: string, target: string): boolean {
   const [file, heading] = target.split('#') as [string, string?];
   const full = file === '' ? page : path.join(path.dirname(page), file);
   if (!fs.existsSync(path.join(root, full))) return false;
-  return heading === undefined || headings(read(full)).includes(heading);
+  return heading === undefined || headings(read(full)).includes(heading) || read(full).includes(`<a id="${heading}">`);
 }
 
 function headings(text: string): string[] {

@@ -3,7 +3,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { copyMember, truthOf } from '../helpers/corpus.ts';
-import { adaptWords, assertAsShown, NOT_RUN, parseCommands, readStepByStep } from '../helpers/step-by-step.ts';
+import { adaptWords, assertAsShown, NOT_RUN, readStepByStep } from '../helpers/step-by-step.ts';
+import { argumentsOf, parseCommands } from '../helpers/manual.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 
@@ -18,11 +19,11 @@ const LIVE: Readonly<Record<string, readonly string[]>> = {
 };
 
 const SURVIVORS = [
-  { section: 'etcd', fixture: 'etcd/healthy-3530', member: 'n3', nameOnPage: 'm3' },
+  { section: 'etcd', fixture: 'etcd/healthy-3530', member: 'n3', nameOnPage: 'n3' },
   { section: 'Consul', fixture: 'consul/quorum-loss-187', member: 'consul-3', nameOnPage: 's3' },
 ];
 
-describe('docs/step-by-step.md', () => {
+describe('docs/reference/step-by-step.md', () => {
   const commands = readStepByStep();
 
   it('has only commands that a test runs, or that are listed with a reason', () => {
@@ -44,7 +45,7 @@ describe('docs/step-by-step.md', () => {
   it('is searched for commands after a prompt, in a block and in the text, but not in the output', () => {
     const page = [
       '## One',
-      '```text',
+      '```console',
       '$ raft-inspector recover pick m3',
       'Next: raft-inspector recover plan m3',
       '      raft-inspector recover apply',
@@ -57,7 +58,7 @@ describe('docs/step-by-step.md', () => {
       'Run `raft-inspector member\nlist`.',
     ].join('\n');
     assert.deepEqual(
-      parseCommands(page).map(({ section, words }) => `${section}: ${words.join(' ')}`),
+      parseCommands(page).map(({ section, line }) => `${section}: ${argumentsOf(line)?.join(' ')}`),
       ['One: recover pick m3', 'Two: lab up', 'Two: lab down', 'Two: member list'],
     );
   });

@@ -7,7 +7,7 @@ import { type Bed, LAPTOP, useBed, waitFor } from './bed/bed.ts';
 import { readOrEmpty } from './bed/processes.ts';
 import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 
-/** The form that docs/vault.md recommends, in which the key is not an argument of any program. */
+/** The form that docs/guide/3-recover.md recommends, in which the key is not an argument of any program. */
 const UNSEAL = ['--unseal-command', `tr -d "\\n" <${UNSEAL_KEY_FILE} | vault write sys/unseal key=-`];
 const WITH_TOKEN = 'read -r VAULT_TOKEN; export VAULT_TOKEN; exec raft-inspector "$@"';
 const SUDO_LOG = '/var/log/sudo.log';

@@ -3,8 +3,16 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { EtcdCluster, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
-import { adaptWords, assertAsShown, NOT_RUN, type PageCommand, readStepByStep } from '../helpers/step-by-step.ts';
+import {
+  adaptWords,
+  assertAsShown,
+  NOT_RUN,
+  readStepByStep,
+  type Step,
+  STEP_BY_STEP,
+} from '../helpers/step-by-step.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
+import { checkScreen } from '../helpers/manual.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -14,7 +22,7 @@ interface Member {
   readonly addresses: readonly string[];
 }
 
-function commandsIn(section: string): PageCommand[] {
+function commandsIn(section: string): Step[] {
   const commands = readStepByStep().filter((command) => command.section === section && !(command.name in NOT_RUN));
   assert.notDeepEqual(commands, [], `the page has no commands under "${section}"`);
   return commands;
@@ -24,7 +32,7 @@ function listMembers(endpoint: string): Member[] {
   return runJson<{ members: Member[] }>(['member', 'list', '--endpoint', endpoint]).envelope.data.members;
 }
 
-describe('live: the commands of docs/step-by-step.md', function () {
+describe('live: the commands of docs/reference/step-by-step.md', function () {
   this.timeout(300_000);
   const cleanups: (() => unknown)[] = [];
 
@@ -48,13 +56,13 @@ describe('live: the commands of docs/step-by-step.md', function () {
       cleanups.push(() => server.stop());
       return server;
     };
-    const values: Record<string, string> = { m1: 'n1', m3: 'n3', 'http://127.0.0.1:23801': peerUrl('n1') };
+    const values: Record<string, string> = { 'http://127.0.0.1:23801': peerUrl('n1') };
     let survivor: LoneEtcd | undefined;
     let previousOutput = '';
     for (const command of commandsIn('etcd')) {
       if (command.name === 'recover verify') {
         survivor = await start('n3', { name: 'n3' });
-        values['127.0.0.1:23793'] = survivor.clientUrl;
+        values['127.0.0.1:23793'] = new URL(survivor.clientUrl).host;
       }
       if (command.name === 'member wait') {
         const flags = [...new Set(previousOutput.match(/--initial-cluster(?:-state)?=\S+/g))];
@@ -64,6 +72,12 @@ describe('live: the commands of docs/step-by-step.md', function () {
       const ran = runCli(adaptWords(command, cwd, values), { cwd, members: 'own' });
       assertAsShown(command, ran);
       previousOutput = ran.stdout + ran.stderr;
+      // The servers have random ports, and the page has fixed ones.
+      const screen = Object.entries(values).reduce(
+        (text, [shown, real]) => text.replaceAll(real, shown),
+        previousOutput,
+      );
+      checkScreen(STEP_BY_STEP, command, screen);
     }
 
     assert.equal(await survivor?.get('before'), 'the failure');

@@ -100,7 +100,7 @@ export const REQUESTS = {
     'wrong-lineage': {
       cause:
         'The endpoint belongs to another cluster, or to another generation or ' +
-        '[lineage](recovery.md#generations-and-lineages) of this one.',
+        '[lineage](engine/operations.md#generations-and-lineages) of this one.',
       remedy: 'Name the endpoints of the current members.',
     },
     'not-authorized': {

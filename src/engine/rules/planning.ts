@@ -81,7 +81,7 @@ export const PLANNING = {
     },
     'no-data-directory': {
       cause: "The directory lacks part of the member's data, such as a separate `--wal-dir`.",
-      remedy: 'Name a directory that contains [all parts](recovery.md#mount-points).',
+      remedy: 'Name a directory that contains [all parts](reference/step-by-step.md#mount-points).',
     },
     'not-a-data-directory': {
       cause: "The directory lacks parts of a member's store.",

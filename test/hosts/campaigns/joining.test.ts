@@ -97,7 +97,8 @@ describe('joining hosts', function () {
     const bed = useBed({ product: 'vault' });
 
     it('joins nodes without retry_join and node_id, and continues after a failed unseal', async () => {
-      const [, policy] = /```hcl\n([^`]*)/.exec(fs.readFileSync(path.join(ROOT, 'docs/vault.md'), 'utf8')) ?? [];
+      const [, policy] =
+        /```hcl\n([^`]*)/.exec(fs.readFileSync(path.join(ROOT, 'docs/guide/3-recover.md'), 'utf8')) ?? [];
       await callApi(bed(), 3, 'sys/policy/recover', { policy });
       const made = await callApi<{ auth: { client_token: string } }>(bed(), 3, 'auth/token/create', {
         policies: ['recover'],

@@ -2,16 +2,12 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { load } from 'js-yaml';
-import { ROOT } from '../../helpers/cli.ts';
+import { findCommand, GUIDE, Reader, readPage } from '../../helpers/manual.ts';
 import { LIMITED_USER, useKubernetes, waitFor } from '../bed/bed.ts';
 import { Operator } from '../operator.ts';
 
-const GUIDE = fs.readFileSync(path.join(ROOT, 'docs/statefulsets.md'), 'utf8');
-
-function blocks(language: string): string[] {
-  const found = GUIDE.matchAll(new RegExp(`^( *)\`\`\`${language}\n(.*?)\n *\`\`\``, 'gms'));
-  return [...found].map(([, indent = '', text = '']) => text.replaceAll(new RegExp(`^${indent}`, 'gm'), ''));
-}
+const REFERENCE = 'docs/reference/kubernetes.md';
+const ROLE = /```yaml\n([^`]*)/.exec(readPage(REFERENCE))![1]!;
 
 describe('the guide for StatefulSets', function () {
   this.timeout(900_000);
@@ -20,7 +16,7 @@ describe('the guide for StatefulSets', function () {
 
   it('brings Vault back with the commands and the Role that it shows', async () => {
     const { workload, directory } = await Operator.deploy(bed(), 'vault', { namespace: 'vault' });
-    await bed().create([load(blocks('yaml')[0]!) as object], 'vault');
+    await bed().create([load(ROLE) as object], 'vault');
     await workload.kubectl('create', 'rolebinding', 'guide', '--role=raft-inspector', `--user=${LIMITED_USER}`);
     const kubeconfig = path.join(directory, 'kubeconfig');
     fs.copyFileSync(bed().laptopPath('.kube/config'), kubeconfig);
@@ -35,21 +31,18 @@ describe('the guide for StatefulSets', function () {
       0,
     );
     await workload.emptyClaims([0, 1]);
-    const [doctor, preview, execute, unseal, list, inspect] = blocks('sh') as [
-      string,
-      string,
-      string,
-      string,
-      string,
-      string,
-    ];
+    const doctor = findCommand(GUIDE.diagnose, /doctor --statefulset/);
+    const execute = findCommand(GUIDE.recover, /--statefulset.*--execute/).line;
+    const unseal = findCommand(GUIDE.recover, /^kubectl/).line;
+    const reader = new Reader((script) => bed().laptop(script, options));
 
-    const hasNoLeader = async () => (await bed().laptop(doctor, options)).code === 3;
+    const hasNoLeader = async () => (await bed().laptop(doctor.line, options)).code === 3;
     await waitFor('doctor to find the fault', hasNoLeader, 120_000);
-    const shown = await bed().laptop(preview, options);
-    const withoutNumbers = (text: string): string => text.replace(/log to \d+ +/, 'log to N ');
-    assert.ok(withoutNumbers(shown.stdout).startsWith(withoutNumbers(blocks('text')[0]!)), shown.stdout + shown.stderr);
-    const next = /^Next: (.*)$/m.exec(shown.stdout + shown.stderr)![1]!;
+    await reader.type(GUIDE.diagnose, /doctor --statefulset/, { exits: 3 });
+    const shown = await reader.type(GUIDE.recover, /recover run --statefulset/);
+    const findings = (text: string): string[] => text.replace(/log to \d+ +/, 'log to N ').split('\n\n', 2);
+    assert.deepEqual(findings(shown), findings(findCommand(GUIDE.recover, /recover run --statefulset/).screen!));
+    const next = /^Next: (.*)$/m.exec(shown)![1]!;
     assert.equal(next.replace(/\w+$/, ''), execute.replace(/\w+$/, ''));
 
     const running = bed().spawnOnLaptop(['sh', '-c', next], options);
@@ -63,8 +56,13 @@ describe('the guide for StatefulSets', function () {
     const done = await running.ended;
     assert.equal(done.code, 0, done.stderr);
     await workload.waitHealthy({ unseal: false });
-    assert.match((await bed().laptop(list, options)).stdout, /^HEALTHY {2}3 voters/);
-    const inspected = await bed().laptop(inspect, options);
-    assert.equal(inspected.code, 0, inspected.stdout + inspected.stderr);
+    assert.match(await reader.type(GUIDE.install, /member list --statefulset/), /^HEALTHY {2}3 voters/);
+    await reader.type(REFERENCE, /inspect member k8s:/);
+    await reader.type(GUIDE.backUp, /snapshot save.*--statefulset/);
+    await reader.type(GUIDE.drill, /drill run.*--statefulset/);
+    assert.deepEqual(
+      reader.listUnchecked(Object.values(GUIDE)).filter((line) => line.includes('--statefulset')),
+      [],
+    );
   });
 });

@@ -161,8 +161,8 @@ describe('the S3 store on MinIO', () => {
     assert.match((await failure(store.get('a'), EXIT.unreachable)).hint, /scheme/);
   });
 
-  describe('with the examples of docs/s3.md', () => {
-    const page = fs.readFileSync(path.join(ROOT, 'docs/s3.md'), 'utf8');
+  describe('with the examples of docs/reference/s3.md', () => {
+    const page = fs.readFileSync(path.join(ROOT, 'docs/reference/s3.md'), 'utf8');
     const [shipper = '', restore = ''] = [...page.matchAll(/```json\n(.*?)```/gs)].map(([, text]) => text);
 
     /** MinIO's own STS issues keys that may do only what the policy allows. */

@@ -1,0 +1,114 @@
+// The chapters of the manual, typed on the laptop of one bed. UPDATE_GOLDEN=1 writes their screens.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { itWhenLong } from '../helpers/it-when-long.ts';
+import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
+import { type Result, useBed, waitFor } from './bed/bed.ts';
+import { installTool } from './bed/system.ts';
+
+const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
+
+describe('the guide, on three hosts with etcd', function () {
+  this.timeout(600_000);
+  before(ensureBuilt);
+  const bed = useBed({ product: 'etcd', customize: (disk, n) => (n === 1 ? installTool(disk, ROOT) : undefined) });
+  // The guide says that the laptop needs no certificates.
+  const onLaptop = (script: string): Promise<Result> => bed().laptop(script, { credentials: false });
+  const reader = new Reader(onLaptop);
+  const remove = (prefix: string): Promise<string> =>
+    bed().client(['etcdctl', '--endpoints', bed().endpoint(1), 'del', '--prefix', prefix]);
+
+  async function assertWhole(): Promise<void> {
+    await bed().waitHealthy();
+    for (const n of bed().members) assert.deepEqual(await bed().readAll(n), KEYS);
+  }
+
+  before(async () => {
+    for (const [key, value] of Object.entries(KEYS)) await bed().put(key, value);
+  });
+
+  it('names a cluster by its hosts and by a profile', async () => {
+    await reader.type(GUIDE.install, /^raft-inspector version/);
+    await reader.type(GUIDE.install, /member list --host/);
+    const input = /```yaml\n([^`]*)/.exec(readPage(GUIDE.install))![1]!;
+    await bed().laptop('mkdir -p .config/raft-inspector && cat > .config/raft-inspector/config.yaml', { input });
+    assert.match(await reader.type(GUIDE.diagnose, /--format prom --profile/), /^# TYPE /m);
+  });
+
+  it('finds a fault, and repairs it with the printed commands', async () => {
+    await bed().stopService(3);
+    await bed().root(3, 'chown root: /var/lib/etcd/member/snap/db');
+    const screen = await reader.type(GUIDE.diagnose, /doctor --host/, { exits: 3 });
+    const [repair = '', preview = ''] = /^Next: (.*)\n +(.*)/m.exec(screen)!.slice(1);
+    const shown = await onLaptop(`${repair} && ${preview} 2>&1`);
+    assert.equal(shown.code, 0, shown.stdout + shown.stderr);
+    assert.equal((await onLaptop(/^Next: (.*)/m.exec(shown.stdout)![1]!)).code, 0);
+    await assertWhole();
+    await reader.type(GUIDE.diagnose, /doctor --log/, { exits: 3 });
+  });
+
+  it('recovers from the loss of two hosts', async () => {
+    // The example begins without an earlier case.
+    await onLaptop('rm -rf case-*');
+    await Promise.all([bed().wipe(1), bed().wipe(2)]);
+    await reader.type(GUIDE.readme, /recover run --host/);
+    await reader.type(GUIDE.recover, /recover run --host/);
+    await reader.type(GUIDE.recover, /recover run --host.*--execute/);
+    await assertWhole();
+    assert.match(await reader.type(GUIDE.recover, /recover report/), /(?<!NOT |PARTLY )RECOVERED/);
+  });
+
+  it('saves, verifies and rehearses a snapshot', async () => {
+    for (const command of [/snapshot save.*--host/, /snapshot verify/, /snapshot rehearse/])
+      await reader.type(GUIDE.backUp, command);
+  });
+
+  it('ships the log from a host', async () => {
+    const shell = (script: string): Promise<Result> => bed().tryRoot(1, script);
+    const shipper = bed().spawn(1, 'root', ['sh', '-c', `exec ${findCommand(GUIDE.backUp, /snapshot follow/).line}`]);
+    try {
+      await waitFor('a segment of the log', async () => {
+        assert.ok(!shipper.hasEnded, shipper.stdout + shipper.stderr);
+        await remove('/absent/'); // adds an entry to the log
+        return (await shell('find /mnt/backups/etcd -type f -path "*/log/*"')).stdout !== '';
+      });
+      await reader.type(GUIDE.backUp, /snapshot list --repo/, { shell });
+    } finally {
+      await shipper.killGroup('SIGTERM');
+    }
+  });
+
+  it('puts deleted keys back', async () => {
+    await remove('/config/');
+    assert.deepEqual(await bed().readAll(1), {});
+    assert.match(await reader.type(GUIDE.readme, /kv restore/), /\/config\/database/);
+    for (const command of [/sudo tar/, /inspect history/, /kv restore/, /kv restore.*--execute/, /restore.*--replay/])
+      await reader.type(GUIDE.getDataBack, command);
+    await assertWhole();
+  });
+
+  it('restarts one member at a time, and previews a replacement', async () => {
+    for (const command of [/upgrade plan/, /upgrade run/, /member replace etcd-2 etcd-2/])
+      await reader.type(GUIDE.upgrade, command);
+    await assertWhole();
+  });
+
+  it('previews a drill', async () => {
+    assert.match(await reader.type(GUIDE.drill, /drill run.*--host/), /--execute --confirm/);
+  });
+
+  // CI runs the same drill in drill.test.ts.
+  itWhenLong('runs that drill', async () => {
+    await reader.type(GUIDE.drill, /drill run.*--host.*--execute/);
+    assert.ok(fs.existsSync(bed().laptopPath('results/report.html')));
+    await assertWhole();
+  });
+
+  it('has produced every screen, except those of test/kubernetes/campaigns/guide.test.ts', () => {
+    assert.deepEqual(
+      reader.listUnchecked(Object.values(GUIDE)).filter((line) => !line.includes('--statefulset')),
+      [],
+    );
+  });
+});
