@@ -27,7 +27,7 @@ export const repoRestoreFlags = {
 
 export const repoWriteFlags = {
   repo: repoFlag,
-  recipient: repository.texts('<age1...>', 'Encrypt to this public age key (default: as the last snapshot)'),
+  recipient: repository.texts('<age1...>', 'Encrypt to this public age key (default: the keys of the last snapshot)'),
   scratch: repository.text(
     '<dir>',
     'Where a snapshot is verified before it is stored (default: the temporary directory)',
@@ -66,7 +66,7 @@ export const targetFlags = {
     '<time>',
     'Apply only the entries that were written before this time, such as 2026-03-14T09:30:00Z',
   ),
-  'in-doubt': replay.choice(['keep', 'drop'], 'What to do with last entries that are not known to be committed'),
+  'in-doubt': replay.choice(['keep', 'drop'], 'What to do with final entries that are not known to be committed'),
 };
 
 export const replayFlag = Flags.string({
@@ -83,8 +83,8 @@ export const sourceArg = Args.string({
 export const sourceFlags = { 'wal-dir': walDirFlag, ...encryptionFlags };
 
 export const selectionFlags = {
-  prefix: textFlag('<prefix>', 'Only the keys that begin with this'),
-  namespace: textFlag('<name>', 'Kubernetes: only this namespace and the objects in it'),
+  prefix: textFlag('<prefix>', 'Select the keys that begin with this prefix'),
+  namespace: textFlag('<name>', 'Select a Kubernetes namespace and its objects'),
 };
 
 export function readOptions(

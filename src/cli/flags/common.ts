@@ -18,7 +18,15 @@ export const sizeFlag = Flags.custom<number>({ helpValue: '<size>', parse: async
 export const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const;
 
 /** A flag with a text value. `helpValue` names the value in the help, as in `<file>`. */
-export const textFlag = (helpValue: string, summary: string) => Flags.string({ helpValue, summary });
+export const textFlag = (helpValue: string, summary: string, more: Partial<Record<Relation, string[]>> = {}) =>
+  Flags.string({ helpValue, summary, ...more });
+type Relation = 'aliases' | 'dependsOn' | 'exclusive';
+
+/** A flag whose value is one of `options`. */
+export const choiceFlag = (options: readonly string[], summary: string) => Flags.string({ options, summary });
+
+/** A released switch that no longer has an effect, because the data is now always read completely. */
+export const retiredFlag = () => Flags.boolean({ hidden: true, summary: 'Accepted for old scripts' });
 
 /** A flag with a text value that may be repeated. */
 export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
@@ -90,12 +98,7 @@ const { text, texts, toggle } = flagsIn(helpGroup);
 /** The flags that every command takes. A subclass lists only its own flags. */
 export const globalFlags = {
   json: toggle('Print the result as JSON'),
-  format: Flags.string({
-    helpGroup,
-    options: [...FORMATS],
-    helpValue: FORMATS.join('|'),
-    summary: 'Output format (default table)',
-  }),
+  format: Flags.string({ helpGroup, options: FORMATS, summary: 'Output format (default table)' }),
   'no-color': toggle('Turn colours off (NO_COLOR and TERM=dumb do the same)'),
   quiet: toggle('Do not print progress or suggested next steps to stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
@@ -105,7 +108,6 @@ export const globalFlags = {
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
     helpGroup,
-    helpValue: 'none|values|all',
     summary: 'What to hide: none, values, or all (values are hidden and keys are hashed)',
   }),
   'log-file': text('<path>', 'Append a log of this run to the file, as JSON lines'),
@@ -113,7 +115,7 @@ export const globalFlags = {
 
 /** One place: `[label=]path`. Commands that take several also set `static strict = false` and read `argv`. */
 export const placeArg = Args.custom<string>({
-  description: 'Data directory, store or WAL file, archive, or evidence file: [label=]path or [label=][user@]host:path',
+  description: 'Data directory, store or WAL file, archive or evidence file, as [label=][[user@]host:]path',
 });
 
 /** The WAL directory of a server that keeps it apart from its data. */

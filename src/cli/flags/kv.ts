@@ -99,7 +99,7 @@ function tooLong(what: string): UsageError {
 const MAX_KEY_BYTES = 4096;
 
 /** A key, as text. */
-export const keyArg = Args.string({ required: true, description: 'Key' });
+export const keyArg = Args.string({ required: true, description: 'Name of the key' });
 
 /** A value, or where it comes from. */
 export const valueArg = Args.string({

@@ -8,9 +8,9 @@ import { type LiveFlagValues, profileOf, namesHosts } from '../cluster/live-flag
 import { textFlag } from './common.ts';
 import { joinFlags } from './join.ts';
 
-export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd its name or id' });
+export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd, the name works too' });
 export const addressArg = Args.string({
-  description: 'Its address for other members: host:port, or the peer URL for etcd; not needed with --lab or --host',
+  description: 'Its peer address: host:port, or a URL for etcd; not needed with --host or --lab',
 });
 
 export const newMemberFlags = {

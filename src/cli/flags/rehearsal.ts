@@ -10,7 +10,7 @@ const vault = flagsIn('VAULT');
 /** The flags of commands that start a server on a copy. The value of `--unseal-command` may hold keys: never repeat it. */
 export const rehearsalFlags = {
   scratch: textFlag('<dir>', 'Where to make the copy (default: the directory for temporary files)'),
-  binary: textFlag('<file>', 'Server program to start (default: ETCD_BINARY and its like, then PATH)'),
+  binary: textFlag('<file>', 'Server program to start (default: $ETCD_BINARY, $VAULT_BINARY etc., then PATH)'),
   'machine-module': engineFlag('<file>', "Module that creates a service's own state machine for the rehearsal"),
   'unseal-command': vault.text('<command>', 'Shell command that unseals the copy at $VAULT_ADDR'),
   'unseal-by-hand': vault.toggle('Show the address of the copy, and wait until you have unsealed it'),

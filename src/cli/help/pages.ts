@@ -82,7 +82,7 @@ function commandPage(command: Described, all: readonly Described[]): Page {
       { title: 'EXAMPLES', commands: examples.flat() },
       { title: 'ARGUMENTS', rows: argumentRows },
       ...flagSections([...new Set(['FLAGS', ...ownGroups])], flags),
-      { title: 'SHARED FLAGS', text: `These are explained by "${PROGRAM} help <topic>":`, rows: shared },
+      { title: 'SHARED FLAGS', text: `Run "${PROGRAM} help <topic>" for their meaning.`, rows: shared },
       { title: 'RELATED COMMANDS', rows: groupsOf(command.id, all).flatMap(({ members }) => members.map(commandRow)) },
     ].filter(hasContent),
   };

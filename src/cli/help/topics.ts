@@ -16,9 +16,9 @@ export const ROOT_HELP = `Diagnose, repair and back up Raft clusters: etcd, Cons
   Practise           lab up            lab kill          lab partition
   Advanced           runbook, node, bench, autocomplete, version
 
-Changes to a cluster are only previewed until you add --execute, except by
-kv put/delete/cas, lab, node, drill run without hosts, and the test write of
-recover verify. On a terminal, recover run without hosts asks you instead.
+Changes to a cluster are only previewed until you add --execute. These act
+without it: kv put/delete/cas, lab, node, drill run (local or with --endpoint),
+recover verify (a test write), and the interactive recover run, after asking.
 
 Usage: raft-inspector <command> [flags]   Add -h for short help, --help for all.
 Shared flags: raft-inspector help connection | options | engine`;
@@ -39,7 +39,7 @@ export const TOPICS: Readonly<Record<string, Topic>> = {
   doctor: { summary: 'Find out what is wrong', groups: { COMMANDS: 'host join' } },
   recover: {
     summary: 'Start with recover run, which repairs a cluster over ssh or kubectl',
-    description: `If it cannot reach your servers, stop the surviving members and take the numbered steps yourself. Only
+    description: `If you cannot use recover run, stop the surviving members and take the numbered steps yourself. Only
 run, apply, undo, fence and bootstrap change a member's files, and only with --execute or after asking. They keep the
 old data.`,
     groups: {

@@ -16,7 +16,7 @@ export const BUMP_SUMMARY =
 
 /** The operator's choices for a plan. They are the same for `recover plan` and `recover bootstrap`. */
 export const planFlags = {
-  source: text('<label>', 'Recover from this member instead of the best one (needs --override other-source)'),
+  source: text('<label>', 'Label of the member to recover from, if not the best one; needs --override other-source'),
   'in-doubt': choice(['keep', 'drop'], 'What to do with entries that may or may not be committed'),
   'new-cluster-id': choice(
     ['auto', 'keep', 'new'],

@@ -16,15 +16,15 @@ const { cacert, cert, key } = flagsIn('CERTIFICATE').certificates;
 
 export default class DoctorHost extends BaseCommand<HostReport | HostsReport> {
   static override summary = 'Check the host of a member: settings, data, certificates, disk, ports';
-  static override description = `With --host, or a profile that names hosts, it checks those machines over ssh, all at
-once. Otherwise run it on the member's host, as root if possible. The server may be running or stopped. Anything that
-cannot be checked is reported as "not known", never as "ok". Exits 3 if a check fails, 6 if a host cannot be used, and
-11 if you are not allowed to read the data or a certificate.
+  static override description = `Checks the servers that you name with --host, --statefulset, --container or --profile.
+Otherwise run it on the member's host, as root if possible. The server may be running or stopped. Anything that cannot
+be checked is reported as "not known", never as "ok". Exits 3 if a check fails, 6 if a host cannot be used, and 11 if
+you are not allowed to read the data or a certificate.
 
 Without an argument, it checks the member that is running on the host, or the data directory that the product's package
-uses. It compares the server's settings with its data, and checks the certificates and ports in them. A server
-fails if its last start has failed, or if it runs and knows no leader. For an etcd without data, the command asks the
-other members for their list.
+uses. It compares the server's settings with its data, and checks the certificates and ports in them. A server fails if
+its last start has failed, or if it runs and knows no leader. For an etcd without data, the command asks the other
+members for the member list.
 
 To measure disk latency, it makes up to 100 small writes, for at most one second, to a temporary file in the data
 directory. It always removes the file and changes nothing else. Use --no-write to skip this check.`;

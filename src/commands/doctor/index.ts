@@ -30,16 +30,16 @@ const STEP_MS = 5 * 60_000;
 
 export default class Doctor extends ChangeCommand<DoctorReport | LogReport> {
   static override summary = 'Find out what is wrong with a cluster, and how to repair it';
-  static override description = `Begins with one diagnosis: what is wrong, the evidence, and the command that
-repairs it. The checks follow.
+  static override description = `Prints what is wrong, the evidence for it, and the command that repairs it, followed by
+the result of each check.
 
 With --host, --statefulset or --container, it examines the cluster, each host, each disk and the end of each server's
-log. As root on a member's own machine, it does so without any flag. With --endpoint, it can only ask the servers. Name
-all of them, because each one is asked separately.
+log. As root on a member's own machine, it does so without any flag. With --endpoint, it can only ask the servers. Give
+every endpoint, because each server is asked separately.
 
 An etcd database that is full rejects writes. With --execute, this command defragments one member at a time (the leader
-last) once 70% of the quota is used. If that is not enough, it compacts the history first. It clears the alarm of a full
-database, and a corruption alarm only if its member was removed and all voters hold equal data.
+last) once 70% of the quota is used. If that is not enough, it compacts the history first. It then clears the NOSPACE
+alarm. It clears a corruption alarm only if its member was removed and all voters hold equal data.
 
 Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
 not be read. With --log, it exits 3 if it recognises a fault.`;

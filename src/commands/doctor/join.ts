@@ -1,7 +1,7 @@
-import { Args, Flags } from '@oclif/core';
+import { Args } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { checkedAnswer, joinLines } from '../../cli/render/doctor.ts';
-import { flagsIn } from '../../cli/flags/common.ts';
+import { flagsIn, textFlag } from '../../cli/flags/common.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { checkAddress } from '../../cli/flags/member.ts';
 import type { DoctorCheck } from '../../engine/model/doctor-check.ts';
@@ -37,11 +37,11 @@ cannot join, and 11 if an endpoint or the data directory could not be read.`;
   static override flags = {
     name: text('<name>', 'Name of the new member (default: continues the numbering of the others)'),
     data: text('<dir>', 'Data directory of the new member, which must be empty or not exist'),
-    binary: Flags.string({
-      aliases: ['program'],
-      helpValue: '<file>',
-      summary: 'Server binary whose version is checked (default: from PATH, when run on the new host)',
-    }),
+    binary: textFlag(
+      '<file>',
+      'Server binary whose version is checked (default: from PATH, when run on the new host)',
+      { aliases: ['program'] },
+    ),
     'peer-cert': text('<file>', 'Peer certificate of the new member (PEM)'),
     'peer-key': text('<file>', 'Private key for --peer-cert (PEM)'),
     ...liveFlags,

@@ -50,9 +50,9 @@ const DAY_MS = 86_400_000;
 
 export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
   static override summary = 'Show past drills, their trends, and which ones are due';
-  static override description = `A drill is due if it has never passed, or if it last passed more than --max-age ago.
-You get a warning if a measured time is more than 50% above the median of earlier runs, even if it is within its
-limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.`;
+  static override description = `Lists the results of earlier runs. A drill is due if it has never passed, or if it last
+passed more than --max-age ago. You get a warning if a measured time is more than 50% above the median of earlier runs,
+even if it is within its limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.`;
   static override examples = ['', '--due --scenario quorum-loss-3 --max-age 30d'];
   static override commonFlags = ['scenario', 'due', 'max-age', 'history'];
   static override flags = {

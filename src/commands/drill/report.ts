@@ -1,4 +1,4 @@
-import { Args, Flags } from '@oclif/core';
+import { Args } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
@@ -7,7 +7,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { shellCommand } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags/common.ts';
+import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
@@ -25,11 +25,7 @@ HTML report is a single printable file without scripts, and includes the trend o
     }),
   };
   static override flags = {
-    format: Flags.string({
-      options: [...FORMATS],
-      helpValue: FORMATS.join('|'),
-      summary: 'Output format (default table, or from the file name)',
-    }),
+    format: choiceFlag(FORMATS, 'Output format (default table, or from the file name)'),
     output: outputFlag('<[host:]file>', 'File to create'),
     history: historyFlag('Directory of past runs, for the trend'),
   };

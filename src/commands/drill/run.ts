@@ -22,7 +22,11 @@ import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
 const { text } = flagsIn('HOOKS');
 const hookFlags = {
-  'hook-stop': text('<command>', 'Command that stops the member $RAFT_INSPECTOR_MEMBER'),
+  'hook-stop': text(
+    '<command>',
+    'With --endpoint: command on this machine that stops the member $RAFT_INSPECTOR_MEMBER',
+    'With --host, use --service-stop instead, which runs on the host',
+  ),
   'hook-start': text('<command>', 'Command that starts it again'),
 };
 
@@ -33,21 +37,23 @@ type DrillAnswer = DrillRecord | HostDrillPlan | InterruptedDrill;
 
 export default class DrillRun extends BaseCommand<DrillAnswer> {
   static override summary = 'Break a cluster, recover it, and check the result';
-  static override description = `Starts real member processes in a temporary directory, puts them under load, and runs
-the drill. It then reports whether acknowledged writes were lost or duplicated, how long the recovery and the election
-took, and whether every check passed.
+  static override description = `Puts a cluster under load, causes a failure, and recovers from it. It then reports
+whether acknowledged writes were lost or duplicated, how long the recovery and the election took, and whether every
+check passed.
 
-By default the members run the embedded engine. With --engine, or engine in the drill file, they are real servers of
-etcd, Consul, Nomad or Vault, started from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY, VAULT_BINARY or PATH.
+If you name no cluster, the drill starts at once, on temporary servers on this machine. --engine or the drill file
+chooses their product. The programs come from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY, VAULT_BINARY or PATH.
 
-With --host or --profile, the drill runs on your own staging cluster, over ssh. It only previews until you add --execute
-and confirm. quorum-loss-3 kills the majority, sets its data aside, and rebuilds the cluster as recover run does. If that
-fails, the original members are put back.
+With --host, --statefulset or a profile that names hosts, the drill runs on your own staging cluster. It only previews
+until you add --execute and confirm. If it cannot detect the services, give --service-stop and --service-start.
+quorum-loss-3 kills the majority, sets its data aside, and rebuilds the cluster as recover run does. If that fails, the
+original members are put back.
 
-With --endpoint, --hook-stop and --hook-start, it stops and starts members with your commands, once you have confirmed.
-On your own cluster a drill writes only to its own keys. One that only stops members writes nothing to Nomad or Vault.
+With --endpoint, there is no preview and no --execute. As soon as you have confirmed with the cluster id, the drill
+stops and starts your members with --hook-stop and --hook-start.
 
-No other cluster is touched. Ctrl-C stops the processes that the drill started and restarts your members.
+On your own cluster, a drill writes only to its own keys. A drill that only stops members writes nothing to Nomad or
+Vault. Ctrl-C stops the processes that the drill started and restarts your members.
 
 Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective such as the
 RTO was missed, and 11 if the drill could not run.`;
@@ -73,7 +79,11 @@ RTO was missed, and 11 if the drill could not run.`;
     }),
     history: historyFlag('Directory of past runs, to which this run is added'),
     seed: textFlag('<word>', 'Random seed; runs with the same seed break the same members'),
-    engine: Flags.option({ options: ENGINES, summary: 'Product of the practice cluster; default: native' })(),
+    engine: Flags.option({
+      options: ENGINES,
+      summary: 'Product of the temporary servers (default: native)',
+      description: 'For your own cluster, leave it out: the product is detected, or given with --cluster-kind',
+    })(),
     ...hookFlags,
     ...liveFlags,
     ...onHostFlags,

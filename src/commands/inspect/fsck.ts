@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/recover/agreement.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
+import { givenFlags, placeArg, textFlag, retiredFlag } from '../../cli/flags/common.ts';
 import {
   lockedExits,
   openNamed,
@@ -23,15 +23,15 @@ const SAME_FINDING: Readonly<Record<string, string>> = { 'content-differs': 'sam
 
 export default class InspectFsck extends BaseCommand<FsckReport> {
   static override summary = 'Check logs and snapshots, and compare the members';
-  static override description = `Each finding names its rule, file and byte offset. Exits 3 if there is an error, or a
-warning when you use --fail-on warn.`;
+  static override description = `Reads the data of each member completely and reports damage and contradictions. Each
+finding names its rule, file and byte offset. Exits 3 if there is an error, or a warning when you use --fail-on warn.`;
   static override examples = ['etcd-1:/var/lib/etcd etcd-2:/var/lib/etcd', '/var/lib/etcd --fail-on warn'];
   static override commonFlags = ['fail-on', 'wal-dir', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = {
     ...placeFlags,
-    deep: Flags.boolean({ hidden: true, summary: 'Accepted for old scripts: every file is always read completely' }),
+    deep: retiredFlag(),
     'fail-on': Flags.option({ options: ['warn', 'error'] as const, default: 'error' as const })({
       summary: 'Lowest severity that causes exit 3',
     }),

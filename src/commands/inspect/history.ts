@@ -20,12 +20,13 @@ interface HistoryData {
 
 export default class InspectHistory extends BaseCommand<HistoryData> {
   static override summary = 'Show what happened to a key or a prefix';
-  static override description = `Combines any number of snapshots and data directories of one etcd, Consul or embedded
-cluster. Each change is shown with its entry, its time or the bounds on it, its user, and its source. --repo adds a
-whole timeline of a backup repository, from its oldest snapshot on.
+  static override description = `Lists the writes and deletions that it finds in snapshots and data directories of one
+cluster of etcd, Consul or the embedded engine. Each change is shown with its log index, its time or time range, its
+user, and where it was found. --repo also searches a backup repository, from the oldest snapshot of the timeline
+onwards.
 
 A log also holds requests that failed. They are marked as having no effect, or as possibly failed if the sources do not
-show what came of them. Values are hidden unless you add --redact none.`;
+show their result. Values are hidden unless you add --redact none.`;
   static override examples = [
     'etcd-1:/var/lib/etcd --prefix /config/',
     'backup.db etcd-1.tgz --namespace shop --tail 50',

@@ -10,7 +10,7 @@ import {
 } from '../../cli/data/flags.ts';
 import { type KeysData, keysLines, keyText, redactObject } from '../../cli/data/key-screens.ts';
 import { openFromFlags } from '../../cli/data/key-sources.ts';
-import { countFlag, givenFlags } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeBytes } from '../../cli/frame/escape.ts';
@@ -25,11 +25,11 @@ import type { KeyGroup } from '../../engine/workflows/keys/usage.ts';
 export default class InspectKeys extends BaseCommand<KeysData> {
   static override summary = 'List the keys in a snapshot, data directory or backup repository';
   static override description = `Works for etcd, Consul and the embedded engine, without a server. After the keys, it
-shows what fills the database, with live data apart from history. Kubernetes objects are grouped by resource and by
-namespace.
+shows what fills the database, counting current values and old revisions separately. Kubernetes objects are grouped by
+resource and by namespace.
 
 With --repo, it lists the newest state in a backup repository, or the one that --until or --before selects. If etcd is
-installed here, a scratch server confirms the values that only the log of an etcd repository holds.
+installed on this machine, a temporary server confirms the etcd values that were written after the snapshot.
 
 Values are hidden unless you add --redact none. --value prints the exact bytes of one value into a pipe or a file, and
 exits 3 if the key does not exist.`;
@@ -43,23 +43,10 @@ exits 3 if the key does not exist.`;
   static override args = { source: sourceArg };
   static override flags = {
     ...selectionFlags,
-    limit: Flags.integer({
-      min: 0,
-      default: 1000,
-      helpValue: '<n>',
-      summary: 'Number of keys to list; the totals count all',
-    }),
+    limit: Flags.integer({ min: 0, default: 1000, helpValue: '<n>', summary: 'Number of keys to list' }),
     depth: countFlag(1, 'Group by this many parts of a key after the prefix (default 1)'),
-    value: Flags.string({
-      helpValue: '<key>',
-      exclusive: ['prefix', 'namespace'],
-      summary: 'Print the value of this key',
-    }),
-    decode: Flags.string({
-      helpValue: '<command>',
-      dependsOn: ['value'],
-      summary: 'Pass the value through this program',
-    }),
+    value: textFlag('<key>', 'Print the value of this key', { exclusive: ['prefix', 'namespace'] }),
+    decode: textFlag('<command>', 'Pass the value through this program', { dependsOn: ['value'] }),
     until: Flags.integer({
       min: 0,
       helpValue: '<index>',

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { countFlag, givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, placeArg, textFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { decodedFields, logLines, type LogRow } from '../../cli/render/log.ts';
 import { head } from '../../cli/render/screen.ts';
@@ -14,8 +14,9 @@ import { command } from '../../engine/model/command.ts';
 
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {
   static override summary = 'Show the decoded entries of a log';
-  static override description = `Values are hidden unless you add --redact none. The decoder is chosen to match the
-store, unless you add --decode. With --redact none, a payload that cannot be decoded is shown in hex.
+  static override description = `Lists the Raft log of one member. Values are hidden unless you add --redact none. The
+decoder is chosen to match the store, unless you add --decode. With --redact none, a payload that cannot be decoded is
+shown in hex.
 
 A transaction is shown with its first operations, or with all if you add --verbose. Those after "else" run if its
 comparisons fail. The log does not record which branch ran.
@@ -35,7 +36,7 @@ Memory use does not grow with the size of the log.`;
     'to-index': Flags.integer({ min: 0, aliases: ['to'], helpValue: '<index>', summary: 'Last index to show' }),
     around: countFlag(1, 'Show this index and the entries around it', '<index>'),
     term: countFlag(0, 'Show only entries of this term'),
-    kind: Flags.string({ options: ['command', 'noop', 'conf-change'], summary: 'Show only entries of this kind' }),
+    kind: choiceFlag(['command', 'noop', 'conf-change'], 'Show only entries of this kind'),
     tail: countFlag(1, 'Show only the last n entries'),
     decode: textFlag(
       '<name or command>',

@@ -9,9 +9,9 @@ import { describeMembership, type MembershipView } from '../../engine/workflows/
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {
-  static override summary = 'Show the membership in log, snapshot and state machine';
-  static override description = `If the log, the snapshot and the state machine disagree, each version is shown and the
-difference is reported as a finding.`;
+  static override summary = 'Show which members a data directory knows about';
+  static override description = `Reads the membership from the log, the snapshot and the state machine. If they
+disagree, each version is shown and the difference is reported as a finding.`;
   static override examples = ['etcd-1:/var/lib/etcd', '/opt/consul --history'];
   static override commonFlags = ['history', 'json'];
   static override args = { place: placeArg() };

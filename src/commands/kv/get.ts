@@ -26,9 +26,9 @@ const DEFAULT_STALENESS_MS = 1000;
 
 export default class KvGet extends BaseCommand<KvGetReport> {
   static override summary = 'Read a key';
-  static override description = `--consistency linearizable sees every write that has been acknowledged. --consistency
-follower reads from a member that has heard from its leader within --max-staleness, and exits 4 (too-stale) if there is
-none. --consistency stale reads whatever a member has, even without a leader.
+  static override description = `Prints the value of a key. By default, the read sees every write that has been
+acknowledged. --consistency follower reads from a member that has heard from its leader within --max-staleness, and
+exits 4 (too-stale) if there is none. --consistency stale reads whatever a member has, even without a leader.
 
 A missing key is not an error: the value is null and the command exits 0, or 3 with --must-exist. When the output is a
 pipe, only the value is printed, with control characters escaped. Use --json to get the exact value, as text or
@@ -44,7 +44,6 @@ base64.`;
     consistency: Flags.string({
       options: ['linearizable', 'follower', 'stale'],
       default: 'linearizable',
-      helpValue: 'linearizable|follower|stale',
       summary: 'How up to date the value must be',
     }),
     'max-staleness': durationFlag({

@@ -15,7 +15,7 @@ interface KvPutReport {
 export default class KvPut extends BaseCommand<KvPutReport> {
   static override summary = 'Write a key';
   static override description = `Writes immediately (no --execute is needed) and returns when a majority has the write
-on disk. The revision is the index of its log entry.
+on disk. It prints the revision of the write.
 
 Exit 6 with the error code OUTCOME_UNKNOWN means that the write was sent but no answer came. Read the key to see whether
 the write took effect.`;

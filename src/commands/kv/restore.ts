@@ -34,14 +34,15 @@ type RestoreFlags = Interfaces.InferredFlags<typeof KvRestore.flags>;
 
 export default class KvRestore extends ChangeCommand<PutBackData> {
   static override summary = 'Put deleted keys back into a running cluster';
-  static override description = `Finds the last value of each key in snapshots, data directories and a whole timeline
-of a backup repository, and creates the keys that the cluster lacks. Works for etcd, Consul and the embedded engine.
-Without --execute, it only previews the change.
+  static override description = `Finds the last value of each key in snapshots, data directories or a backup repository,
+and creates the keys that are missing from the cluster. Works for etcd, Consul and the embedded engine. Without
+--execute, it only previews the change.
 
 Keys that exist with another value, and keys with a lease, are listed and skipped. A key that somebody writes at the
 same time is never overwritten. Kubernetes objects come back as they were before their deletion began, owners first.
 
-Every write is recorded in a journal, which --undo takes back. Exits 3 if the sources hold none of the selected keys.`;
+Every write is recorded in a journal. To revert the writes, pass that file to --undo. Exits 3 if the sources hold none
+of the selected keys.`;
   static override examples = [
     '--prefix /config/ --source backup.db --host etcd-1',
     '--namespace shop --source backup.db cp-1:/var/lib/etcd --host cp-1 --execute',
@@ -54,7 +55,8 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     source: Flags.string({
       multiple: true,
       helpValue: '<place>',
-      summary: 'Snapshots, data directories or archives of the cluster',
+      summary: 'Snapshots, data directories or archives to read the keys from',
+      description: 'Give one or more paths, separated by spaces; each may be [user@]host:path',
     }),
     until: countFlag(
       1,
@@ -66,13 +68,12 @@ Every write is recorded in a journal, which --undo takes back. Exits 3 if the so
     include: Flags.string({
       ...REPEATABLE,
       options: ['deleted-earlier', 'unproven', 'leased'],
-      summary: 'Do not skip keys of this kind',
+      summary:
+        'Also restore keys that were deleted before their folder, whose write may have failed, or that had a lease',
     }),
     journal: textFlag('<file>', 'Where to record the writes (default: ./kv-restore-<time>.ndjson)'),
-    undo: Flags.string({
-      helpValue: '<file>',
+    undo: textFlag('<file>', 'Revert the writes that this journal records', {
       exclusive: ['source', 'repo', 'prefix', 'namespace', 'until', 'before', 'journal'],
-      summary: 'Take back the writes in this journal',
     }),
     ...keyRepoFlags,
     binary: binariesFlag,

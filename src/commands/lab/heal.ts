@@ -8,8 +8,9 @@ export interface LabHealReport extends LabStatus {
 }
 
 export default class LabHeal extends BaseCommand<LabHealReport> {
-  static override summary = 'Remove all faults: links, pauses, disks, clocks';
-  static override description = `Killed members stay down. Use lab start to restart them.`;
+  static override summary = 'Remove all faults from the practice cluster';
+  static override description = `Repairs links, disks and clocks, and resumes paused members. Use lab start for killed
+ones.`;
   static override examples = ['', '--dir /tmp/lab'];
   static override commonFlags = ['dir'];
   static override flags = { dir: labDirFlag };

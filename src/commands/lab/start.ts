@@ -15,8 +15,8 @@ export interface LabStartReport extends LabStatus {
 
 export default class LabStart extends BaseCommand<LabStartReport> {
   static override summary = 'Start a stopped member, or add a new one';
-  static override description = `For a new id, it creates certificates, a configuration and network proxies to the other
-members. The member then waits for member add.
+  static override description = `Starts a member of the practice cluster. For a new id, it creates certificates, a
+configuration and network proxies to the other members. The member then waits for member add.
 
 After recover apply (in place, or into the lab directory), the recovered member starts under its new id as a one-member
 cluster. If you then start the old members, you can see that they are refused.`;

@@ -8,8 +8,8 @@ import { command, type Command } from '../../engine/model/command.ts';
 
 export default class LabStatusCommand extends BaseCommand<LabStatus> {
   static override summary = 'Show the members and links, and what is broken';
-  static override description = `Also shows members that are partitioned from the others. Exits 6 if there is no leader,
-and 0 if the practice cluster is stopped.`;
+  static override description = `Lists every member of the practice cluster, even if it is cut off from the others.
+Exits 6 if there is no leader, and 0 if the practice cluster is stopped.`;
   static override examples = ['', '--dir ./lab --json'];
   static override commonFlags = ['dir', 'json'];
   static override flags = { dir: labDirFlag };

@@ -15,14 +15,14 @@ const TIMEOUT_MS = 60_000;
 
 export default class MemberAdd extends MembershipCommand {
   static override summary = 'Add a member, and wait until it has caught up';
-  static override description = `Without --execute, this command only previews the change. The new member joins as a
-learner: it receives the log, but does not vote until you run member promote. There can be only one learner at a time.
+  static override description = `The new member joins as a learner: it receives the log, but does not vote until you run
+member promote. There can be only one learner at a time. Without --execute, this command only previews the change.
 
-The command returns when the member is healthy and has every entry committed so far. For etcd, add the member first,
-start it with the printed settings, and then run member wait.
+The command returns when the member is healthy and has every entry committed so far. For etcd without --host, add the
+member first, start it with the printed settings, and then run member wait.
 
 With --host, name the hosts of the members and of the new server, which must be installed and configured. The command
-then sets earlier data there aside, changes the settings, starts the server, waits and promotes it.
+then moves any old data on the new host aside, changes the settings, starts the server, waits and promotes it.
 
 Exits 0 if it is already a member, and 8 if it was added but did not catch up in time. Refusals (exit 4): id-reused,
 name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;

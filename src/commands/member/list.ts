@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/base-command.ts';
-import { durationFlag, FORMATS } from '../../cli/flags/common.ts';
+import { durationFlag, FORMATS, choiceFlag } from '../../cli/flags/common.ts';
 import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { parseDuration } from '../../cli/flags/measure.ts';
@@ -41,9 +41,10 @@ const SHORTEST_WATCH_MS = 200;
 
 export default class MemberList extends StreamCommand<ListData | null> {
   static override summary = 'Show members, leader, lag and failure tolerance';
-  static override description = `A member counts as down if the leader has not heard from it for 1.5 s. If there is no
-leader, a member counts as down when it does not answer. You get a warning if the cluster cannot lose another member.
-If there is no leader or the endpoints disagree, a second table shows what each server says about itself.
+  static override description = `Shows the role and health of each member. A member counts as down if the leader has not
+heard from it for 1.5 s. If there is no leader, a member counts as down when it does not answer. You get a warning if
+the cluster cannot lose another member. If there is no leader or the endpoints disagree, a second table shows what each
+server says about itself.
 
 Consul, Nomad and Vault are slow to notice a failure. If one of their followers does not answer at a given endpoint,
 the command waits up to 10 s until the leader hears from it. A --timeout below 15s may skip this wait.
@@ -62,11 +63,7 @@ not be read.`;
   static override commonFlags = ['host', 'statefulset', 'endpoint', 'watch', 'json'];
   static override flags = {
     watch: Flags.boolean({ summary: 'Refresh every 2 s; --watch=<duration> sets another interval' }),
-    format: Flags.string({
-      options: [...FORMATS, 'prom'],
-      helpValue: [...FORMATS, 'prom'].join('|'),
-      summary: 'Output format (default table); prom is the Prometheus text format',
-    }),
+    format: choiceFlag([...FORMATS, 'prom'], 'Output format (default table); prom is the Prometheus text format'),
     'time-limit': durationFlag({ summary: 'End the command after this long; a watch then exits 0' }),
     ...liveFlags,
   };

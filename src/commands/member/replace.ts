@@ -12,8 +12,8 @@ export default class MemberReplace extends MembershipCommand {
   static override description = `Without --execute, this command only previews the change. If the old member is up, it
 stays until the new one is a voter: the steps are add, wait, promote and remove. If it is down, it is removed first.
 
-With --host, the command also prepares and starts the new server on its host, and stops the old one. To replace a member
-whose data is lost or damaged in its place, give its name twice.
+With --host, the command also prepares and starts the new server on its host, and stops the old one. To rebuild a member
+on the same host after its data was lost or damaged, give its name twice.
 
 After an interruption (exit 8), run the same command again. It continues where it stopped and repeats nothing.`;
   static override examples = [
@@ -25,7 +25,10 @@ After an interruption (exit 8), run the same command again. It continues where i
   static override controlsServices = true;
   static override args = {
     old: Args.string({ required: true, description: 'Member to replace' }),
-    new: Args.string({ required: true, description: 'Id of the new member; it must not have been used before' }),
+    new: Args.string({
+      required: true,
+      description: 'Name of the new member; with hosts, it may be the same as <old>',
+    }),
     address: addressArg,
   };
   static override flags = {

@@ -17,7 +17,10 @@ it.`;
     'etcd-1 https://10.0.0.11:2380 --endpoint https://10.0.0.11:2379 --execute',
   ];
   static override commonFlags = ['host', 'statefulset', 'endpoint', 'execute'];
-  static override args = { id: memberIdArg, address: addressArg };
+  static override args = {
+    id: memberIdArg,
+    address: { ...addressArg, description: 'New peer address: host:port, or a URL for etcd' },
+  };
   static override flags = { ...membershipFlags };
 
   protected async execute() {

@@ -4,7 +4,7 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { command } from '../../engine/model/command.ts';
-import { countFlag } from '../../cli/flags/common.ts';
+import { countFlag, textFlag } from '../../cli/flags/common.ts';
 import { checkServiceMachine, describeNameClash } from '../../engine/raft/node/own-machine.ts';
 
 export interface NodeInitReport {
@@ -64,11 +64,7 @@ generation in its configuration or with --generation.`;
       options: [...MACHINE_NAMES],
       summary: 'State machine; must match the configuration',
     }),
-    'service-machine': Flags.string({
-      helpValue: '<name>',
-      exclusive: ['machine'],
-      summary: "Name of a service's own state machine",
-    }),
+    'service-machine': textFlag('<name>', "Name of a service's own state machine", { exclusive: ['machine'] }),
   };
 
   protected async execute(): Promise<Answer<NodeInitReport>> {

@@ -31,8 +31,9 @@ import { parseHostPath } from '../../engine/places/host-path.ts';
 
 export default class RecoverApply extends CaseCommand<ApplyReport> {
   static override summary = 'Back up the data and apply the plan';
-  static override description = `Without --execute, this command only previews the change. With --execute, you must
-confirm with the cluster id.
+  static override description = `Changes the data of a stopped member as recover plan described, so that it can start
+without the lost members. Without --execute, this command only previews the change. With --execute, you must confirm
+with the cluster id.
 
 Nothing is changed until every check has passed, and the result is read back before it replaces the data. The command
 first contacts the other voters at the addresses stored in the data. It refuses to change data in place if a majority of

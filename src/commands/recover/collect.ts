@@ -1,10 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
-import { outputFlag, placeArg } from '../../cli/flags/common.ts';
+import { outputFlag, placeArg, retiredFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../cli/flags/measure.ts';
 import { hostErrors, openNamed, originals, placeFlags } from '../../cli/flags/places.ts';
@@ -39,10 +38,7 @@ doubt (may or may not be committed). It is not written next to the data unless y
   static override flags = {
     output: outputFlag('<[host:]file or dir>', 'File to write, or a directory for several members; - for stdout'),
     ...caseFlags,
-    'hash-state': Flags.boolean({
-      hidden: true,
-      summary: 'Accepted for old scripts: the state is always read completely',
-    }),
+    'hash-state': retiredFlag(),
     ...placeFlags,
   };
 

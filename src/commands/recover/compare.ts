@@ -1,6 +1,5 @@
-import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
+import { givenFlags, placeArg, walDirFlag, retiredFlag } from '../../cli/flags/common.ts';
 import { hostErrors, placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -23,10 +22,7 @@ one is violated.`;
   static override strict = false;
   static override args = { place: placeArg({ required: true }) };
   static override flags = {
-    'hash-state': Flags.boolean({
-      hidden: true,
-      summary: 'Accepted for old scripts: the states are always read completely',
-    }),
+    'hash-state': retiredFlag(),
     'wal-dir': walDirFlag,
     ...encryptionFlags,
   };

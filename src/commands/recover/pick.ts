@@ -33,8 +33,8 @@ as a Raft election does. The length of the log, the current term and file times 
 It also reports what can be proven about data loss. If the data of a majority of the voters is intact, no committed
 write is missing.
 
-A snapshot file can be named too. It becomes the source if no member can be, or if it is newer than all of them.
-The entries that can be replayed on it count too, even from the logs of damaged members.
+You can also give a snapshot file. It is chosen if no member is usable, or if it is newer than all of them. Log entries
+that can be replayed on top of it are counted, even if they come from damaged members.
 
 Exits 0 if a source was found, 9 if there is none, and 10 if the loss is worse than --max-loss.`;
   static override examples = [

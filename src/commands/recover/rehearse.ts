@@ -20,12 +20,12 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 
 export default class RecoverRehearse extends CaseCommand<RehearsalReport> {
   static override summary = 'Try the plan on a copy, with a real server';
-  static override description = `The source is only read. The copy is made in a temporary directory, and its server
-is cut off from other machines. Both are removed afterwards.
+  static override description = `Applies the plan to a temporary copy of the data, and starts a server on it that is cut
+off from other machines. Both are removed afterwards. The original data is only read.
 
 The server program comes from --binary, from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY or VAULT_BINARY, or from PATH.
 etcd must be of the same minor version as the data. The embedded engine needs no program, but a service's own state
-machine needs --machine-module. Vault takes up the recovery only when it is unsealed, so add --unseal-command or
+machine needs --machine-module. Vault completes the recovery only when it is unsealed, so add --unseal-command or
 --unseal-by-hand.
 
 The result is stored in the case directory, where recover apply and recover verify use it.

@@ -1,6 +1,5 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { Flags } from '@oclif/core';
 import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
@@ -28,7 +27,7 @@ import { verdictTone } from '../../engine/report/words.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags/common.ts';
+import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 
 export interface RecoverReport {
@@ -50,11 +49,7 @@ The HTML report is a single printable file without scripts.`;
   static override commonFlags = ['output', 'format', 'case'];
   static override args = { plan: planArg };
   static override flags = {
-    format: Flags.string({
-      options: [...FORMATS],
-      helpValue: FORMATS.join('|'),
-      summary: 'Format (default: from the file name, else md)',
-    }),
+    format: choiceFlag(FORMATS, 'Format (default: from the file name, else md)'),
     output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     ...caseFlags,
   };

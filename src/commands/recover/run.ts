@@ -27,22 +27,24 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { type PreparedRun, prepareRun } from '../../engine/workflows/recover/run/run.ts';
 import type { Interfaces } from '@oclif/core';
 
-const choices = flagsIn('CHOICES');
+const choices = flagsIn('RECOVERY');
 const { lab: _lab, ...clusterFlags } = liveFlags;
 
 type RunFlags = Interfaces.InferredFlags<typeof RecoverRun.flags>;
 
 export default class RecoverRun extends CaseCommand<RunReport> {
-  static override summary = 'Bring a cluster back to full strength, over ssh or in Kubernetes';
-  static override description = `Surveys the hosts and chooses the least invasive way: start what is stopped, replace
-members while a majority lives, recover from the best survivor, or restore a snapshot. Without --execute, it only shows
-what it would do. On a terminal and without --host, it asks for the hosts and guides you.
+  static override summary = 'Repair a cluster that lost members or the majority';
+  static override description = `Examines the hosts, pods or containers, and chooses the smallest repair that works. It
+starts stopped servers, replaces members if a majority is still running, rebuilds the cluster from the best surviving
+member, or restores a backup. Without --execute, it only shows what it would do. If you name no hosts on a terminal, it
+asks for them, and makes the repair once you have confirmed it.
 
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
-To replay its log, etcd has to be installed here. The logs of hosts that --replace names are left out.
+Replaying an etcd log needs etcd on this machine. The logs of hosts that --replace names are left out.
 
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
-kept in a case directory on this machine. With --host and without --data-on-hosts, so is a full copy of the data.
+kept in a case directory on this machine. With --host, a full copy of the data is kept there too, unless you add
+--data-on-hosts.
 
 After an interruption, or when a missing host is back, run the same command in the same directory. recover undo puts
 the old cluster back.
@@ -51,39 +53,27 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
 and 9 if there is no data to recover from.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
-    '--host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute',
     '--statefulset vault/vault',
+    '--host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute',
     '--container etcd-1,etcd-2,etcd-3',
     '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # In a script, where nobody can be asked',
     '--profile prod --repo s3://backups/etcd --identity key.txt',
   ];
-  static override commonFlags = [
-    'host',
-    'statefulset',
-    'execute',
-    'confirm',
-    'data-on-hosts',
-    'snapshot',
-    'repo',
-    'unseal-command',
-  ];
+  static override commonFlags = ['host', 'statefulset', 'execute', 'confirm', 'data-on-hosts', 'snapshot', 'repo'];
   static override controlsServices = true;
   static override flags = {
     ...hostFlags,
     ...joinFlags,
-    snapshot: choices.text('<file>', 'Snapshot to restore if no host holds as much'),
-    keep: choices.text('<host>', 'If the hosts disagree, keep the cluster of this host and set all other data aside'),
+    snapshot: choices.text('<file>', 'Snapshot to restore if it is newer than the data on the hosts'),
+    keep: choices.text('<host>', 'Host whose cluster to keep if the hosts disagree; all other data is set aside'),
     replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
-    'target-members': choices.count(1, 'Number of voters at full strength (default: as many as before)'),
+    'target-members': choices.count(1, 'Number of voters to end with (default: as many as before)'),
     'self-address': choices.text('<address>', 'New peer address of the survivor, if its settings do not show it'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
-    binary: choices.text(
-      '<file>',
-      'Server program for rehearsal and replay (default: ETCD_BINARY and its like, then PATH)',
-    ),
+    binary: choices.text('<file>', 'Server program for rehearsal and replay (default: $ETCD_BINARY etc., then PATH)'),
     'machine-module': rehearsalFlags['machine-module'],
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy first'),
-    'data-on-hosts': choices.toggle('Keep the backup on each host, and fetch only what is needed (recommended)'),
+    'data-on-hosts': choices.toggle('Back up the old data on its host instead of copying all of it here (recommended)'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
     ...changeFlags,

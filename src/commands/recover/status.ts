@@ -39,7 +39,7 @@ export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
   static override summary = 'Show the progress of a recovery and the next step';
   static override description = `Reads the journal, which is stored with the data and written before and after each
 step. Exits 8 if a step was started but not finished. If the host of a finished recover run cannot be reached, it shows
-what the case has recorded.`;
+what the case directory has recorded.`;
   static override examples = ['', '5c2e91 --json'];
   static override commonFlags = ['case', 'json'];
   static override args = { plan: planArg };
@@ -84,7 +84,7 @@ what the case has recorded.`;
       const place = dataDir ?? memberDirectory(recoveryPlan, plan, caseDir);
       const status = await statusAt(recoveryPlan, place, caseDir).catch((error: unknown) => {
         if (!(error instanceof HostError) || !isRunDone || place === undefined) throw error;
-        const message = `${error.message}. This is what the case has recorded`;
+        const message = `${error.message}. This is what the case directory has recorded`;
         findings.push(finding('host-not-asked', 'warn', message, { fix: error.hint }));
         return recordedStatus(recoveryPlan, place, caseDir);
       });

@@ -43,10 +43,11 @@ export default class RecoverUndo extends CaseCommand<UndoReport | UndoList | Run
   static override summary = 'Restore the data as it was before recover run or recover apply';
   static override description = `After recover run, this puts the old data and settings back on every host, and starts
 the servers that were running before. With --statefulset, it undoes the last run, even if someone else started it.
+Without --execute, it only previews the change.
 
-Otherwise, without a plan, it lists the plans that can be undone. The backup is verified, restored in
-the work directory (usually next to the data, ending in .ri), and then renamed into place. File names, contents, modes,
-owners and times are all restored.
+After recover apply, name the plan to undo, or leave it out to list the plans that can be undone. The backup is
+verified, restored in the work directory (usually next to the data, ending in .ri), and then renamed into place. File
+names, contents, modes, owners and times are all restored.
 
 If a server may have accepted writes since the plan was applied, the command refuses (exit 7), because those writes
 would be lost. With --override ${MOVED_ON}, it restores the original anyway and keeps the current data in the work

@@ -1,4 +1,3 @@
-import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, stablePlanName, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
@@ -16,7 +15,7 @@ import { UsageError } from '../../engine/errors.ts';
 import type { Runbook } from '../../engine/workflows/runbook/runbook.ts';
 import { command, type Command, commandText, placeholder, shellCommand } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/workflows/recover/commands.ts';
-import { outputFlag, textFlag, type Values } from '../../cli/flags/common.ts';
+import { outputFlag, textFlag, type Values, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 
 export interface RunbookReport {
@@ -59,23 +58,13 @@ you to start the members.`;
   static override commonFlags = ['output', 'format', 'replace', 'endpoint'];
   static override args = { plan: planArg };
   static override flags = {
-    format: Flags.string({
-      options: [...FORMATS],
-      helpValue: 'md|sh|yaml',
-      summary: 'Format (default: from the file extension, else md)',
-    }),
+    format: choiceFlag(FORMATS, 'Format (default: from the file extension, else md)'),
     output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     replace: textFlag('<member>', 'Write the steps for replacing this member of a running cluster'),
-    by: Flags.string({
-      helpValue: '<name>',
-      summary: 'Name of the new member (default: the old name, if the cluster allows that)',
+    by: textFlag('<name>', 'Name of the new member (default: the old name, if the cluster allows that)', {
       dependsOn: ['replace'],
     }),
-    address: Flags.string({
-      helpValue: '<host:port>',
-      summary: 'Where the other members reach the new one; for etcd its peer URL (default: the old address)',
-      dependsOn: ['replace'],
-    }),
+    address: textFlag('<host:port>', 'Its peer address or URL (default: the old one)', { dependsOn: ['replace'] }),
     'hook-start': textFlag('<command>', 'Command that starts a member'),
     ...caseFlags,
     ...liveFlags,

@@ -23,13 +23,7 @@ Vault re-encrypts a value on every write, so for Vault "changed" only means that
     newer: Args.string({ required: true, description: 'A later snapshot of the same kind' }),
   };
   static override flags = {
-    limit: Flags.integer({
-      min: 0,
-      max: 100_000,
-      default: 20,
-      helpValue: '<n>',
-      summary: 'Maximum number of records to list',
-    }),
+    limit: Flags.integer({ min: 0, max: 100_000, default: 20, helpValue: '<n>', summary: 'Number of records to list' }),
     ...encryptionFlags,
   };
 

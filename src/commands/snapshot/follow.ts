@@ -29,20 +29,22 @@ const REASONS: Readonly<Record<HistoryStart, string>> = {
 };
 
 export default class SnapshotFollow extends StreamCommand<null> {
-  static override summary = "Ship a member's log to a backup repository continuously";
-  static override description = `Runs on the host of a member until it is stopped, and only reads its data directory. It
-begins with a snapshot, and then stores the committed entries. After a restart it continues where the repository ends,
-also on another member. It takes a new snapshot at a gap, and after the cluster was restored. It waits for a server
-or a repository that does not answer, also at its start.
+  static override summary = 'Back up a cluster continuously, to a directory or to S3';
+  static override description = `Stores a snapshot in the repository, and then uploads each committed log entry until
+you stop it. Run it on the host of a member. It only reads the data directory.
 
-Name the endpoints of all members, so that it notices when its own falls behind. One shipper writes to a repository at
-a time. Run one on each member with --standby, and another takes over when a host is lost.
+After a restart, even on another member, it continues where the repository ends. It takes a new snapshot if entries are
+missing or the cluster was restored. If the server or the repository does not answer, it keeps trying.
+
+Name the endpoints of all members, so that it notices when its own member falls behind. Only one instance writes to a
+repository at a time. Run one on each member with --standby, and another takes over when a host is lost.
 
 With --json, or when the output is a pipe, it prints one line of JSON for each event. --verbose adds each upload.`;
   static override examples = [
     '/var/lib/etcd --repo /backups/etcd --endpoint etcd-1:2379,etcd-2:2379,etcd-3:2379 # Run this on the host of a member',
     '/var/lib/etcd --repo s3://backups/etcd --recipient age1... --standby --profile prod',
   ];
+  static override usage = 'snapshot follow <dir> --repo <repository> [flags]';
   static override commonFlags = ['repo', 'endpoint', 'recipient', 'standby', 'metrics'];
   static override args = {
     dir: Args.string({ required: true, description: 'Data directory of a member on this machine' }),
@@ -50,7 +52,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
   static override flags = {
     'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
     interval: durationFlag({ summary: 'Time between two uploads (default 1s)' }),
-    standby: Flags.boolean({ summary: 'Wait while another shipper is running, and take over when it fails' }),
+    standby: Flags.boolean({ summary: 'Wait while another instance is running, and take over when it fails' }),
     metrics: textFlag('<host:port>', 'Serve Prometheus metrics at this address'),
     ...repoWriteFlags,
     ...liveFlags,

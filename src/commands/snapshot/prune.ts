@@ -24,23 +24,25 @@ const REASONS: Readonly<Record<KeepReason, string>> = {
 
 export default class SnapshotPrune extends ChangeCommand<PruneData> {
   static override summary = 'Remove old backups from a repository';
-  static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that only
-they need. It never removes what the newest good restore needs, and counts a snapshot only after it has checked its
-checksum. It keeps whatever it cannot explain, such as a log without its snapshot, and reports that as a finding. It
-needs no private key, and can run beside snapshot follow.
+  static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that
+only they need. It never removes anything that is needed to restore the newest intact backup. A snapshot counts for
+--keep only if its checksum is correct. It keeps whatever it cannot explain, such as a log without its snapshot, and
+reports that as a finding. It needs no private key, and can run beside snapshot follow.
 
 Without --execute, this command only previews the change.`;
   static override examples = [
     '--repo s3://backups/etcd --keep 3',
     '--repo /backups/etcd --keep 3 --keep-within 7d --execute',
   ];
+  static override usage = 'snapshot prune --repo <repository> [flags]';
   static override commonFlags = ['repo', 'keep', 'keep-within', 'execute'];
   static override flags = {
     repo: repoFlag,
-    keep: countFlag(1, 'Keep this many of the newest intact snapshots'),
+    keep: countFlag(1, 'Number of intact snapshots to keep, newest first'),
     'keep-within': durationFlag({ summary: 'Keep what is needed to restore any moment of this period, such as 7d' }),
     'remove-unexplained': Flags.boolean({
-      summary: 'Also remove the objects that the findings name, unless they are newer than the newest good restore',
+      summary:
+        'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',
     }),
     execute: changeFlags.execute,
   };

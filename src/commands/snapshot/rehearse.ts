@@ -28,16 +28,16 @@ export type SnapshotRehearseData = SnapshotRehearsal & { drillId: string | null 
 const DEFAULT_LABEL = 'backup';
 
 export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData> {
-  static override summary = 'Prove a backup: restore it, and start a real server on it';
-  static override description = `Restores the snapshot into a temporary directory, starts the product's own server there,
-compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything is
-removed afterwards. The result goes into the drill history, where drill history --due watches it. With --repo, it
-restores the newest state of a backup repository, log included.
+  static override summary = 'Test a backup by starting a real server on a restored copy';
+  static override description = `Restores the snapshot into a temporary directory, starts the product's own server
+there, compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything
+is removed afterwards. The result goes into the drill history, so drill history --due can tell you when the next test is
+due. With --repo, it restores the newest state of a backup repository, log included.
 
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
 only that Vault opens the restored storage. No key is stored.
 
-Exits 0 if the backup is proven, 3 if it is damaged or does not serve, and 11 if the proof is incomplete, for example
+Exits 0 if the backup works, 3 if it is damaged or the server fails on it, and 11 if the test is incomplete, for example
 because the server program is not installed or Vault stayed sealed.`;
   static override examples = [
     'backup.db',

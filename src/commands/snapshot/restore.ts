@@ -37,18 +37,20 @@ type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
 
 export default class SnapshotRestore extends ChangeCommand<RestoreData> {
   static override summary = 'Restore a snapshot into a new data directory';
-  static override description = `The result is a one-member cluster with new ids. The command accepts snapshots of etcd,
-Consul, Nomad, Vault and the embedded engine, which may be compressed with gzip or zip. It needs no key of the cluster:
-a restored Vault is opened with its original unseal keys, or by its original auto-unseal.
+  static override description = `Creates the data directory of a one-member cluster with new ids. To restore all hosts
+in one step, use recover run with --snapshot or --repo instead. The command accepts snapshots of etcd, Consul, Nomad,
+Vault and the embedded engine, which may be compressed with gzip or zip. It needs no unseal keys. You unseal a restored
+Vault afterwards with its original keys or its original auto-unseal.
 
 Without --execute, this command only previews the change. The file is verified first. The directory is built next to the
 target, read back and then moved into place, so it is either complete or absent.
 
 Writes made after the snapshot are lost, unless a log still holds them. --replay applies the logs of surviving members,
 even of damaged ones, and --repo restores the newest state in a backup repository. With --until or --before, the replay
-stops earlier, and the preview shows the entries on both sides. To replay its log, etcd has to be installed here.
+stops earlier, and the preview shows the entries before and after that point. Replaying an etcd log needs etcd on this
+machine.
 
-For Kubernetes data, the revision is bumped. A NOSPACE alarm is cleared. The output says what to do on the other
+For Kubernetes data, the revision is raised. A NOSPACE alarm is cleared. The output says what to do on the other
 hosts.`;
   static override examples = [
     'backup.db --into etcd-1:/var/lib/etcd --name etcd-1 --address https://10.0.0.11:2380',

@@ -30,8 +30,8 @@ interface SnapshotSaveReport {
 
 export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
   static override summary = 'Take a snapshot of a running cluster';
-  static override description = `Writes a new file and never overwrites one. The file gets its final name only after it
-has been fully verified, so a file with that name is always complete.
+  static override description = `Saves a snapshot to the file that you give with -o, which must not exist yet. The file
+gets its final name only after it has been fully verified, so a file with that name is always complete.
 
 For etcd, the creation time is stored in an unused part of the snapshot file, so that its age is still known after it
 is copied. The snapshot comes from one of the endpoints that you name, unless they all lag behind another member.

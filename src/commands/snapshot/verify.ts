@@ -33,7 +33,7 @@ nothing and starts no server. To prove that a server can run on it, use snapshot
 
 The age is taken from the snapshot itself. An etcd snapshot has a time only if snapshot save took it, or if its name
 contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. Otherwise the time of the file is used, with a warning,
-because it is too recent for a copy. --require-recorded-age makes that an error (exit 3).
+because a copied file looks newer than it is. --require-recorded-age makes that an error (exit 3).
 
 With --repo, it reads every snapshot and the whole log of a backup repository.
 
@@ -54,7 +54,9 @@ encryption key is missing.`;
       '<place>',
       'Also check that this member has the same history, and that its log reaches back to the snapshot',
     ),
-    'trial-restore': Flags.boolean({ summary: 'Also decode every record; this starts no server' }),
+    'trial-restore': Flags.boolean({
+      summary: 'Also decode every record. Nothing is restored: use snapshot rehearse for that',
+    }),
     ...repoReadFlags,
     ...encryptionFlags,
   };

@@ -55,9 +55,10 @@ and upgrade-migration, and version-skipped for a release that is newer than this
 read, the plan is written without it and the command exits 11.`;
   static override examples = [
     '--to 3.5.16 --host etcd-1,etcd-2,etcd-3',
+    '--to 1.18.5 --statefulset vault/vault',
     '--to 3.5.16 --endpoint etcd-1:2379 --snapshot backup.db --hook-restart ./restart.sh',
   ];
-  static override commonFlags = ['host', 'endpoint', 'snapshot', 'hook-restart', 'output'];
+  static override commonFlags = ['host', 'statefulset', 'snapshot', 'hook-restart', 'output'];
   static override flags = {
     to: Flags.string({ required: true, helpValue: '<version>', summary: 'Version to upgrade to' }),
     'hook-restart': textFlag('<command>', 'Command that upgrades and restarts one member'),

@@ -64,8 +64,9 @@ interface Request {
 
 export default class UpgradeRun extends ChangeCommand<UpgradeReport> {
   static override summary = 'Run a planned upgrade, one member at a time';
-  static override description = `Without --execute, it shows the progress of the upgrade and every obstacle that it can
-find. With --execute, the same checks run before the first member is stopped.
+  static override description = `Restarts the members in the order that upgrade plan chose. Without --execute, it shows
+the progress of the upgrade and every obstacle that it can find. With --execute, the same checks run before the first
+member is stopped.
 
 A member is stopped only after all others have been healthy for a few seconds. The next member follows when this one is
 running the new version, has caught up, and has received a new write. The leadership moves once, and the old leader is
