@@ -13,8 +13,20 @@ const commands = Object.keys(JSON.parse(read('test/testdata/contract.json')) as 
 
 /** What released versions point at in their messages, help, rules, examples and deployment files. */
 const RELEASED = [
-  ...['certificates', 'drills', 'embedding', 'install', 'monitoring', 'refusals', 'repository', 'runbooks'],
-  ...['statefulsets', 'stores', 'troubleshooting', 'formats/lmdb', 'formats/native', 'formats/repository'],
+  'certificates',
+  'drills',
+  'embedding',
+  'install',
+  'monitoring',
+  'refusals',
+  'repository',
+  'runbooks',
+  'statefulsets',
+  'stores',
+  'troubleshooting',
+  'formats/lmdb',
+  'formats/native',
+  'formats/repository',
 ]
   .map((name) => `${name}.md`)
   .concat('getting-data-back.md#continuous-backup', 'recovery.md#generations-and-lineages', 'recovery.md#mount-points');

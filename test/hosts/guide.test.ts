@@ -51,6 +51,9 @@ describe('the guide, on three hosts with etcd', function () {
   it('recovers from the loss of two hosts', async () => {
     // The example begins without an earlier case.
     await onLaptop('rm -rf case-*');
+    // A restart makes etcd store its commit index, so that the example has no entries in doubt.
+    await bed().restart(3);
+    await bed().readAll(3);
     await Promise.all([bed().wipe(1), bed().wipe(2)]);
     await reader.type(GUIDE.readme, /recover run --host/);
     await reader.type(GUIDE.recover, /recover run --host/);
