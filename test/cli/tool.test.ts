@@ -220,6 +220,7 @@ describe('the tool as shipped', function () {
       return spawnSync('bash', ['-c', program], { encoding: 'utf8' }).stdout.split('\n').filter(Boolean);
     };
     assert.ok(complete('ver').includes('version'));
+    assert.deepEqual(complete('help', 'con'), ['connection']);
     assert.ok(complete('version', '--lo').includes('--log-file'));
     assert.deepEqual(complete('version', '--redact', ''), ['none', 'values', 'all']);
     assert.deepEqual(complete('version', '--redact', '=', 'v'), ['values']);

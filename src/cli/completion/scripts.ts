@@ -62,7 +62,7 @@ function groupByTopic(commands: readonly CommandWords[]): Map<string, string[]> 
     if (second !== undefined) verbs.push(second);
     topics.set(first, verbs);
   }
-  return topics;
+  return topics.set('help', [...topics.keys(), ...FLAG_TOPIC_NAMES]);
 }
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -108,10 +108,10 @@ function branches(
 
 function wordBranches(commands: readonly CommandWords[], offer: (words: readonly string[]) => string): string[] {
   const topics = groupByTopic(commands);
-  const verbs = [...topics, ['help', [...topics.keys(), ...FLAG_TOPIC_NAMES]] as const]
+  const verbs = [...topics]
     .filter(([, list]) => list.length > 0)
     .map(([topic, list]) => `    ${single(topic)}) ${offer(list)} ;;`);
-  return [`    '') ${offer([...topics.keys(), 'help', '--version'])}`, '      FILES ;;', ...verbs];
+  return [`    '') ${offer([...topics.keys(), '--version'])}`, '      FILES ;;', ...verbs];
 }
 
 function bashScript(commands: readonly CommandWords[]): string[] {

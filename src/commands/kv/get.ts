@@ -28,7 +28,8 @@ export default class KvGet extends BaseCommand<KvGetReport> {
   static override summary = 'Read a key';
   static override description = `Prints the value of a key. By default, the read sees every write that has been
 acknowledged. --consistency follower reads from a member that has heard from its leader within --max-staleness, and
-exits 4 (too-stale) if there is none. --consistency stale reads whatever a member has, even without a leader.
+exits 4 (too-stale) if there is none; etcd does not support it. --consistency stale reads whatever a member has, even
+without a leader.
 
 A missing key is not an error: the value is null and the command exits 0, or 3 with --must-exist. When the output is a
 pipe, only the value is printed, with control characters escaped. Use --json to get the exact value, as text or

@@ -11,17 +11,14 @@ import { countFlag } from '../../cli/flags/common.ts';
 type Change = Exclude<KvEvent, { kind: 'lost' }>;
 
 export default class KvWatch extends StreamCommand<null> {
-  static override summary = 'Show changes to keys as they happen';
+  static override summary = 'Show changes to keys as they happen (embedded engine only)';
   static override description = `Shows each change once and in order, even if the leader changes or a member goes down.
-Ctrl-C ends the command with exit 0.
+Ctrl-C ends the command with exit 0. For etcd and Consul, use etcdctl watch or consul watch instead.
 
 With --json, or when the output is a pipe, it prints one line of JSON per change: {type: put|delete, key, value,
 encoding, revision}. Exits 4 (compacted) if --from-revision is older than the history that the cluster keeps.`;
-  static override examples = [
-    '/config/ --prefix --host etcd-1',
-    '--from-revision 812 --count 10 --endpoint etcd-1:2379',
-  ];
-  static override commonFlags = ['host', 'statefulset', 'endpoint', 'prefix', 'from-revision', 'count'];
+  static override examples = ['/config/ --prefix --host shop-1', '--from-revision 812 --count 10 --lab ./lab'];
+  static override commonFlags = ['host', 'lab', 'endpoint', 'prefix', 'from-revision', 'count'];
   static override args = {
     key: Args.string({ description: 'Key, or key prefix with --prefix (default: all keys)' }),
   };

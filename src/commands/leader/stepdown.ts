@@ -30,14 +30,15 @@ const MAX_LAG_ENTRIES = 1000;
 export default class LeaderStepdown extends ChangeCommand<StepdownData> {
   static override summary = 'Move the leadership to another voter';
   static override description = `Without --execute, this command only previews the change. Without --to, the most
-up-to-date voter becomes leader.
+up-to-date voter becomes leader. Vault chooses its next leader itself. Consul needs version 1.15 or later, and Nomad
+1.7.
 
 It also measures how long the cluster was unavailable: it reads every 5 ms during the change and reports the longest
 gap. Writes are unavailable for the same time.
 
 Refusals (exit 4): target-lagging if the new leader is more than --max-lag behind (you can override this),
 transfer-target if it is down or not a voter, and no-leader.`;
-  static override examples = ['--host etcd-1,etcd-2,etcd-3', '--statefulset vault/vault --to vault-1 --execute'];
+  static override examples = ['--host etcd-1,etcd-2,etcd-3 --to etcd-2', '--statefulset vault/vault --execute'];
   static override commonFlags = ['host', 'statefulset', 'endpoint', 'to', 'execute'];
   static override flags = {
     to: textFlag('<id>', 'The member that should become leader'),
