@@ -1,4 +1,5 @@
 import net from 'node:net';
+import { pause } from './pause.ts';
 
 interface Pair {
   readonly client: net.Socket;
@@ -11,6 +12,11 @@ export class TcpProxy {
   accepted = 0;
   /** One way; set it before anybody connects. */
   delayMs = 0;
+  /** Limits what goes to the server. All connections wait in one queue, as they do on a real link. */
+  bytesPerSecond: number | null = null;
+  throttledBytes = 0;
+  private freeAtMs = 0;
+  private queue = Promise.resolve();
   private isHolding = false;
 
   private constructor(private readonly server: net.Server) {}
@@ -54,6 +60,16 @@ export class TcpProxy {
     await new Promise<void>((resolve) => this.server.close(() => resolve()));
   }
 
+  private throttle(bytes: Buffer, to: net.Socket, bytesPerSecond: number): void {
+    this.throttledBytes += bytes.length;
+    const dueMs = Math.max(this.freeAtMs, performance.now()) + (1000 * bytes.length) / bytesPerSecond;
+    this.freeAtMs = dueMs;
+    this.queue = this.queue.then(async () => {
+      if (dueMs > performance.now()) await pause(dueMs - performance.now());
+      if (!to.destroyed) to.write(bytes);
+    });
+  }
+
   private join(client: net.Socket, server: net.Socket): void {
     const pair = { client, server };
     this.accepted += 1;
@@ -64,7 +80,8 @@ export class TcpProxy {
     ] as const) {
       from.setNoDelay(true);
       from.on('data', (bytes) => {
-        if (this.delayMs > 0) setTimeout(() => to.destroyed || to.write(bytes), this.delayMs);
+        if (from === client && this.bytesPerSecond !== null) this.throttle(bytes, to, this.bytesPerSecond);
+        else if (this.delayMs > 0) setTimeout(() => to.destroyed || to.write(bytes), this.delayMs);
         else if (!to.write(bytes)) from.pause();
       });
       to.on('drain', () => this.isHolding || from.resume());

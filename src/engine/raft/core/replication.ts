@@ -4,6 +4,9 @@ import type { Outbox } from './outbox.ts';
 import { peerOf, toProbe, wasHeard, withPeer } from './peers.ts';
 import type { LogIndex, MemberId } from './types.ts';
 
+/** 100 kB/s. Heartbeats share a link with the entries, and may be late by the time that those take at this rate. */
+const SLOW_BYTES_PER_TICK = 1000;
+
 export function replicateToAll(state: RaftState, out: Outbox): RaftState {
   let next = state;
   for (const peer of state.leading?.peers ?? []) next = replicateTo(next, peer.id, out);
@@ -93,7 +96,8 @@ export function retryPeers(state: RaftState, out: Outbox): RaftState {
       // A member that answers heartbeats may only have a slow disk or link. An empty append behind the others finds out
       // whether any was lost, without sending them all again.
       const inflight = withRoom(peer.inflight, next.settings.maxInflightMessages);
-      const isAnswering = peer.contactTick !== null && next.now - peer.contactTick <= 2 * next.settings.heartbeatTicks;
+      const patienceTicks = 2 * next.settings.heartbeatTicks + peer.inflightBytes / SLOW_BYTES_PER_TICK;
+      const isAnswering = peer.contactTick !== null && next.now - peer.contactTick <= patienceTicks;
       if (isAnswering && inflight !== null) {
         next = order(next, withProgress(peer, { inflight, activeTick: next.now }), peer.next, out) ?? next;
         continue;
