@@ -4,10 +4,7 @@ import { asBuffer, pooledCopy } from '../native/bytes.ts';
 import { StorageDamagedError, StorageFailedError } from '../ports/damage.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../ports/kv-store.ts';
 
-/** The library's types omit the options of the fast read. */
-type Table = Database<Buffer, Uint8Array> & {
-  getBinaryFast(key: Uint8Array, options?: { transaction: Transaction }): Buffer | undefined;
-};
+type Table = Database<Uint8Array, Uint8Array>;
 
 /** Longest key, in bytes: what a page of 4,096 bytes allows. */
 const MAX_KEY_BYTES = 1978;
@@ -21,6 +18,15 @@ const FULL_BELOW_BYTES = 1024 * 1024;
 const LEAST_KEY = Buffer.of(0);
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', cache: false } as const;
+
+/**
+ * With `binary`, the library allocates a buffer for every value. A decoder gets its reused buffer instead, in which only
+ * `length` marks the end of the value.
+ */
+const POOLED = {
+  encode: asBuffer,
+  decode: ({ buffer, byteOffset, length }: Uint8Array) => pooledCopy(new Uint8Array(buffer, byteOffset, length)),
+};
 
 const ENVIRONMENT = {
   // If this is on, a failed flush rejects the promise but keeps the write.
@@ -159,7 +165,7 @@ export class LmdbKvStore implements KvStore {
         for (const operation of operations) {
           const table = this.#tables.get(operation.database);
           if (table === undefined) continue;
-          if (operation.kind === 'put') writes.add(table.put(operation.key, asBuffer(operation.value)));
+          if (operation.kind === 'put') writes.add(table.put(operation.key, operation.value));
           else if (operation.kind === 'remove') writes.add(table.remove(operation.key));
           else writes.add(table.clearAsync());
         }
@@ -201,7 +207,8 @@ export class LmdbKvStore implements KvStore {
   }
 
   #openTable(name: string): Table {
-    return this.#root.openDB<Buffer, Uint8Array>(name, { ...BINARY });
+    const options = { ...BINARY, encoder: POOLED };
+    return this.#root.openDB<Uint8Array, Uint8Array>(name, options);
   }
 
   #reader(transaction: Transaction | undefined, tables: ReadonlyMap<string, Table>): KvReader {
@@ -217,10 +224,7 @@ export class LmdbKvStore implements KvStore {
       get: (database, key) =>
         guarded(() => {
           const table = key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database);
-          const value =
-            transaction === undefined ? table?.getBinaryFast(key, this.#holdRead()) : table?.get(key, within);
-          // The fast read returns a reused buffer, in which only `length` marks the end of the value.
-          return value && pooledCopy(new Uint8Array(value.buffer, value.byteOffset, value.length));
+          return table?.get(key, transaction === undefined ? this.#holdRead() : within);
         }),
       range: (database, range = {}) => copies(tables.get(database), { ...rangeOptions(range), ...within }, this.#path),
       databases: () =>
@@ -274,12 +278,12 @@ function* copies(
 }
 
 function step(
-  rows: Iterator<{ key: Uint8Array; value: Buffer }>,
+  rows: Iterator<{ key: Uint8Array; value: Uint8Array }>,
   path: string,
 ): readonly [Uint8Array, Uint8Array] | null {
   try {
     const next = rows.next();
-    return next.done === true ? null : [pooledCopy(next.value.key), pooledCopy(next.value.value)];
+    return next.done === true ? null : [pooledCopy(next.value.key), next.value.value];
   } catch (error) {
     throw unreadable(path, error);
   }

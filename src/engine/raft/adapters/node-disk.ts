@@ -9,6 +9,9 @@ import type { Disk, DiskFile, OpenMode } from '../ports/disk.ts';
  */
 const WRITES_THROUGH = process.platform === 'linux';
 
+/** A large file is flushed while it grows, because one long fsync at its end would hold up those of the log. */
+const FLUSH_BYTES = 1024 * 1024;
+
 const MODES = {
   read: constants.O_RDONLY,
   create: constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC,
@@ -98,6 +101,10 @@ export class NodeDisk implements Disk {
 }
 
 class NodeDiskFile implements DiskFile {
+  private unflushedBytes = 0;
+  /** A failed flush stays here for `sync` to report, because the operating system reports it only once. */
+  private flushing: Promise<void> | null = null;
+
   constructor(
     private readonly handle: FileHandle,
     private readonly mode: OpenMode,
@@ -119,6 +126,11 @@ class NodeDiskFile implements DiskFile {
     let done = 0;
     while (done < bytes.length)
       done += (await this.handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
+    this.unflushedBytes += done;
+    if (this.mode === 'in-place' || this.unflushedBytes < FLUSH_BYTES || this.flushing !== null) return;
+    this.unflushedBytes = 0;
+    this.flushing = this.handle.datasync().then(() => void (this.flushing = null));
+    this.flushing.catch(() => undefined);
   }
 
   async truncate(bytes: number): Promise<void> {
@@ -126,6 +138,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   async sync(): Promise<void> {
+    await this.flushing;
     if (this.mode !== 'in-place' || !WRITES_THROUGH) await this.handle.sync();
   }
 
@@ -134,6 +147,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   async close(): Promise<void> {
+    await this.flushing?.catch(() => undefined);
     await this.handle.close();
   }
 }

@@ -66,6 +66,19 @@ export function encodeChunk(number: number, content: Uint8Array, key: ContentKey
   return frameContent('chunk', number, content, key);
 }
 
+/** The memory for one chunk after another. Content that is not encrypted gets its frame without being copied. */
+export class ChunkBuffer {
+  readonly #frame = emptyFrame(NUMBER_BYTES + CHUNK_BYTES);
+  readonly content = this.#frame.subarray(BODY_OFFSET + NUMBER_BYTES);
+
+  /** Encodes the first `bytes` of `content`. The result is valid until `content` changes. */
+  encode(number: number, bytes: number, key: ContentKey | null): Buffer {
+    if (key !== null) return encodeChunk(number, this.content.subarray(0, bytes), key);
+    this.#frame.writeUInt32BE(number, BODY_OFFSET);
+    return sealFrame('chunk', this.#frame.subarray(0, contentOverhead(undefined) + bytes));
+  }
+}
+
 /** Returns the content of a chunk that is exactly `bytes`, as a view if it is not encrypted. */
 export function decodeChunk(bytes: Uint8Array, number: number, key: ContentKey | null = null): Decoded<Buffer> {
   const content = unframeContent('chunk', number, bytes, key);

@@ -61,7 +61,7 @@ export interface Storage {
   entries(from: LogIndex, until: LogIndex, maxBytes: number): Entry[];
   /** Chain hash of a durable entry (or of the base), lower-case hex; null when the index is not held. */
   chainHash(index: LogIndex): string | null;
-  /** Drops entries before `firstIndex`, in steps of bounded size; the log's base moves there. */
-  trim(firstIndex: LogIndex): Promise<void>;
+  /** Drops entries before `firstIndex`, in steps of bounded size; the log's base moves there. `pause` runs between steps. */
+  trim(firstIndex: LogIndex, pause?: () => Promise<void>): Promise<void>;
   close(): Promise<void>;
 }

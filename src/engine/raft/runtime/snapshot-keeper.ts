@@ -1,4 +1,4 @@
-import { configurationAt } from '../core/state.ts';
+import { activeConfiguration, configurationAt } from '../core/state.ts';
 import { compactionIndex, USUAL_MARGIN } from '../core/compaction.ts';
 import { FEATURE_LEVELS } from '../core/configuration.ts';
 import { bytesBetween, termAt } from '../core/log.ts';
@@ -12,9 +12,20 @@ import type { StateView } from '../ports/state-machine.ts';
 import type { NamedSnapshot } from '../ports/storage.ts';
 import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 import type { Driver } from './driver.ts';
+import { paced } from './pacer.ts';
 
 /** Snapshots that stay named: the newest, and the one before it in case the newest cannot be read. */
 const KEPT = 2;
+/** Members take their snapshots up to this share of the interval early, so that they do not all take one at once. */
+const STAGGER = 0.1;
+/**
+ * A snapshot gives way to writes until this share of the next interval has passed. The log cannot be trimmed before it
+ * ends, and LMDB cannot reuse pages while its view is open.
+ */
+const URGENT_SHARE = 0.1;
+/** A member that has applied nothing for this long has no writes to give way to. */
+const IDLE_MS = 50;
+const TRIM_REST_MS = 10;
 
 /**
  * Manages this member's snapshots: when to take one, which to keep, and how far to trim the log. It runs one job at a
@@ -25,6 +36,9 @@ export class SnapshotKeeper {
   private taking: Promise<NamedSnapshot> | null = null;
   private trimming: Promise<void> | null = null;
   private sweeping: Promise<void> = Promise.resolve();
+  /** The calls that wait for the snapshot, each with a timeout. */
+  private callers = 0;
+  private appliedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly ports: NodePorts,
@@ -50,21 +64,30 @@ export class SnapshotKeeper {
 
   /** Starts a snapshot when enough was applied since the last one. */
   consider(appliedIndex: LogIndex): void {
+    this.appliedAtMs = this.ports.clock.nowMs();
     if (this.taking !== null || this.driver.isEnded || this.isBusy()) return;
-    const since = this.newest?.index ?? 0;
+    const { state } = this.driver;
+    const { members } = activeConfiguration(state);
+    const rank = members.filter(({ id }) => id < state.id).length;
     const isDue =
-      appliedIndex - since >= this.options.snapshotEntries ||
-      bytesBetween(this.driver.state.log, since + 1, appliedIndex + 1) >= this.options.snapshotBytes;
-    if (isDue) this.take().catch(() => undefined); // what goes wrong ends the member, or was said to whoever asked
+      this.shareOfInterval(this.newest?.index ?? 0, appliedIndex) >= 1 - (STAGGER * rank) / Math.max(1, members.length);
+    if (isDue) this.start().catch(() => undefined); // what goes wrong ends the member, or was said to whoever asked
   }
 
   /**
-   * Takes a snapshot unless one is being taken.
+   * Returns a snapshot of everything that has been applied.
    * @throws {CallError} When there is nothing to take or the member ends.
    */
   async take(): Promise<NamedSnapshot> {
-    this.taking ??= this.takeOne().finally(() => void (this.taking = null));
-    return await this.taking;
+    this.callers++;
+    try {
+      const { lastApplied } = this.driver.state;
+      // One that is under way may have begun seconds ago.
+      const running = this.taking && (await this.taking);
+      return running !== null && running.index >= lastApplied ? running : await this.start();
+    } finally {
+      this.callers--;
+    }
   }
 
   /**
@@ -101,6 +124,29 @@ export class SnapshotKeeper {
     await Promise.allSettled([this.taking, this.trimming]);
   }
 
+  /** How much the log has grown after `since`, where 1 is the configured number of entries or of bytes. */
+  private shareOfInterval(since: LogIndex, appliedIndex: LogIndex): number {
+    const bytes = bytesBetween(this.driver.state.log, since + 1, appliedIndex + 1);
+    return Math.max((appliedIndex - since) / this.options.snapshotEntries, bytes / this.options.snapshotBytes);
+  }
+
+  /** Whether the work for the snapshot at `index` should go on without rests. */
+  private isUrgent(index: LogIndex): boolean {
+    const isIdle = this.ports.clock.nowMs() - this.appliedAtMs > IDLE_MS;
+    return isIdle || this.callers > 0 || this.shareOfInterval(index, this.driver.state.lastApplied) >= URGENT_SHARE;
+  }
+
+  private checkRunning(): void {
+    if (this.driver.isEnded) throw new CallError('failed', 'stopping', 'the member is stopping');
+  }
+
+  private contentOf(view: StateView): AsyncIterable<Uint8Array> {
+    return paced(view.chunks(), this.ports.clock, () => {
+      this.checkRunning();
+      return this.isUrgent(view.index);
+    });
+  }
+
   private async sweep(): Promise<void> {
     if (this.isBusy()) return;
     const removal = this.sweeping.then(() => this.ports.snapshots.keepOnly(this.named.map((snapshot) => snapshot.id)));
@@ -108,9 +154,14 @@ export class SnapshotKeeper {
     await removal;
   }
 
+  private start(): Promise<NamedSnapshot> {
+    return (this.taking ??= this.takeOne().finally(() => void (this.taking = null)));
+  }
+
   private async takeOne(): Promise<NamedSnapshot> {
     try {
       await this.swept();
+      this.checkRunning();
       if (this.isBusy())
         throw new CallError('failed', 'overloaded', 'a snapshot is being received: take one afterwards');
       const view = await this.ports.machine.snapshot();
@@ -129,7 +180,7 @@ export class SnapshotKeeper {
     if (newest !== null && newest.index >= view.index) return newest;
     const head = this.headOf(view);
     return toNamedSnapshot(
-      (await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, view.chunks())),
+      (await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, this.contentOf(view))),
     );
   }
 
@@ -143,7 +194,7 @@ export class SnapshotKeeper {
     if (base === undefined || maxIncrements === 0 || !isBuiltIn(head.machine)) return null;
     if (head.featureLevel < FEATURE_LEVELS.increments) return null;
     try {
-      return await this.ports.snapshots.writeIncrement(head, view.chunks(), { id: base.id, maxIncrements });
+      return await this.ports.snapshots.writeIncrement(head, this.contentOf(view), { id: base.id, maxIncrements });
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error;
       this.observer.chainBroken?.(error.message);
@@ -205,7 +256,10 @@ export class SnapshotKeeper {
     // Tell the core first, so that it no longer sends entries that are about to be dropped.
     this.driver.input({ kind: 'trimmed', firstIndex });
     try {
-      await this.ports.storage.trim(firstIndex);
+      await this.ports.storage.trim(firstIndex, async () => {
+        if (!this.isUrgent(this.newest?.index ?? 0))
+          await new Promise<void>((resolve) => this.ports.clock.after(TRIM_REST_MS, resolve));
+      });
     } catch (error) {
       this.driver.fail(error);
       throw error;

@@ -3,7 +3,7 @@ import {
   type ContentKey,
   contentOverhead,
   chunkOffset,
-  encodeChunk,
+  ChunkBuffer,
   encodeSnapshotEnd,
   encodeSnapshotHeader,
   checkSnapshotHeader,
@@ -30,16 +30,16 @@ export class ChunkWriter {
   readonly #file: DiskFile;
   readonly #key: ContentKey | null;
   readonly #hash: Hash;
-  readonly #held = Buffer.allocUnsafe(CHUNK_BYTES);
+  readonly #held = new ChunkBuffer();
   #heldBytes = 0;
   #chunks: number;
 
   private constructor(file: DiskFile, key: ContentKey | null, progress: ChunkProgress) {
     this.#file = file;
     this.#key = key;
-    this.#hash = progress.hash;
+    this.#hash = progress.hash.update(progress.rest);
     this.#chunks = progress.wholeChunks;
-    this.#held.set(progress.rest);
+    this.#held.content.set(progress.rest);
     this.#heldBytes = progress.rest.length;
   }
 
@@ -64,7 +64,9 @@ export class ChunkWriter {
     let offset = 0;
     while (offset < bytes.length) {
       const taken = Math.min(bytes.length - offset, CHUNK_BYTES - this.#heldBytes);
-      this.#held.set(bytes.subarray(offset, offset + taken), this.#heldBytes);
+      const part = bytes.subarray(offset, offset + taken);
+      this.#held.content.set(part, this.#heldBytes);
+      this.#hash.update(part);
       this.#heldBytes += taken;
       offset += taken;
       if (this.#heldBytes === CHUNK_BYTES) await this.#flush();
@@ -73,7 +75,7 @@ export class ChunkWriter {
 
   /** Writes what is held as a short chunk, so that a later attempt finds it. */
   async flushRest(): Promise<void> {
-    if (this.#heldBytes > 0) await this.#write(this.#held.subarray(0, this.#heldBytes));
+    if (this.#heldBytes > 0) await this.#write();
   }
 
   /** Writes the last chunk, and then the manifest that is made from the digest, and syncs the file. */
@@ -94,15 +96,16 @@ export class ChunkWriter {
   }
 
   async #flush(): Promise<void> {
-    const content = this.#held.subarray(0, this.#heldBytes);
-    this.#hash.update(content);
-    await this.#write(content);
+    await this.#write();
     this.#chunks++;
     this.#heldBytes = 0;
   }
 
-  #write(content: Uint8Array): Promise<void> {
-    return this.#file.write(chunkOffset(this.#chunks, this.#key?.id), encodeChunk(this.#chunks, content, this.#key));
+  #write(): Promise<void> {
+    return this.#file.write(
+      chunkOffset(this.#chunks, this.#key?.id),
+      this.#held.encode(this.#chunks, this.#heldBytes, this.#key),
+    );
   }
 }
 

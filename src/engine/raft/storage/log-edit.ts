@@ -9,6 +9,8 @@ import type { KvOperation } from '../ports/kv-store.ts';
 
 /** The most entries in one batch. Reading one entry decodes its whole batch. */
 const MAX_ENTRIES_PER_BATCH = 1024;
+/** Commits wait for a step of trimming. At a low rate of writes, every entry is a batch that has to be removed. */
+const MAX_TRIMMED_BATCHES = 256;
 
 /** The batches in the store, by the index of their first entries. Together they are the log from `base` to `tail`. */
 export interface LogExtent {
@@ -124,15 +126,14 @@ export class LogEdit {
   trim(firstIndex: LogIndex, maxEntries: number): void {
     const { firsts } = this.#extent;
     const segment = segmentStart(firsts[0] ?? 1);
-    let end = 0;
-    while (end < firsts.length && segmentStart(firsts[end] ?? 0) === segment) end++;
+    const end = batchAt(firsts, segment + SEGMENT_ENTRIES - 1) + 1;
     const segmentEnd = this.#lastOf(end - 1);
     if (segmentEnd < firstIndex) {
       this.#from = end;
       this.#base = this.#positionOf(end - 1, segmentEnd);
       return;
     }
-    const until = Math.min(firstIndex, this.#base.index + 1 + maxEntries);
+    const until = Math.min(firstIndex, this.#base.index + 1 + maxEntries, firsts[MAX_TRIMMED_BATCHES] ?? Infinity);
     const at = batchAt(firsts, until);
     const first = firsts[at] ?? 0;
     this.#from = at;

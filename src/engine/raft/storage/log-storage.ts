@@ -91,9 +91,8 @@ export class LogStorage implements Storage {
     return position === null ? null : chainHex(position.chainHash);
   }
 
-  async trim(firstIndex: LogIndex): Promise<void> {
-    let isDone = false;
-    while (!isDone) isDone = await this.#trimStep(firstIndex);
+  async trim(firstIndex: LogIndex, pause?: () => Promise<void>): Promise<void> {
+    while (!(await this.#trimStep(firstIndex))) await pause?.();
   }
 
   async close(): Promise<void> {

@@ -8,6 +8,7 @@ import {
   decodeKvAnswer,
   encodeKvQuery,
 } from '../../../../src/engine/raft/native/kv-messages.ts';
+import { encodeSessionCall } from '../../../../src/engine/raft/native/session-call.ts';
 import { MemoryKvStore } from '../../../helpers/memory-kv-store.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { KvMachine } from '../../../helpers/kv-machine.ts';
@@ -60,6 +61,22 @@ describe('kv machine over LMDB', () => {
   const commands: KvCommand[] = Array.from({ length: 1500 }, (_, n) => {
     const key = n % 7 === 0 ? Buffer.alloc(1000 + (n % 3000), n % 251) : Buffer.from([n % 256, n % 13]);
     return n % 11 === 0 ? { op: 'delete', key } : { op: 'put', key, value: Buffer.alloc(n % 700, n) };
+  });
+
+  it('reuses its pages after a snapshot of a state with client sessions', async () => {
+    const machine = new KvMachine(await store('state'));
+    await machine.open();
+    const payload = encodeSessionCall({ generation: 1, index: 0, sequence: 0, lowestOpen: 0 }, new Uint8Array(0));
+    await machine.apply([{ index: 1, term: 1, wallClockMs: 0, kind: 'session', payload }], 1);
+    const view = await machine.snapshot();
+    for await (const _ of view.chunks());
+    view.release();
+    for (let index = 2; index < 102; index++) {
+      await run(machine, index, [{ op: 'put', key: bytes('a'), value: Buffer.alloc(100_000, index) }]);
+      (await machine.snapshot()).release();
+    }
+    const { size } = fs.statSync(path.join(place, 'state/data.mdb'));
+    assert.ok(size < 3_000_000, `one value of 100 kB takes ${size} bytes`);
   });
 
   it('answers whatever continuation a client makes up, up to the longest: no question ends the member', async () => {

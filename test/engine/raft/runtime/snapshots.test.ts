@@ -38,6 +38,36 @@ describe('snapshots', () => {
     }
   });
 
+  it('are taken at another entry by each member, at most a tenth early and never late', async () => {
+    const world = await MiniWorld.start({ node: { snapshotEntries: 200 } });
+    const leader = await world.elect();
+    for (let n = 0; n < 210; n++) await Promise.all([world.put(leader, 'k', 'v'), world.time.run(60)]);
+    assert.deepEqual(
+      ['a', 'b', 'c'].map((id) => world.node(id).status().snapshotIndex),
+      [200, 194, 187],
+    );
+  });
+
+  it('on demand hold every acknowledged write, also when an earlier one is still under way', async () => {
+    const world = await MiniWorld.start({ ids: ['a'], node: { snapshotEntries: 10 } });
+    world.host(await world.elect()).state.delayMs = 500;
+    await fill(world, 'a', 10);
+    const { index } = await world.time.outcome(world.put('a', 'last', 'v'));
+    assert.equal(world.node('a').status().snapshotIndex, 0);
+    assert.equal((await world.time.outcome(world.node('a').takeSnapshot())).index, index);
+  });
+
+  it('are given up when the member stops, and leave no file', async () => {
+    const world = await MiniWorld.start({ ids: ['a'] });
+    await fill(world, await world.elect(), 20);
+    world.host('a').state.delayMs = 100;
+    const refused = assert.rejects(world.node('a').takeSnapshot(), { rule: 'stopping' });
+    await world.time.run(10);
+    await world.time.outcome(world.node('a').stop());
+    await refused;
+    assert.deepEqual([world.host('a').disk.files(), world.host('a').fatal], [[], null]);
+  });
+
   it('are taken by bytes, and on demand; a second demand for the same state gives the same one', async () => {
     const world = await MiniWorld.start({ node: { snapshotBytes: 20_000 } });
     const leader = await world.elect();

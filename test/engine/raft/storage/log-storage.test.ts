@@ -297,4 +297,16 @@ describe('log storage: reads beside a trim', () => {
     await trimmed;
     assert.deepEqual(plain(storage.entries(5, 8, 1e9)), plain(entries(5, 8)));
   });
+
+  it('trims many small batches in several steps, and takes commits in the pauses', async () => {
+    const storage = await newStorage(new MemoryKvStore());
+    let next = 2;
+    const append = (): Promise<void> => storage.commit(write({ entries: entries(next, ++next) }));
+    while (next < 700) await append();
+    const snapshots = [snapshotAt(650, 1, storage.chainHash(650) ?? '')];
+    await storage.commit(write({ hardState: { term: 1, vote: '', commit: 650 }, snapshots }));
+    await storage.trim(600, append);
+    assert.equal(storage.chainHash(598), null);
+    assert.deepEqual(plain(storage.entries(600, next, 1e9)), plain(entries(600, 702)));
+  });
 });

@@ -27,7 +27,7 @@ import {
 } from '../../native/kv-state-record.ts';
 import { startsWith, afterPrefix, compareBytes, type KvRecord, decodeRecord, placeOf } from '../../native/kv-record.ts';
 import { pooledCopy } from '../../native/bytes.ts';
-import { END_OF_SESSIONS, frameOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
+import { END_OF_SESSIONS, framesOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 
 /** Limits on what is kept in memory. */
 export interface TableOptions {
@@ -360,7 +360,9 @@ class OpenTable implements Table {
   }
 }
 
-const PIECE_BYTES = 256 * 1024;
+/** A piece of a snapshot is read without a pause, so it has to be small. */
+const PIECE_BYTES = 128 * 1024;
+const PIECE_RECORDS = 64;
 const RESTORE_BYTES = 1024 * 1024;
 const RESTORE_OPERATIONS = 2000;
 
@@ -406,7 +408,7 @@ class KvStateView implements StateView {
 
   async *chunks(): AsyncGenerator<Uint8Array> {
     const sessions = sessionsOf(this.record.database);
-    const hasSessions = !this.view.range(sessions, {})[Symbol.iterator]().next().done;
+    const hasSessions = [...this.view.range(sessions, { limit: 1 })].length > 0;
     yield streamHead(hasSessions);
     if (hasSessions) {
       yield* this.frames(sessions);
@@ -419,18 +421,18 @@ class KvStateView implements StateView {
     let from: Uint8Array | null = new Uint8Array(0);
     while (from !== null) {
       // A cursor is never kept over an await: each piece seeks its own start.
-      const frames: Uint8Array[] = [];
+      const records: Uint8Array[] = [];
       let bytes = 0;
       let next: Uint8Array | null = null;
       for (const [place, value] of this.view.range(database, from.length === 0 ? {} : { from })) {
-        if (bytes >= PIECE_BYTES) {
+        if (bytes >= PIECE_BYTES || records.length === PIECE_RECORDS) {
           next = place;
           break;
         }
-        frames.push(frameOf(value));
+        records.push(value);
         bytes += value.length;
       }
-      if (frames.length > 0) yield joined(frames);
+      if (records.length > 0) yield framesOf(records);
       from = next;
     }
   }
@@ -438,14 +440,4 @@ class KvStateView implements StateView {
   release(): void {
     this.view.release();
   }
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    out.set(part, at);
-    at += part.length;
-  }
-  return out;
 }
