@@ -6,13 +6,15 @@ import path from 'node:path';
 import { ROOT } from './cli.ts';
 import { temporaryDirectoryBeside } from './temporary-directory.ts';
 
-/** The releases whose embedded engine is older than today's, oldest first. The first one is version 0.1.0. */
-export const RELEASES = ['f47823b', '582d6975'] as const;
+/** The releases whose embedded engine has no lineage ids and a lower feature level. The first one is version 0.1.0. */
+export const EARLY_RELEASES = ['f47823b', '582d6975'] as const;
 
 /** The first release that has `recover run`. */
 export const RUN_RELEASE = '1a525ec8';
 
-type Release = (typeof RELEASES)[number] | typeof RUN_RELEASE;
+export const RELEASES = [...EARLY_RELEASES, RUN_RELEASE] as const;
+
+type Release = (typeof RELEASES)[number];
 
 /** Builds a released version of this tool once, from its history: for members that still run it. */
 export function releasedBuild(commit: Release = 'f47823b'): { bin: string } | { missing: string } {

@@ -15,14 +15,20 @@ export class RetryingWriter {
     this.writing.catch(() => undefined); // `end` tells
   }
 
-  /** Every write was taken in the end, and the last one can be read. @throws {Error} When one was given up. */
+  /** Every write was taken in the end, and each one can be read. @throws {Error} When one was given up. */
   async end(): Promise<void> {
     this.isOver = true;
     await this.writing;
     assert.ok(this.written > 0);
     const read = { level: { kind: 'linearizable' }, timeoutMs: 5000 } as const;
-    const { found } = await this.cluster.kv().get(keyOf(this.written - 1), read);
-    assert.equal(Buffer.from(found?.value ?? []).toString(), 'x');
+    let next = 0;
+    const check = async (): Promise<void> => {
+      for (let at = next++; at < this.written; at = next++) {
+        const { found } = await this.cluster.kv().get(keyOf(at), read);
+        assert.equal(Buffer.from(found?.value ?? []).toString(), 'x', `the acknowledged write ${at} is lost`);
+      }
+    };
+    await Promise.all(Array.from({ length: 16 }, check));
     await this.cluster.close();
   }
 

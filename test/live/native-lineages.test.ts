@@ -23,7 +23,7 @@ import {
 } from '../helpers/embedded-members.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { apply, planOf } from '../helpers/recover-native.ts';
-import { RELEASES, releasedBuild } from '../helpers/released-build.ts';
+import { EARLY_RELEASES, releasedBuild } from '../helpers/released-build.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
 
 /** A cluster of one needs no recovery. */
@@ -236,7 +236,7 @@ describe('live: two recoveries or restores that lead to the same generation', fu
     await until('the promotion', () => promote(client, 'n2'));
   });
 
-  for (const release of RELEASES)
+  for (const release of EARLY_RELEASES)
     it(`keeps members of ${release} out of a new lineage, and works with them in one that they began`, async function () {
       const released = releasedBuild(release);
       if ('missing' in released) return skipSaying(this, released.missing);

@@ -9,10 +9,13 @@ import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-r
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { NativeTrio } from '../helpers/native-trio.ts';
-import { RELEASES, releasedBuild } from '../helpers/released-build.ts';
+import { RELEASES, releasedBuild, RUN_RELEASE } from '../helpers/released-build.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { RetryingWriter } from '../helpers/retrying-writer.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
+
+/** Each version has to read the snapshots and the trimmed log of the other. */
+const FREQUENT_SNAPSHOTS = { snapshot: { entries: 200 }, limits: { compactionMargin: 0 } };
 
 for (const release of RELEASES)
   describe(`live: members of release ${release} and of today in one cluster`, function () {
@@ -28,7 +31,7 @@ for (const release of RELEASES)
       const released = releasedBuild(release);
       if ('missing' in released) return skipSaying(this, released.missing);
       ensureBuilt();
-      trio = await NativeTrio.start(released.bin);
+      trio = await NativeTrio.start(released.bin, { settings: () => FREQUENT_SNAPSHOTS });
       const open = (): Promise<LiveCluster> =>
         openNativeCluster({ endpoints: trio.endpoints, clusterId: null, tls: trio.tls });
       cluster = await open();
@@ -91,6 +94,9 @@ for (const release of RELEASES)
       const list = await cli<MemberList>('member', 'list', ...trio.words, '--json');
       assert.equal(list.code, 0);
     });
+
+    // This release has the newest feature level already.
+    if (release === RUN_RELEASE) return;
 
     it('have the new features once they are switched on, last, and a member of the old version then ends', async () => {
       const enable = (...words: string[]) =>
