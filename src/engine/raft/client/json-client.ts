@@ -1,5 +1,8 @@
+import { pooledText } from '../native/bytes.ts';
 import type { CallTime, RaftClient, ReadOptions } from './raft-client.ts';
 import { type Asked, readAnswer } from './read-answer.ts';
+
+const decoder = new TextDecoder();
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -39,11 +42,11 @@ export function decodeAnswer(result: Uint8Array, to: Asked): JsonObject {
 }
 
 function parseObject(bytes: Uint8Array): JsonObject {
-  const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+  const value: unknown = JSON.parse(decoder.decode(bytes));
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new RangeError('not an object');
   return value as JsonObject;
 }
 
 export function encodeJson(value: JsonObject): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(value));
+  return pooledText(JSON.stringify(value));
 }

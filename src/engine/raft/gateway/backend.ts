@@ -83,8 +83,11 @@ export class Backend {
   }
 
   async do(command: JsonObject, request: OnBehalf): Promise<JsonObject> {
-    const payload = this.admit(command, request);
-    const { traceparent } = request;
+    return await this.propose(this.admit(command, request), request);
+  }
+
+  /** Sends what `admit` has returned. */
+  async propose(payload: Uint8Array, { traceparent }: OnBehalf): Promise<JsonObject> {
     return decodeAnswer(
       (await this.cluster.propose(payload, { timeoutMs: TIMEOUT_MS, traceparent })).result,
       'command',
@@ -107,7 +110,7 @@ export class Backend {
     if (!reading.stale) await this.caughtUp();
     const now = await (reading.index > 0 ? this.rendered(view).catch(unlessCatchingUp) : this.rendered(view));
     const isNew = now !== null && now.index > reading.index;
-    const reply = isNew ? { ...now, isConfirmed: !reading.stale } : await this.poll(view, reading, request);
+    const reply = isNew ? Object.assign({ isConfirmed: !reading.stale }, now) : await this.poll(view, reading, request);
     for (const question of reply.reveals ?? []) request.authorize('query', question);
     return reply;
   }

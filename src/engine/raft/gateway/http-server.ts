@@ -5,9 +5,10 @@ import type { TLSSocket } from 'node:tls';
 import { z } from 'zod';
 import { type TlsMaterial, identityOf } from '../adapters/grpc/credentials.ts';
 import { RefusedCommandError } from '../client/json-client.ts';
+import { STRICT_UTF8 } from '../native/json-fields.ts';
 import { type Caller, parseBearerToken } from '../ports/caller.ts';
 import { CallError } from '../ports/node-api.ts';
-import { type LeaderContact, match, type Reply, route, type Route } from './route.ts';
+import { type LeaderContact, matches, paramsOf, type Reply, route, type Route } from './route.ts';
 
 const MAX_BODY_BYTES = 1024 * 1024;
 /** A body up to this size is never refused or delayed because of others. */
@@ -15,6 +16,7 @@ const SMALL_BODY_BYTES = 16 * 1024;
 const MAX_LARGE_BODIES_BYTES = 64 * 1024 * 1024;
 const MAX_PRETTY_BYTES = 1024 * 1024;
 const MAX_CONNECTIONS = 24_000;
+const MAX_KNOWN_QUERIES = 256;
 const CONFIRMED: LeaderContact = { isKnown: true, agoMs: 0 };
 const STATUS_OF_RULE: Readonly<Record<string, number>> = { 'bad-request': 400, 'too-large': 413 };
 /** Refusals of the cluster that a retry does not change; all others are 503. */
@@ -153,24 +155,31 @@ async function serve(
   const url = URL.parse(request.url ?? '/', 'http://gateway');
   if (url === null) throw new HttpError(400, 'the path is not well formed');
   const parts = url.pathname.split('/');
-  const there = routes.flatMap((route) => {
-    const params = matchPath(route, parts);
-    return params === null ? [] : [{ route, params }];
-  });
+  const there = routes.filter((route) => matches(route.parts, parts));
   if (there.length === 0) {
     const status = options.unserved.some((path) => url.pathname.startsWith(path)) ? 501 : 404;
     throw new HttpError(status, `there is no ${url.pathname}: see /v1/openapi.json`);
   }
-  const found = there.find(({ route }) => route.method === request.method);
-  if (found === undefined)
-    throw new HttpError(405, `${url.pathname} takes ${there.map(({ route }) => route.method).join(', ')}`);
-  const { route, params } = found;
-  const query = parsed(route.query, parseQuery(url, request, options), 'query');
+  const route = there.find(({ method }) => method === request.method);
+  const params = parseParams(route ?? (there[0] as Route), parts);
+  if (route === undefined)
+    throw new HttpError(405, `${url.pathname} takes ${there.map(({ method }) => method).join(', ')}`);
+  const query = queryOf(route, url, request, options);
   const body = route.body === null ? null : parsed(route.body, await bodies.read(request), 'body');
   const { authorization, traceparent, 'x-consul-token': consulToken } = request.headers;
   const token = parseBearerToken(authorization) ?? consulToken?.toString();
-  const incoming = { params, query, body, gone, caller, from, token, traceparent: traceparent?.toString() };
-  const reply = await route.handle({ ...incoming, authorize: refuseUnguarded });
+  const incoming = {
+    params,
+    query,
+    body,
+    gone,
+    caller,
+    from,
+    token,
+    traceparent: traceparent?.toString(),
+    authorize: refuseUnguarded,
+  };
+  const reply = await route.handle(incoming);
   return url.searchParams.has('pretty') && options.mayIndent ? indented(reply) : reply;
 }
 
@@ -184,6 +193,18 @@ function indented(reply: Reply): Reply {
 /** `guarded` replaces it. A route that was served without a guard cannot reach the state. */
 function refuseUnguarded(): never {
   throw new Error('a route without a guard tried to use the state');
+}
+
+/** Clients repeat a few queries, and validating one costs more than a cached reply. Routes must not change them. */
+const knownQueries = new Map<string, unknown>();
+
+function queryOf(route: Route, url: URL, request: http.IncomingMessage, options: HttpOptions): unknown {
+  const headers = Object.values(options.queryHeaders).map((header) => request.headers[header]);
+  const key = JSON.stringify([route.method, route.path, url.search, headers]);
+  const query = knownQueries.get(key) ?? parsed(route.query, parseQuery(url, request, options), 'query');
+  if (knownQueries.size === MAX_KNOWN_QUERIES) knownQueries.clear();
+  knownQueries.set(key, query);
+  return query;
 }
 
 /** Only `tag` may have several values. */
@@ -201,9 +222,9 @@ function parseQuery(
   return query;
 }
 
-function matchPath(route: Route, parts: readonly string[]): Record<string, string> | null {
+function parseParams(route: Route, parts: readonly string[]): Record<string, string> {
   try {
-    return match(route.parts, parts);
+    return paramsOf(route.parts, parts);
   } catch {
     throw new HttpError(400, 'the path is not well encoded');
   }
@@ -252,7 +273,7 @@ class Bodies {
 
 function parseBody(pieces: readonly Buffer[]): unknown {
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces)));
+    return JSON.parse(STRICT_UTF8.decode(Buffer.concat(pieces)));
   } catch {
     throw new HttpError(400, 'the body is not JSON');
   }

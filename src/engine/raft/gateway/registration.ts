@@ -28,7 +28,7 @@ function fields<Shape extends z.ZodRawShape>(shape: Shape) {
     if (!isObject(given) || Array.isArray(given)) return given;
     const known: Record<string, unknown> = {};
     for (const [written, value] of Object.entries(given) as [string, unknown][]) {
-      const name = names.get(foldName(written));
+      const name = Object.hasOwn(shape, written) ? written : names.get(foldName(written));
       if (name !== undefined && value !== null && value !== '') known[name] = value;
     }
     return known;

@@ -46,10 +46,12 @@ const read = inSpace
 
 /** The part of Consul's API that services and their agents use, over the registry. */
 export function registryRoutes(backend: Backend): Route[] {
-  const write = async (command: JsonObject, request: OnBehalf): Promise<Reply> => ({
-    index: Number((await backend.do(command, request))['index']),
+  const propose = async (payload: Uint8Array, request: OnBehalf): Promise<Reply> => ({
+    index: Number((await backend.propose(payload, request))['index']),
     isConfirmed: true,
   });
+  const write = async (command: JsonObject, request: OnBehalf): Promise<Reply> =>
+    await propose(backend.admit(command, request), request);
   const report = (
     request: Incoming<{ ns: string }, unknown>,
     status: Check['status'],
@@ -77,7 +79,8 @@ export function registryRoutes(backend: Backend): Route[] {
       '/v1/agent/service/register',
       'Register an instance',
       { query: registering, body: registration },
-      async ({ query, body, ...request }) => {
+      async (request) => {
+        const { query, body } = request;
         // A token is checked against ?ns= alone.
         if (body.Namespace && body.Namespace !== query.ns)
           throw new HttpError(400, `body: Namespace: also name it in the query, as ?ns=${body.Namespace}`);
@@ -85,12 +88,12 @@ export function registryRoutes(backend: Backend): Route[] {
         const command = (old: Instance | null) =>
           toRegisterCommand(body, { ns, from: request.from, old, replacesChecks });
         // A refused caller must not learn from an error what is registered.
-        backend.admit(command(null), request);
+        const asNew = backend.admit(command(null), request);
         const { instance } = await backend.askUnjudged(
           { op: 'instance', ns, id: body.ID ?? body.Name },
           { stale: false },
         );
-        return await write(command(instance as Instance | null), request);
+        return await (instance === null ? propose(asNew, request) : write(command(instance as Instance), request));
       },
     ),
     route('PUT', '/v1/agent/service/deregister/*id', 'Deregister an instance', { query: inSpace }, (request) =>

@@ -98,17 +98,22 @@ export function route<Query = unknown, Body = null>(
   return { method, path, parts: path.split('/'), summary, ...schemas, handle: handle as Route['handle'] };
 }
 
-/** Returns the named parts of a path, or null if it does not match the pattern. Both are split at their slashes. */
-export function match(pattern: readonly string[], segments: readonly string[]): Record<string, string> | null {
+/** Whether a path matches a pattern. Both are split at their slashes. */
+export function matches(pattern: readonly string[], segments: readonly string[]): boolean {
+  for (let at = 0; at < pattern.length; at++) {
+    const part = pattern[at] ?? '';
+    if (part.startsWith('*')) return segments.slice(at).join('/') !== '';
+    if (part.startsWith(':') ? !segments[at] : segments[at] !== part) return false;
+  }
+  return segments.length === pattern.length;
+}
+
+/** Returns the named parts of a path that matches the pattern. @throws {URIError} */
+export function paramsOf(pattern: readonly string[], segments: readonly string[]): Record<string, string> {
   const params: Record<string, string> = {};
   for (const [at, part] of pattern.entries()) {
-    if (part.startsWith('*')) {
-      const rest = segments.slice(at).join('/');
-      return rest === '' ? null : { ...params, [part.slice(1)]: decodeURIComponent(rest) };
-    }
-    const value = segments[at];
-    if (value === undefined || (part.startsWith(':') ? value === '' : value !== part)) return null;
-    if (part.startsWith(':')) params[part.slice(1)] = decodeURIComponent(value);
+    if (part.startsWith('*')) params[part.slice(1)] = decodeURIComponent(segments.slice(at).join('/'));
+    else if (part.startsWith(':')) params[part.slice(1)] = decodeURIComponent(segments[at] ?? '');
   }
-  return segments.length === pattern.length ? params : null;
+  return params;
 }

@@ -20,6 +20,11 @@ export function pooledCopy(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
+/** Encodes text as UTF-8. Unlike a `TextEncoder`, it does not allocate a buffer for every short text. */
+export function pooledText(text: string): Uint8Array {
+  return toPlain(Buffer.from(text));
+}
+
 /** Counters are 8 bytes, big-endian, at most 2^53 - 1: terms, indexes, milliseconds. A larger one on disk is damage. */
 export const COUNTER_BYTES = 8;
 

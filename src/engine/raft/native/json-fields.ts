@@ -1,3 +1,5 @@
+export const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true });
+
 /** An error in a JSON record of the native format. The decoder catches it and returns it as a problem. */
 export class FieldError extends Error {}
 
@@ -83,7 +85,7 @@ export class Fields {
 export function parseFields(bytes: Uint8Array, what: string): Fields {
   let value: unknown;
   try {
-    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    value = JSON.parse(STRICT_UTF8.decode(bytes));
   } catch (error) {
     // The message can become replicated state, and the parser's own text differs between versions of Node.
     throw new FieldError(`${what} is not JSON`, { cause: error });

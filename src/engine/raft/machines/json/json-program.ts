@@ -1,3 +1,4 @@
+import { pooledText } from '../../native/bytes.ts';
 import type { KvRecord } from '../../native/kv-record.ts';
 import { FieldError, Fields, parseFields } from '../../native/json-fields.ts';
 import type { Program, Table, TableReader } from '../table/program.ts';
@@ -28,7 +29,7 @@ export interface JsonOperations {
 /** The limits of a name that becomes part of a row's key. An unpaired surrogate would not survive the encoding. */
 export const NAME = { maxBytes: 255, pattern: /^\P{Surrogate}*$/u };
 
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+const decoder = new TextDecoder();
 const LEASES = 'lease/';
 const MAX_EXPIRED = 1000;
 const PAGE_ITEMS = 1000;
@@ -55,7 +56,7 @@ export function jsonProgram(operations: JsonOperations): Program {
       ? {}
       : {
           leases: {
-            prefix: encodeText(LEASES),
+            prefix: pooledText(LEASES),
             ttlMsOf: (value) => parseFields(value, 'lease').counter('ttlMs'),
             expire: (due) =>
               encodeJson({ expired: due.slice(0, MAX_EXPIRED).map(({ key, revision }) => ({ key, revision })) }),
@@ -105,11 +106,7 @@ function answered(run: () => Answer, isOfOldSession = false): Uint8Array {
 }
 
 function encodeJson(value: unknown): Uint8Array {
-  return encodeText(JSON.stringify(value));
-}
-
-function encodeText(text: string): Uint8Array {
-  return encoder.encode(text);
+  return pooledText(JSON.stringify(value));
 }
 
 /** A part of a listing, bounded in items and bytes. */
@@ -149,19 +146,19 @@ export class JsonReader {
   constructor(private readonly reader: TableReader) {}
 
   get<T>(key: string): T | null {
-    const found = this.reader.get(encodeText(key));
+    const found = this.reader.get(pooledText(key));
     return found === null ? null : decodeValue<T>(found);
   }
 
   /** Index of the command that wrote the row last; null when there is none. */
   revisionOf(key: string): number | null {
-    return this.reader.get(encodeText(key))?.revision ?? null;
+    return this.reader.get(pooledText(key))?.revision ?? null;
   }
 
   /** Yields the rows in key order, starting after `after`. */
   *range<T>(prefix: string, after = ''): Generator<Row<T>> {
-    const from = after === '' ? null : encodeText(`${after}\0`);
-    for (const [, record] of this.reader.range(encodeText(prefix), from)) yield new Row<T>(record);
+    const from = after === '' ? null : pooledText(`${after}\0`);
+    for (const [, record] of this.reader.range(pooledText(prefix), from)) yield new Row<T>(record);
   }
 }
 
@@ -171,11 +168,11 @@ export class JsonTable extends JsonReader {
   }
 
   put(key: string, value: object): void {
-    this.table.put(encodeText(key), encodeJson(value));
+    this.table.put(pooledText(key), encodeJson(value));
   }
 
   delete(key: string): void {
-    this.table.delete(encodeText(key));
+    this.table.delete(pooledText(key));
   }
 
   /** Starts or restarts a lease. `expire` is called if it is not renewed within `ttlMs`. */

@@ -245,7 +245,7 @@ function parseNamespace(fields: Fields): string {
 
 // Names may hold any character, so the separator in a key must not be ambiguous.
 const joined = (...parts: readonly string[]): string =>
-  parts.map((part) => part.replaceAll('%', '%25').replaceAll('/', '%2F')).join('/');
+  parts.map((part) => (/[%/]/.test(part) ? part.replaceAll('%', '%25').replaceAll('/', '%2F') : part)).join('/');
 const plain = (part: string): string => part.replaceAll('%2F', '/').replaceAll('%25', '%');
 export const INSTANCES = 'instance/';
 export const SERVICES = 'service/';
