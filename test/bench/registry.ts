@@ -1,6 +1,7 @@
 // The registry by HTTP, with its client in this process: calls a second, and what many instances, agents and long polls
 // cost. Three members, plain text on loopback. The base of the ratios is bare HTTP of the same Node in the same run.
 // Usage: npm run bench:registry -- [--seconds 3] [--rounds 5] [--polls 10000] [--instances 100000] [--agents 1000]
+// With `--against 582d6975`, a cluster of that release takes turns with this one, and only the rates are measured.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -12,10 +13,12 @@ import { parseArgs } from 'node:util';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
 import { type Answer, LeanHttp } from './lean-http.ts';
+import { RELEASES, releasedBuild } from '../helpers/released-build.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const { values } = parseArgs({
   options: {
+    against: { type: 'string' },
     seconds: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '5' },
     agents: { type: 'string', default: '1000' },
@@ -74,9 +77,6 @@ async function compare(calls: Record<string, (n: number) => Promise<Answer>>): P
 }
 
 const root = temporaryDirectory('raft-inspector-bench-');
-const ports = await freePorts(6);
-const members = ports.slice(0, 3).map((port, at) => ({ id: `n${at + 1}`, address: `127.0.0.1:${port}` }));
-const gateways = ports.slice(3);
 const servers: ChildServer[] = [];
 const memory = (): string =>
   servers
@@ -88,10 +88,16 @@ const memory = (): string =>
     })
     .join(', ')
     .concat(' (own + mapped files)');
-try {
+
+/** Starts three members of a build, and returns the calls to them. */
+async function startCluster(bin: string, label: string) {
+  const directory = fs.mkdtempSync(path.join(root, 'cluster-'));
+  const ports = await freePorts(6);
+  const members = ports.slice(0, 3).map((port, at) => ({ id: `n${at + 1}`, address: `127.0.0.1:${port}` }));
+  const gateways = ports.slice(3);
   for (const [at, { id, address }] of members.entries()) {
-    const config = path.join(root, `${id}.json`);
-    const ready = path.join(root, `${id}.ready`);
+    const config = path.join(directory, `${id}.json`);
+    const ready = path.join(directory, `${id}.ready`);
     const own = { clusterId: 'bench', member: { id }, dataDir: id, listen: address, initialMembers: members };
     const web = {
       machine: 'registry',
@@ -100,9 +106,9 @@ try {
       ballastBytes: 0,
     };
     fs.writeFileSync(config, JSON.stringify({ ...own, ...web }));
-    execFileSync(process.execPath, [BIN, 'node', 'init', '--config', config], { stdio: 'ignore' });
+    execFileSync(process.execPath, [bin, 'node', 'init', '--config', config], { stdio: 'ignore' });
     const server = ChildServer.start(id, process.execPath, [
-      BIN,
+      bin,
       'node',
       'start',
       '--config',
@@ -122,31 +128,54 @@ try {
       Port: 80,
       Check: { TTL, Status: 'passing' },
     });
+  const query = (n: number, more = ''): Promise<Answer> =>
+    ask(port(n), 'GET', `/v1/health/service/s${n % 1000}?passing=1${more}`);
+  return { label, port, register, query, registered: 0 };
+}
+
+type Cluster = Awaited<ReturnType<typeof startCluster>>;
+type Calls = Record<string, (cluster: Cluster, n: number) => Promise<Answer>>;
+
+function startRelease(commit: string): Promise<Cluster> {
+  const release = RELEASES.find((known) => known === commit);
+  const built = release ? releasedBuild(release) : { missing: `--against takes one of ${RELEASES.join(', ')}` };
+  if ('missing' in built) throw new Error(built.missing);
+  return startCluster(built.bin, ` (${commit})`);
+}
+
+async function measureRates(clusters: readonly Cluster[]): Promise<void> {
   const bare = http.createServer((request, response) => void request.resume().once('end', () => response.end('{}')));
   await new Promise<void>((resolve) => void bare.listen(0, '127.0.0.1', resolve));
   const barePort = (bare.address() as AddressInfo).port;
-
   bare.unref().keepAliveTimeout = 0;
-  const query = (n: number, more = ''): Promise<Answer> =>
-    ask(port(n), 'GET', `/v1/health/service/s${n % 1000}?passing=1${more}`);
-  const queries = {
-    'bare HTTP': () => ask(barePort, 'GET', '/'),
-    'health queries, linearizable': (n: number) => query(n),
-    'health queries, ?stale': (n: number) => query(n, '&stale'),
+  const compareAll = (calls: Calls): Promise<void> => {
+    const all: Parameters<typeof compare>[0] = { 'bare HTTP': () => ask(barePort, 'GET', '/') };
+    for (const [name, call] of Object.entries(calls))
+      for (const cluster of clusters) all[name + cluster.label] = (n) => call(cluster, n);
+    return compare(all);
   };
-  console.log(
-    `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}, load average ${os.loadavg()[0]}`,
-  );
-  let registered = 0;
-  await rate(() => register(registered++), 5000);
-  console.log(`\n${registered} instances of 1000 services; members take ${memory()}`);
-  await compare(queries);
-  await compare({ 'bare HTTP': queries['bare HTTP'], registrations: () => register(registered++) });
+  const registerNext = (cluster: Cluster): Promise<Answer> => cluster.register(cluster.registered++);
+  const fill = async (instances: number): Promise<void> => {
+    console.log();
+    for (const cluster of clusters) {
+      const { perSecond } = await rate(() => registerNext(cluster), instances - cluster.registered);
+      console.log(`${cluster.registered} instances of 1000 services${cluster.label}, filled at ${perSecond}/s`);
+    }
+    console.log(`members take ${memory()}`);
+  };
+  const queries: Calls = {
+    'health queries, linearizable': ({ query }, n) => query(n),
+    'health queries, ?stale': ({ query }, n) => query(n, '&stale'),
+  };
+  await fill(5000);
+  await compareAll(queries);
+  await compareAll({ registrations: registerNext });
+  if (Number(values.instances) <= 5000) return;
+  await fill(Number(values.instances));
+  await compareAll({ ...queries, 'health queries, one service': ({ query }, n) => query(1000 * n) });
+}
 
-  const filling = await rate(() => register(registered++), Number(values.instances) - registered);
-  console.log(`\n${registered} instances, filled at ${filling.perSecond}/s; members take ${memory()}`);
-  await compare({ ...queries, 'health queries, one service': (n) => query(1000 * n) });
-
+async function measureWaits({ port, register, query }: Cluster): Promise<void> {
   const agents = Number(values.agents);
   await rate((n) => register(n, '60s'), agents);
   const renewals = await Promise.all(
@@ -175,6 +204,16 @@ try {
     `answered after a change: first ${quantile(waits, 0)} ms, half ${quantile(waits, 0.5)} ms, all ${quantile(waits, 1)} ms`,
   );
   console.log(await (await fetch(`http://127.0.0.1:${port(0)}/v1/raft/stats`)).text());
+}
+
+try {
+  console.log(
+    `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}, load average ${os.loadavg()[0]}`,
+  );
+  const older = values.against === undefined ? [] : [await startRelease(values.against)];
+  const current = await startCluster(BIN, '');
+  await measureRates([current, ...older]);
+  if (older.length === 0) await measureWaits(current);
 } finally {
   client.close();
   await Promise.all(servers.map((server) => server.kill()));

@@ -1,20 +1,28 @@
 // The table "Latency at low load" of docs/benchmark.md: the engine, etcd and three stand-ins, taking turns.
-// Usage: npm run bench:latency -- [--runs 5] [--seconds 5]
+// Usage: npm run bench:latency -- [--runs 3] [--seconds 3] [--only snapshot|loads] [--products etcd,embedded]
+// The runs with and without a snapshot always take 10 s each.
 // It is bundled first, because tsx adds a call to every closure, which would slow the clients down.
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { showFigure } from '../../../src/cli/render/bench.ts';
 import { withScratch } from '../../../src/engine/live/servers/child-server.ts';
-import type { StartBench } from '../../../src/engine/live/servers/driver.ts';
+import type { BenchCluster, StartBench } from '../../../src/engine/live/servers/driver.ts';
 import { type Figure, FIGURES, type Figures } from '../../../src/engine/model/bench-record.ts';
-import { measureWrites } from '../../../src/engine/workflows/bench/measures.ts';
+import { measureWrites, percentile } from '../../../src/engine/workflows/bench/measures.ts';
 import { openBench, summarize, thisMachine } from '../../../src/engine/workflows/bench/run-bench.ts';
+import { measure, measureAroundSnapshot, STEADY, VALUE_BYTES, writerTo } from './snapshot.ts';
 import { standIn } from './stand-in.ts';
 
 const { values } = parseArgs({
-  options: { runs: { type: 'string', default: '5' }, seconds: { type: 'string', default: '5' } },
+  options: {
+    runs: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '3' },
+    only: { type: 'string' },
+    products: { type: 'string' },
+  },
 });
+if (![undefined, 'snapshot', 'loads'].includes(values.only)) throw new RangeError('--only takes snapshot or loads');
 const [runs, durationMs] = [Number(values.runs), 1000 * Number(values.seconds)];
 const root = process.cwd();
 const tool = { program: [process.execPath, path.join(root, 'bin/run.js')], version: 'of this checkout' } as const;
@@ -30,51 +38,70 @@ const ALL: Record<string, StartBench> = {
   '+ storage': standIn(root, { transport: 'grpc', storage: 'engine' }),
 };
 
-interface Row {
-  readonly title: string;
-  readonly clients: number;
-  readonly rate: number | null;
-  readonly figures: Figure[];
-  readonly on: typeof ALL;
-  /** How long the same load runs before it is measured. */
-  readonly warmUpMs?: number;
-}
+const ROWS = {
+  single: { title: '1 client', figures: ['perSecond', 'p50Ms', 'p99Ms', 'memberUs'] },
+  steady: { title: '1,000 writes a second', figures: ['p50Ms', 'p99Ms'] },
+  many: { title: '256 clients', figures: ['perSecond'] },
+  without: { title: '1,000 a second, no snapshot', figures: ['p50Ms', 'p99Ms', 'maxMs'] },
+  within: { title: '1,000 a second, with a snapshot', figures: ['p50Ms', 'p99Ms', 'maxMs'] },
+} satisfies Record<string, { title: string; figures: Figure[] }>;
+type Row = keyof typeof ROWS;
+type Round = Partial<Record<Row, Figures>>;
 
-const SINGLE = { clients: 1, rate: null };
-const STEADY = { clients: 64, rate: 1000 };
-const WARM = { on: REAL, warmUpMs: 10_000 };
-const LOADS: Row[] = [
-  { title: '1 client', ...SINGLE, figures: ['perSecond', 'p50Ms', 'p99Ms', 'memberUs'], on: ALL },
-  { title: '1,000 writes a second', ...STEADY, figures: ['p50Ms', 'p99Ms'], on: ALL },
-  { title: '256 clients', clients: 256, rate: null, figures: ['perSecond'], on: REAL },
-  { title: '1 client, warm', ...SINGLE, figures: ['perSecond'], ...WARM },
-  { title: '1,000 writes a second, warm', ...STEADY, figures: ['p50Ms', 'p99Ms'], ...WARM },
-];
+const settings = { kind: 'write', nodes: 3, sizeBytes: VALUE_BYTES, runs, clients: 1, rate: null, durationMs } as const;
+const names = values.products?.split(',') ?? Object.keys(values.only === 'snapshot' ? REAL : ALL);
 
-const names = Object.keys(ALL);
-console.log(`${JSON.stringify(thisMachine())}\n`);
-console.log(`| load | figure | ${names.join(' | ')} |\n|---|---|${'---:|'.repeat(names.length)}`);
-for (const { title, clients, rate, figures, on, warmUpMs } of LOADS) {
-  const settings = { kind: 'write', nodes: 3, sizeBytes: 256, runs, clients, rate, durationMs } as const;
-  const rounds: Record<string, Figures[]> = {};
+/** Measures a new cluster of each product in each round, and returns the rounds of each column. */
+async function takeTurns(
+  products: typeof ALL,
+  run: (cluster: BenchCluster, directory: string, name: string) => Promise<Round>,
+): Promise<Round[][]> {
+  const columns = names.map((name) => ({ name, start: products[name], rounds: [] as Round[] }));
   for (let round = 0; round < runs; round++)
-    for (const [name, start] of round % 2 === 0 ? Object.entries(on) : Object.entries(on).reverse())
+    for (const { name, start, rounds } of round % 2 === 0 ? columns : columns.toReversed()) {
+      if (start === undefined) continue;
       await withScratch(os.tmpdir(), 'bench', async (directory) => {
         const cluster = await start(directory, settings);
-        try {
-          if (warmUpMs) await measureWrites(cluster, settings.sizeBytes, { ...settings, durationMs: warmUpMs });
-          (rounds[name] ??= []).push(await measureWrites(cluster, settings.sizeBytes, settings));
-        } finally {
-          await cluster.close();
-        }
+        rounds.push(await run(cluster, directory, name).finally(() => cluster.close()));
       });
-  const medians = names.map((name) => summarize(rounds[name] ?? []));
-  if (medians.some(({ failed }) => failed)) figures.push('failed');
+    }
+  return columns.map(({ rounds }) => rounds);
+}
+
+function print(row: Row, columns: Round[][]): void {
+  const medians = columns.map((rounds) => summarize(rounds.flatMap((round) => round[row] ?? [])));
+  const figures: Figure[] = [...ROWS[row].figures];
+  if (columns.flat().some((round) => round[row]?.failed)) figures.push('failed');
   for (const [line, figure] of figures.entries()) {
     const base = medians[0]?.[figure];
     const cells = medians.map(({ [figure]: own }, at) =>
       at > 0 && own && base ? `${showFigure(figure, own)} (${(own / base).toFixed(2)})` : showFigure(figure, own),
     );
-    console.log(`| ${line === 0 ? title : ''} | ${FIGURES[figure].title} | ${cells.join(' | ')} |`);
+    console.log(`| ${line === 0 ? ROWS[row].title : ''} | ${FIGURES[figure].title} | ${cells.join(' | ')} |`);
   }
+}
+
+console.log(`${JSON.stringify(thisMachine())}\n`);
+console.log(`| load | figure | ${names.join(' | ')} |\n|---|---|${'---:|'.repeat(names.length)}`);
+if (values.only !== 'snapshot') {
+  const columns = await takeTurns(ALL, async (cluster, _, name) => ({
+    // This one also warms the cluster up.
+    single: await measureWrites(cluster, VALUE_BYTES, settings),
+    steady: await measure(writerTo(cluster), { ...STEADY, durationMs }),
+    ...(name in REAL && { many: await measure(writerTo(cluster), { clients: 256, rate: null, durationMs }) }),
+  }));
+  for (const row of ['single', 'steady', 'many'] as const) print(row, columns);
+}
+if (values.only !== 'loads') {
+  const columns = await takeTurns(REAL, async (cluster, directory) => {
+    const [without, within] = await measureAroundSnapshot(cluster, directory);
+    return { without, within };
+  });
+  for (const row of ['without', 'within'] as const) print(row, columns);
+  const cells = columns.map((rounds) => {
+    const ratios = rounds.map(({ within, without }) => Number(within?.p99Ms) / Number(without?.p99Ms));
+    const each = ratios.map((ratio) => ratio.toFixed(2)).join(', ');
+    return ratios.length === 0 ? '-' : `${percentile(ratios, 50).toFixed(2)} (rounds: ${each})`;
+  });
+  console.log(`|  | p99 with / without | ${cells.join(' | ')} |`);
 }
