@@ -1,6 +1,7 @@
 import type { DrillTimeline, LaneState, DrillStep, ReportEvent } from '../../model/drill-record.ts';
 import { NO_REDUNDANCY, NO_SERVICE } from '../../model/drill-names.ts';
 import type { CheckLine } from '../../model/check-line.ts';
+import { timeStep } from '../../system/time-step.ts';
 
 /** A named period. `toMs` is null until it has ended. */
 export interface Stretch {
@@ -65,13 +66,10 @@ export class Recorder {
 
   async phase<T>(name: string, run: () => Promise<T>): Promise<T> {
     const phase = this.begin(name);
-    try {
-      const result = await run();
-      phase.ok = true;
-      return result;
-    } finally {
+    return timeStep(run, ({ status }) => {
+      phase.ok = status === 'done';
       phase.toMs = this.nowMs();
-    }
+    });
   }
 
   /** Runs and times an action. `command` is what an operator would type to do the same. */
@@ -81,17 +79,11 @@ export class Recorder {
     const step: DrillStep = { n, command, atMs, durationMs: 0, exit: 1, by: 'automatic', ok: false };
     this.steps.push(step);
     this.ticks.push({ atMs, kind: 'command', label: command, step: n });
-    try {
-      const result = await run();
-      step.exit = toExitCode(result);
-      step.ok = step.exit === 0;
-      return result;
-    } catch (error) {
-      step.exit = errorExitCode(error);
-      throw error;
-    } finally {
+    return timeStep(run, (end) => {
+      step.exit = end.status === 'done' ? toExitCode(end.result) : errorExitCode(end.error);
+      step.ok = end.status === 'done' && step.exit === 0;
       step.durationMs = this.nowMs() - atMs;
-    }
+    });
   }
 
   /** Records that a fault begins or ends, and returns the time. */

@@ -18,7 +18,7 @@ import { ASK_MS } from '../hosts/start-server.ts';
 import { findBlocks, liftBlocks } from '../recover/run/lift-blocks.ts';
 import { forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
-import { type MembershipReport, runMembership, type StepJournal, type StepReport, stepReport } from './run.ts';
+import { type MembershipReport, runMembership, type StepJournal, type StepReport, takeSteps } from './run.ts';
 import { NO_JOURNAL } from './step-journal.ts';
 
 /** A member that the operator named. Its address may be left to the settings of its host. */
@@ -250,29 +250,14 @@ export async function runOnHosts(
     given.set(step.target, joined.memberId);
   };
 
-  const steps: StepReport[] = [];
-  let failure: Error | null = null;
-  try {
-    for (const step of plan.steps) {
-      if (step.isDone || failure !== null) {
-        steps.push(stepReport(step, step.isDone ? 'already' : 'not-started', null, 0));
-        continue;
-      }
-      const startedAt = performance.now();
-      options.journal.started(step);
-      try {
-        await (step.kind === 'remove' ? remove : join)(step);
-      } catch (error) {
-        if (!(error instanceof InspectorError)) throw error;
-        failure = error;
-      }
-      const report = stepReport(step, failure === null ? 'done' : 'failed', null, performance.now() - startedAt);
-      options.journal.ended(step, report);
-      steps.push(report);
-    }
-  } finally {
-    await lock.release();
-  }
+  const take = (step: PlannedStep) => (step.kind === 'remove' ? remove : join)(step).then(() => null);
+  const taken = await takeSteps(plan, { ...options, ...REAL_CLOCK }, take).finally(() => lock.release());
+  const { failure } = taken;
+  if (failure !== null && !(failure instanceof InspectorError)) throw failure;
+  // What an earlier run has done on a host is reported as done, even after a step that has failed now.
+  const steps = taken.steps.map((step, at): StepReport =>
+    plan.steps[at]?.isDone ? { ...step, status: 'already' } : step,
+  );
   const touched = failure === null ? [] : [server, leaving ?? []].flat();
   return { steps, failure, given, warnings: (await Promise.all(touched.map(findStopped))).flat(), outcome };
 }

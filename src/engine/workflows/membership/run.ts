@@ -66,37 +66,47 @@ export async function runMembership(
   options: RunOptions,
 ): Promise<MembershipReport> {
   const endsAt = options.nowMs() + options.timeoutMs;
-  const reports: StepReport[] = [];
-  let failure: Error | null = null;
   // If the cluster assigns ids, the later steps use the id that it gave to the new member.
   const given = new Map<MemberId, MemberId>();
   const warnings: Finding[] = [];
   let caughtUpAt = Number.NEGATIVE_INFINITY;
-  for (const planned of plan.steps) {
+  const taken = await takeSteps(plan, options, async (planned) => {
     const step = withAssignedId(planned, given);
+    options.progress?.(step.title);
+    const until = { endsAt, trustedUntil: caughtUpAt + TRUST_MS };
+    const { index, id, warning } = await takeStep(cluster, step, until, options);
+    if (warning !== undefined) warnings.push(warning);
+    if (step.kind === 'wait') caughtUpAt = options.nowMs();
+    if (id !== undefined) given.set(planned.target, id);
+    return index;
+  });
+  return { ...taken, given, warnings };
+}
+
+/** Takes and records the steps that are not done yet, until one fails. `take` returns the log index of its change. */
+export async function takeSteps(
+  plan: MembershipPlan,
+  { journal, nowMs }: Pick<RunOptions, 'journal' | 'nowMs'>,
+  take: (step: PlannedStep) => Promise<number | null>,
+): Promise<Pick<MembershipReport, 'steps' | 'failure'>> {
+  const steps: StepReport[] = [];
+  let failure: Error | null = null;
+  for (const step of plan.steps) {
     if (failure !== null || step.isDone) {
-      reports.push(stepReport(step, failure === null ? 'already' : 'not-started', null, 0));
+      steps.push(stepReport(step, failure === null ? 'already' : 'not-started', null, 0));
       continue;
     }
-    const startedAt = options.nowMs();
-    options.journal.started(step);
-    options.progress?.(step.title);
-    let report: StepReport;
-    try {
-      const until = { endsAt, trustedUntil: caughtUpAt + TRUST_MS };
-      const { index, id, warning } = await takeStep(cluster, step, until, options);
-      if (warning !== undefined) warnings.push(warning);
-      if (step.kind === 'wait') caughtUpAt = options.nowMs();
-      if (id !== undefined) given.set(planned.target, id);
-      report = stepReport(step, 'done', index, options.nowMs() - startedAt);
-    } catch (error) {
+    const startedAt = nowMs();
+    journal.started(step);
+    const index = await take(step).catch((error: unknown) => {
       failure = error instanceof Error ? error : new Error(String(error));
-      report = stepReport(step, 'failed', null, options.nowMs() - startedAt);
-    }
-    options.journal.ended(step, report);
-    reports.push(report);
+      return null;
+    });
+    const report = stepReport(step, failure === null ? 'done' : 'failed', index, nowMs() - startedAt);
+    journal.ended(step, report);
+    steps.push(report);
   }
-  return { steps: reports, failure, given, warnings };
+  return { steps, failure };
 }
 
 export function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {

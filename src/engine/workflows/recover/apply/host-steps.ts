@@ -268,7 +268,7 @@ export async function prepareHostUndo(
         refuse(now.checks);
         const run = new HostRun(plan, data, options.caseDir, onStep);
         let setAside: string | null = null;
-        await run.step('restore', async () => {
+        await run.take('restore', async () => {
           const { keptIn: kept } = await undoDataChange(data, now.progress.changeId);
           setAside = kept === null ? null : `${data.host.target}:${kept}`;
           if (plan.partlyRead !== undefined) return 'the original files are back; the plan has no sha256 to compare';

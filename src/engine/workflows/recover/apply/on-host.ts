@@ -1,7 +1,7 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { DriftError, InspectorError, UnreadableError } from '../../../errors.ts';
+import { DriftError, UnreadableError } from '../../../errors.ts';
 import { contentOf, finishChange, type HostData, journalsOf, keptIn } from '../../../hosts/data.ts';
 import { checkMayChange, findBlocker, keptPlace, stageChange, type StagedChange } from '../../../hosts/data/change.ts';
 import { listData, type Listing } from '../../../hosts/data/listing.ts';
@@ -21,7 +21,7 @@ import { differences, digestOfFiles, listTree, type TreeFile } from '../../../sy
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
 import { buildResult, checkResult, filesNow, hasExactFiles, syncTree } from './build.ts';
 import type { ApplyStepId, JournalEvent } from './journal.ts';
-import { type OnStep, reportedStep, systemFailure } from './run-steps.ts';
+import { type OnStep, systemFailure, ChangeSteps, type StepEvent } from './run-steps.ts';
 import { tryLink } from './staged.ts';
 import { recordedEvents } from './status.ts';
 import { isBelow, listFirstFew } from './work-area.ts';
@@ -138,7 +138,7 @@ export async function buildAhead(
     const files = await buildResult(job, directory, 'links');
     return { directory, files, checked: await checkResult(job, directory, files) };
   } catch (cause) {
-    throw cause instanceof InspectorError ? cause : systemFailure(cause, 'before');
+    throw systemFailure(cause, 'before');
   }
 }
 
@@ -178,7 +178,7 @@ export async function applyOnHost(
     if (change.plan !== plan.planId)
       throw new DriftError('drift', `another plan was applied to ${placeName(data)}`, 'Undo it, or plan again');
     if (change.state === 'begun')
-      await run.step('swap', async () => (await finishChange(listing, changeId), 'finished after an interruption'));
+      await run.take('swap', async () => (await finishChange(listing, changeId), 'finished after an interruption'));
     else await finishChange(listing, changeId);
     run.noteOnce({ event: 'applied' });
     return { keptIn: keptIn(listing, change) ?? data.dataDir, steps: run.taken };
@@ -191,7 +191,7 @@ export async function applyOnHost(
   const backup =
     partial === null ? backupOf(plan, data, caseDir) : `${data.host.target}:${keptPlace(listing, changeId)}`;
   run.note({ event: 'begin', digest: plan.digest, dataDir: placeName(data), backup, overrides, tool: plan.tool });
-  await run.step('backup', async () => {
+  await run.take('backup', async () => {
     if (partial !== null) return `the original files stay on ${data.host.name}`;
     await linkTree(mirror, backup);
     return `${counted(job.plan.files.length, 'file')}, sha256 equal`;
@@ -200,7 +200,7 @@ export async function applyOnHost(
   try {
     const files = await run.build(job, directory, options.built);
     let kept: string | null = null;
-    await run.step('swap', async () => {
+    await run.take('swap', async () => {
       const isStaged = options.staged?.note.result === digestOfFiles(files);
       const staged = (isStaged && options.staged) || (await stageResult(plan, listing, { directory, files }, options));
       await options.beforeSwap?.();
@@ -304,56 +304,47 @@ export async function linkTree(source: string, target: string): Promise<void> {
 }
 
 /** Times the steps of a change on a host, and records them in the case. The journal that decides is on the host. */
-export class HostRun {
-  readonly taken: AppliedStep[] = [];
-
+export class HostRun extends ChangeSteps {
   constructor(
     private readonly plan: RecoveryPlan,
     private readonly data: HostData,
-    private readonly caseDir: string | null,
-    private readonly onStep?: OnStep,
-  ) {}
+    private readonly caseDir: string,
+    onStep?: OnStep,
+  ) {
+    super(onStep);
+  }
 
   note(event: JournalEvent): void {
-    if (this.caseDir === null) return;
     const line = { at: new Date().toISOString(), plan: this.plan.planId, dataDir: placeName(this.data), ...event };
     REAL_WORLD.copyToCase(this.caseDir, `${JSON.stringify(line)}\n`);
   }
 
   /** Adds the line that ends a change, if the run that made the change was cut off before it could. */
   noteOnce(event: JournalEvent): void {
-    if (this.caseDir !== null && recordedEvents(this.plan, this.caseDir).at(-1)?.event !== event.event)
-      this.note(event);
+    if (recordedEvents(this.plan, this.caseDir).at(-1)?.event !== event.event) this.note(event);
   }
 
   /** @param work Returns what it has done, in a few words. */
-  async step(id: ApplyStepId | 'restore', work: () => Promise<string>): Promise<void> {
-    const from = performance.now();
-    const end = (status: 'done' | 'failed', detail: string): void => {
-      if (id !== 'restore') this.note({ event: status, step: id, detail });
-      this.taken.push(reportedStep(id, status, detail, Math.round(performance.now() - from)));
-      this.onStep?.(id, status, this.taken.at(-1));
+  take(id: ApplyStepId | 'restore', work: () => Promise<string>): Promise<void> {
+    const explain = (cause: unknown): never => {
+      throw systemFailure(cause, 'before');
     };
-    this.onStep?.(id, 'started');
-    if (id !== 'restore') this.note({ event: 'started', step: id });
-    try {
-      end('done', await work());
-    } catch (cause) {
-      const error = cause instanceof InspectorError ? cause : systemFailure(cause, 'before');
-      end('failed', error instanceof Error ? error.message : String(error));
-      throw error;
-    }
+    return this.step(id, async () => ({ detail: await work().catch(explain) }));
+  }
+
+  protected noteStep(event: StepEvent, step: string, more: object): void {
+    if (step !== 'restore') this.note({ event, step, ...more } as JournalEvent);
   }
 
   /** Builds the result in a directory of this machine, and checks it there. */
   async build(job: RecoveryJob, into: string, ahead?: BuiltResult): Promise<readonly TreeFile[]> {
     const ready = ahead !== undefined && (await hasExactFiles(into, ahead.files, job.ops)) ? ahead : null;
     let result: readonly TreeFile[] = [];
-    await this.step('build', async () => {
+    await this.take('build', async () => {
       result = ready?.files ?? (await buildResult(job, into, 'links'));
       return `${job.plan.changes.filter(({ kind }) => kind !== 'remove').length} of ${result.length} files differ`;
     });
-    await this.step('check', async () => ready?.checked ?? checkResult(job, into, result));
+    await this.take('check', async () => ready?.checked ?? checkResult(job, into, result));
     return result;
   }
 }

@@ -3,6 +3,7 @@ import { byPrecedence, InspectorError, PartialError, RefusedError, UnreachableEr
 import type { AppliedStep, ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { makeDirectories } from '../../../system/durable.ts';
+import { type StepEnd, timeStep } from '../../../system/time-step.ts';
 import type { TreeFile } from '../../../system/tree.ts';
 import { type VerifiedBackup, verifyBackup } from './backup.ts';
 import { buildResult, checkResult, otherFilesystem } from './build.ts';
@@ -57,7 +58,7 @@ export class Checks {
 }
 
 /** Is called when a step begins, and with its result when it ends. */
-export type OnStep = (id: string, status: 'started' | 'done' | 'failed', step?: AppliedStep) => void;
+export type OnStep = (id: string, status: StepEvent, step?: AppliedStep) => void;
 
 /** The preview of a change, its refusals, and the function that makes the change after those checks. */
 export interface Prepared<Report> {
@@ -88,21 +89,53 @@ interface Done {
   readonly noted?: object;
 }
 
-/**
- * Runs, times and reports the steps of one change. An apply or an undo writes a journal line before and after each
- * step. A run `into` another place writes none, because there is nothing to undo.
- */
-export class Run<World extends LocalWorld = LocalWorld> {
-  readonly journal: Journal;
+export type StepEvent = 'started' | 'done' | 'failed';
+
+/** Runs, times and reports the steps of one change, on this machine or on a host. */
+export abstract class ChangeSteps {
   readonly taken: AppliedStep[] = [];
+
+  constructor(
+    private readonly onStep: OnStep | undefined,
+    private readonly nowMs?: () => number,
+  ) {}
+
+  protected abstract noteStep(event: StepEvent, step: string, more: object): void;
+
+  /** @param noted Further fields for the journal line that starts the step. */
+  async step(id: string, work: () => Promise<Done>, noted: object = {}): Promise<void> {
+    const run = async (): Promise<Done> => {
+      this.noteStep('started', id, noted);
+      const done = await work();
+      this.noteStep('done', id, { detail: done.detail, ...done.noted });
+      return done;
+    };
+    const record = (end: StepEnd<Done>): void => {
+      const { status = 'done', detail } = end.status === 'done' ? end.result : { ...end, detail: end.message };
+      if (status === 'failed') quietly(() => this.noteStep(status, id, { detail }));
+      this.taken.push(reportedStep(id, status, detail, Math.round(end.durationMs)));
+      this.onStep?.(id, end.status, this.taken.at(-1));
+    };
+    this.onStep?.(id, 'started');
+    await timeStep(run, record, this.nowMs);
+  }
+}
+
+/**
+ * A change on this machine. An apply or an undo writes a journal line before and after each step. A run `into` another
+ * place writes none, because there is nothing to undo.
+ */
+export class Run<World extends LocalWorld = LocalWorld> extends ChangeSteps {
+  readonly journal: Journal;
   private readonly elapsedMs: () => number;
   private backup: VerifiedBackup | null = null;
 
   constructor(
     private readonly kind: 'apply' | 'undo' | 'into',
     protected readonly job: RecoveryJob<World>,
-    private readonly onStep: OnStep | undefined,
+    onStep: OnStep | undefined,
   ) {
+    super(onStep, job.world.nowMs);
     this.journal = Journal.read(job.journal, job.ops);
     this.elapsedMs = stopwatch(job.world);
   }
@@ -130,30 +163,9 @@ export class Run<World extends LocalWorld = LocalWorld> {
     world.copyToCase(options.caseDir, `${JSON.stringify({ at, plan: planId, dataDir, ...words })}\n`);
   }
 
-  /** @param noted Further fields for the journal line that starts the step. */
-  async step(id: string, work: () => Promise<Done>, noted: object = {}): Promise<void> {
-    const elapsedMs = stopwatch(this.job.world);
-    const note = (event: string, more: object = {}): void => {
-      const name = this.kind === 'undo' ? `undo-${event}` : event;
-      if (this.kind !== 'into') this.note({ event: name, step: id, ...more } as unknown as JournalEvent);
-    };
-    const end = (status: AppliedStep['status'], detail: string): void => {
-      this.taken.push(reportedStep(id, status, detail, elapsedMs()));
-      this.onStep?.(id, status === 'failed' ? 'failed' : 'done', this.taken.at(-1));
-    };
-    this.onStep?.(id, 'started');
-    let done: Done;
-    try {
-      note('started', noted);
-      done = await work();
-      note('done', { detail: done.detail, ...done.noted });
-    } catch (error) {
-      const detail = error instanceof Error ? error.message : String(error);
-      if (this.kind === 'apply') quietly(() => note('failed', { detail }));
-      end('failed', detail);
-      throw error;
-    }
-    end(done.status ?? 'done', done.detail);
+  protected noteStep(event: StepEvent, step: string, more: object): void {
+    const line = { event: this.kind === 'undo' ? `undo-${event}` : event, step, ...more };
+    if (this.kind === 'apply' || (this.kind === 'undo' && event !== 'failed')) this.note(line as JournalEvent);
   }
 
   /** Builds the result in `staging` and checks it there. */

@@ -1,5 +1,6 @@
 import type { HostLock } from '../../../hosts/lock.ts';
 import type { RunEvent, RunStep } from '../../../model/run-report.ts';
+import { timeStep } from '../../../system/time-step.ts';
 import type { StartOptions } from '../../hosts/join.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
@@ -61,14 +62,12 @@ export class Steps {
     };
     this.journal.note({ event: 'step', ...where });
     this.options.onEvent?.({ ...where, startedAt, endedAt: null, status: 'interrupted', detail: '' });
-    const result = await this.publish()
-      .then(work)
-      .catch((error: unknown) => {
-        end('failed', error instanceof Error ? error.message : String(error));
-        throw error;
-      });
-    if (typeof result === 'string') end('done', result);
-    else end('skipped', result.skipped);
+    const run = () => this.publish().then(work);
+    await timeStep(run, (ended) => {
+      if (ended.status === 'failed') end('failed', ended.message);
+      else if (typeof ended.result === 'string') end('done', ended.result);
+      else end('skipped', ended.result.skipped);
+    });
   }
 
   /** A server that is not running is stopped too, because its supervisor may be about to start it. */
