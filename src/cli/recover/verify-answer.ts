@@ -13,15 +13,11 @@ import { canBeAsked, ownApi } from '../../engine/workflows/recover/plan-product.
 import { findProduct, loadReaders } from '../../engine/products/index.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
-import {
-  keepMembers,
-  keepResult,
-  passedRehearsal,
-  VERIFICATION_FILE,
-} from '../../engine/workflows/recover/case/case-results.ts';
-import { nextJoin, verifyByChecks, verifyRecovery } from '../../engine/workflows/rehearsal/verify.ts';
+import { keepMembers, keepResult, VERIFICATION_FILE } from '../../engine/workflows/recover/case/case-results.ts';
+import { nextJoin, verifyByChecks } from '../../engine/workflows/rehearsal/verify.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
+import { verifyInCase } from '../../engine/workflows/rehearsal/verify-in-case.ts';
 
 interface VerifyFlags extends LiveFlagValues {
   readonly check: string[] | undefined;
@@ -51,19 +47,7 @@ export async function verifyAnswer(
   const live = liveFlagsFor(plan, flags);
   const connection = givenFlags(liveFlags, { ...live, 'cluster-kind': flags['cluster-kind'] });
   return withCluster(live, async ({ cluster, endpoints }) => {
-    const {
-      stateHash: _hash,
-      revision: _revision,
-      compactRevision: _compactRevision,
-      ...report
-    } = await verifyRecovery(plan, cluster, {
-      timeoutMs,
-      endpoints,
-      rehearsed: passedRehearsal(caseDir, plan),
-      ...own,
-      dataDir: plan.dataDir,
-    });
-    keepResult(await loadReaders(), caseDir, VERIFICATION_FILE, report);
+    const report = await verifyInCase(caseDir, plan, cluster, { timeoutMs, endpoints, ...own, dataDir: plan.dataDir });
     const list = await cluster.memberList({ timeoutMs });
     if (report.verdict !== 'failed') keepMembers(await loadReaders(), caseDir, plan, list);
     return {

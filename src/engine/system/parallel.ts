@@ -17,3 +17,9 @@ export async function* inParallel<Item, Result>(
     await Promise.allSettled(running);
   }
 }
+
+/** Like `Promise.all`, but it fails only when everything has ended, so that no work on a host goes on unnoticed. */
+export async function settleAll<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work);
+  return Promise.all(work);
+}

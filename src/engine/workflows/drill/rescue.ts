@@ -3,12 +3,8 @@ import type { CheckLine } from '../../model/check-line.ts';
 import type { PickReport } from '../../model/pick-report.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
 import { productNamed, storeNamed } from '../../products/index.ts';
-import { openPlaces } from '../../places/open.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
-import type { OperatorFacts } from '../recover/pick/facts.ts';
-import { type SurveyedDisk, surveyDisks } from '../recover/pick/open-survey.ts';
-import { examine } from '../recover/pick/pick.ts';
-import { makePlan } from '../recover/plan/make-plan.ts';
+import type { SurveyedDisk } from '../recover/pick/open-survey.ts';
 import { verifyRecovery } from '../rehearsal/verify.ts';
 import { numbersWrites } from './engines.ts';
 import { growBy } from './membership.ts';
@@ -18,14 +14,14 @@ import type { DrillStage } from './stage/drill-stage.ts';
 import { growPhase, NO_SERVICE } from '../../model/drill-names.ts';
 import { commandText, flagWords } from '../../model/command.ts';
 import type { MemberReading } from '../../model/reading.ts';
+import { planRecovery } from '../recover/run/ranking.ts';
+import { makeClusterOfOne } from '../recover/run/sequence.ts';
+import { chooseLocalCourse, type Disks, type LocalCourse, readLocalDisks, type Stated } from './local-course.ts';
 import type { Write } from './traffic.ts';
 
 const VERIFY_MS = 60_000;
 const GROW_MS = 60_000;
 const NOTHING_LACKED: MissingWrites = { lacks: new Set(), lackedAt: [] };
-
-/** Data directories or archives, by the label of the member. */
-type Disks = Readonly<Record<string, string>>;
 
 /** The loss of service that a recovery ends. */
 export interface Outage {
@@ -36,21 +32,16 @@ export interface Outage {
 }
 
 /** The data to recover from, and the facts that the operator supplies. */
-export interface Rescue {
+export interface Rescue extends Stated {
   readonly disks: Disks;
-  readonly facts?: OperatorFacts;
-  /** The same facts as command-line flags. */
+  /** The facts as command-line flags. */
   readonly factFlags?: { readonly restored?: string; readonly 'seen-commit'?: number };
-  readonly overrides?: string[];
-  /** The address of the rebuilt member, if its stored configuration refers to another machine. */
-  readonly selfAddress?: string;
   /** Runs the scenario's checks on the pick, before anything is rebuilt. */
   readonly afterIdentify?: (found: Identified, held: MissingWrites) => Promise<void> | void;
 }
 
 /** The surveyed members, and the pick among them. */
-export interface Identified {
-  readonly disks: SurveyedDisk[];
+export interface Identified extends LocalCourse {
   readonly report: PickReport;
 }
 
@@ -70,8 +61,13 @@ export async function rescue(stage: DrillStage, outage: Outage, wanted: Rescue):
   // A drill that starts from a backup has written nothing yet, so there is nothing to compare.
   const held = stage.traffic.writes.length === 0 ? NOTHING_LACKED : await checkTruth(stage, found);
   await wanted.afterIdentify?.(found, held);
-  const plan = await recorder.phase('rebuild', () => rebuild(stage, found, wanted));
-  await recorder.phase('check', () => check(stage, plan));
+  const plan = await makeClusterOfOne({
+    phase: (name, work) => recorder.phase(name, work),
+    prepare: () => planRebuild(stage, found, wanted),
+    install: (planned) => apply(stage, planned, found, wanted),
+    start: (planned) => stage.startAlone(stage.recovery(planned).id),
+    verify: (planned) => check(stage, planned),
+  });
   const rto = await regrow(stage, outage, plan.joins);
   return { found, plan, outcome: { rto, decision: decisionLines(found), beyondReach: held.lacks } };
 }
@@ -109,25 +105,18 @@ export function targetSize({ file }: DrillStage): 3 | 5 {
   return file.nodes > 3 ? 5 : 3;
 }
 
-/** Reads disks and picks the source: `recover collect` and `recover pick`. */
-async function identify(stage: DrillStage, { disks, facts, factFlags = {} }: Rescue): Promise<Identified> {
-  const places = placeArguments(stage, disks);
-  const surveyed = await stage.recorder.step(commandText('recover collect', places, { case: 'case' }), () =>
-    survey(stage, disks),
+/** Reads the disks, and decides as `recover run` does. The steps are named after the commands that do this by hand. */
+async function identify(stage: DrillStage, wanted: Rescue): Promise<Identified> {
+  const places = placeArguments(stage, wanted.disks);
+  const disks = await stage.recorder.step(commandText('recover collect', places, { case: 'case' }), () =>
+    readLocalDisks(stage, wanted.disks, stage.options.tool.version),
   );
-  const evidence = surveyed.map((disk) => disk.evidence);
-  const report = await stage.recorder.step(
-    commandText('recover pick', places, { ...factFlags, explain: true }),
-    async () => examine(evidence, facts).report,
-    (picked) => (picked.source === null ? 9 : 0),
+  const course = await stage.recorder.step(
+    commandText('recover pick', places, { ...wanted.factFlags, explain: true }),
+    () => chooseLocalCourse(stage, disks, wanted),
+    ({ outcome }) => (outcome.report.source === null ? 9 : 0),
   );
-  return { disks: surveyed, report };
-}
-
-/** Reads the members without recording a step, to find out what really happened. */
-export async function survey(stage: DrillStage, disks: Disks): Promise<SurveyedDisk[]> {
-  const words = Object.entries(disks).map(([label, directory]) => `${label}=${directory}`);
-  return surveyDisks(await openPlaces(words, { need: 'records' }), { tool: stage.options.tool.version });
+  return { ...course, report: course.outcome.report };
 }
 
 /** Formats the pick for the report. */
@@ -151,10 +140,8 @@ function decisionLines({ report }: Identified): string[] {
   ];
 }
 
-/** Rebuilds the source as a cluster of one, as `recover plan` and `recover apply` do. */
-async function rebuild(stage: DrillStage, found: Identified, wanted: Rescue): Promise<RecoveryPlan> {
-  const { recorder } = stage;
-  const { disks, facts = {}, factFlags = {}, overrides = [], selfAddress } = wanted;
+function planRebuild(stage: DrillStage, found: Identified, wanted: Rescue): Promise<RecoveryPlan> {
+  const { disks, factFlags = {}, overrides = [], selfAddress } = wanted;
   const targetMembers = targetSize(stage);
   const typed = commandText('recover plan', placeArguments(stage, disks), {
     ...factFlags,
@@ -163,42 +150,28 @@ async function rebuild(stage: DrillStage, found: Identified, wanted: Rescue): Pr
     override: overrides,
     case: 'case',
   });
-  const plan = await recorder.step(typed, () =>
-    makePlan({
-      disks: found.disks,
-      report: found.report,
-      facts,
-      factWords: flagWords(factFlags).map(String),
-      inDoubt: 'keep',
-      newClusterId: 'auto',
-      bumpRevision: null,
-      selfAddress: selfAddress ?? null,
-      targetMembers,
-      overrides,
-      tool: stage.options.tool.version,
-      dead: [],
-      connection: null,
-    }),
-  );
-  const { id, into, world: applying } = stage.recovery(plan);
+  return stage.recorder.step(typed, () => {
+    if (found.refusal !== null) throw found.refusal;
+    const factWords = flagWords(factFlags).map(String);
+    return planRecovery(found, { overrides, tool: stage.options.tool.version }, { factWords, targetMembers });
+  });
+}
+
+async function apply(stage: DrillStage, plan: RecoveryPlan, found: Identified, { overrides = [] }: Rescue) {
+  const { recorder, world } = stage;
+  const { id, into } = stage.recovery(plan);
   const place = found.disks.find(({ evidence }) => evidence.report.label === plan.source)?.place ?? null;
   const dataDir = plan.dataDir === null ? place?.directory : undefined;
   const target = into === null ? undefined : `lab/${id}`;
   const confirm = into === null ? plan.cluster.clusterId : plan.outcome.clusterId?.slice(0, 12);
   await recorder.step(commandText('recover apply', [], { case: 'case', into: target, execute: true, confirm }), () =>
-    applyPlan(
-      plan,
-      { caseDir: null, overrides, ...(into !== null && { into }), ...(dataDir !== undefined && { dataDir }) },
-      applying,
-    ),
+    applyPlan(plan, { caseDir: null, overrides, into: into ?? undefined, dataDir }, world),
   );
-  return plan;
 }
 
-/** Starts the rebuilt member, alone, and checks it against the plan: `recover verify`. */
+/** Checks the rebuilt member against the plan: `recover verify`. */
 async function check(stage: DrillStage, plan: RecoveryPlan): Promise<void> {
   const { id } = stage.recovery(plan);
-  await stage.startAlone(id);
   const report = await stage.recorder.step(
     commandText('recover verify', [], { case: 'case', ...stage.flags }),
     () =>

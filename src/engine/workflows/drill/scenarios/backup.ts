@@ -11,8 +11,9 @@ import { type RestoreReport, restoreSnapshot } from '../../recover/restore/resto
 import { verifySnapshotPath } from '../../snapshot/index.ts';
 import { saveStream, withTime } from '../../snapshot/save.ts';
 import { audit } from '../finish.ts';
+import { readLocalDisks } from '../local-course.ts';
 import { memberList } from '../membership.ts';
-import { type Outage, regrow, rescue, survey, targetSize } from '../rescue.ts';
+import { type Outage, regrow, rescue, targetSize } from '../rescue.ts';
 import { type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
 import type { LabStage } from '../stage/lab-stage.ts';
@@ -271,7 +272,7 @@ async function readSnapshotClusterId({ kind }: DrillStage, backup: string): Prom
 export async function readBackupClusterId(stage: DrillStage, backup: string): Promise<string> {
   const clusterId = await readSnapshotClusterId(stage, backup);
   if (clusterId !== null) return clusterId;
-  const [disk] = await survey(stage, { backup });
+  const [disk] = await readLocalDisks(stage, { backup }, stage.options.tool.version);
   const report = disk?.evidence.report;
   if (
     report === undefined ||

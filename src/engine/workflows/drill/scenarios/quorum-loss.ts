@@ -1,6 +1,7 @@
 import type { LabMemberStatus } from '../../lab/orders.ts';
-import { examine } from '../../recover/pick/pick.ts';
-import { type Outage, rescue, survey, findMissingWrites, findReading } from '../rescue.ts';
+import { pickAmong } from '../../recover/run/ranking.ts';
+import { readLocalDisks } from '../local-course.ts';
+import { type Outage, rescue, findMissingWrites, findReading } from '../rescue.ts';
 import { pickOne } from '../traffic.ts';
 import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import { LabStage } from '../stage/lab-stage.ts';
@@ -84,8 +85,8 @@ async function run(stage: DrillStage): Promise<ScenarioResult> {
 
 /** In a drill, the killed members' data can still be read. With all of it, the pick must prove that nothing is lost. */
 async function checkWholeTruth(stage: DrillStage, original: readonly string[]): Promise<void> {
-  const all = await survey(stage, stage.dataDirs(original));
-  const { source, loss } = examine(all.map(({ evidence }) => evidence)).report;
+  const all = await readLocalDisks(stage, stage.dataDirs(original), stage.options.tool.version);
+  const { source, loss } = pickAmong(all).outcome.report;
   const missing = source === null ? null : (await findMissingWrites(stage, findReading(all, source))).lacks.size;
   stage.recorder.check(
     'with every disk the pick proves that nothing is lost, and it is so',

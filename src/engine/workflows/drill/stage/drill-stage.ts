@@ -3,6 +3,7 @@ import path from 'node:path';
 import { decoderFor } from '../../inspect/decoders.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
+import type { ConfiguredIdentity } from '../../../live/join-rules.ts';
 import { productNamed } from '../../../products/index.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
@@ -21,7 +22,13 @@ export abstract class DrillStage extends ClusterStage {
   abstract connection(): Connection;
   abstract dataDir(id: string): string;
   /** How to apply a plan here: the member that runs afterwards, and its new directory, or null to recover in place. */
-  abstract recovery(plan: RecoveryPlan): { id: string; into: string | null; world: ApplyWorld };
+  abstract recovery(plan: RecoveryPlan): { id: string; into: string | null };
+  /** How a recovery reaches this machine and the other voters. */
+  abstract readonly world: ApplyWorld;
+  /** What the settings of a member say about it. Nothing is needed where the data records all of it. */
+  identity(_name: string): ConfiguredIdentity {
+    return { name: null, id: null, address: null };
+  }
   /** Translates a member from a plan into its name in the drill. Some plans use the ids that the servers chose. */
   memberName(word: string): string {
     return word;

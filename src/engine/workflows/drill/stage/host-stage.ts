@@ -5,10 +5,11 @@ import { type ReportHost, STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { ReportPage } from '../../../model/report-page.ts';
 import type { RunEvent, RunReport } from '../../../model/run-report.ts';
+import { settleAll } from '../../../system/parallel.ts';
+import { timeStep } from '../../../system/time-step.ts';
 import { sleep } from '../../../system/wait.ts';
 import { buildRunPage } from '../../recover/report/run-page.ts';
 import { listRunEvents } from '../../recover/report/run-timeline.ts';
-import { settleAll } from '../../recover/run/disks.ts';
 import type { DrillHosts } from '../staging/drill-hosts.ts';
 import type { HostDrillPlan } from '../staging/host-drill-plan.ts';
 import { MOST_KEYS } from '../staging/staging-keys.ts';
@@ -181,15 +182,11 @@ export class HostStage extends OwnClusterStage {
   }
 
   private async recordEvent(host: string | null, what: string, work: () => Promise<string | void>): Promise<void> {
-    const [at, fromMs] = [new Date().toISOString(), this.nowMs()];
-    const note = (status: 'done' | 'failed', detail: string): void =>
-      void this.recorder.events.push({ at, durationMs: Math.round(this.nowMs() - fromMs), host, what, status, detail });
-    try {
-      note('done', (await work()) ?? '');
-    } catch (error) {
-      note('failed', (error as Error).message);
-      throw error;
-    }
+    const at = new Date().toISOString();
+    await timeStep(work, (end) => {
+      const detail = end.status === 'done' ? (end.result ?? '') : end.message;
+      this.recorder.events.push({ at, durationMs: Math.round(end.durationMs), host, what, status: end.status, detail });
+    });
   }
 
   /** The steps of the recovery become phases of the drill. */

@@ -138,6 +138,7 @@ export const NO_APPENDS = { messages: [{ action: 'hold' as const, kinds: ['appen
 
 /** A practice cluster of the embedded engine. Its links, disks, clocks and messages can be made to fail. */
 export class LabStage extends DrillStage {
+  readonly world = OFFLINE_WORLD;
   readonly kind = 'native';
   readonly flags = { lab: 'lab' };
   readonly dir = path.join(this.options.scratch, 'lab');
@@ -222,7 +223,7 @@ export class LabStage extends DrillStage {
 
   recovery(plan: RecoveryPlan): ReturnType<DrillStage['recovery']> {
     const id = plan.outcome.memberId ?? '';
-    return { id, into: this.dataDir(id), world: OFFLINE_WORLD };
+    return { id, into: this.dataDir(id) };
   }
 
   async prepare(id: string): Promise<string> {

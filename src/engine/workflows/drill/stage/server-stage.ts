@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
+import type { ConfiguredIdentity } from '../../../live/join-rules.ts';
 import type { StartedServer } from '../../../live/servers/child-server.ts';
 import type { DrillDriver, DrillMember, DrillStart, MemberState } from '../../../live/servers/driver.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
@@ -28,6 +29,7 @@ export class ServerStage extends DrillStage {
   readonly kind: ClusterKind = this.file.engine;
   readonly flags = {};
   readonly environment = {};
+  readonly world = { ...REAL_WORLD, askOthers: askOthersWith(NO_CREDENTIALS) };
   private readonly product = productNamed(this.kind);
   private servers: Server[] = [];
   private opened: DrillDriver | null = null;
@@ -68,8 +70,11 @@ export class ServerStage extends DrillStage {
 
   /** Recovers in place, as an operator with one surviving member does. */
   recovery(plan: RecoveryPlan): ReturnType<DrillStage['recovery']> {
-    const askOthers = askOthersWith(NO_CREDENTIALS);
-    return { id: plan.source, into: null, world: { ...REAL_WORLD, askOthers } };
+    return { id: plan.source, into: null };
+  }
+
+  override identity(name: string): ConfiguredIdentity {
+    return { name, id: null, ...this.restoredIdentity(name) };
   }
 
   override memberName(planName: string): string {

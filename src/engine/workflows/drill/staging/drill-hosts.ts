@@ -14,13 +14,13 @@ import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
 import { findServers } from '../../hosts/usable-servers.ts';
 import { startServers } from '../../hosts/join.ts';
 import { operatorName } from '../../recover/plan/operator.ts';
-import { settleAll } from '../../recover/run/disks.ts';
 import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
 import { undoRun } from '../../recover/run/undo.ts';
 import { observeStopped, type StoppedServer } from '../../steps/stopped-servers.ts';
 import type { HostDrillJournal } from './host-journal.ts';
 import { removeDrillKeys } from './staging-keys.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
+import { settleAll } from '../../../system/parallel.ts';
 
 const ASK_MS = 5000;
 const START_MS = 180_000;

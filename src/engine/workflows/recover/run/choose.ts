@@ -6,18 +6,15 @@ import type { Replay } from '../../replay/plan.ts';
 import { forecastServer } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
 import type { Course } from './course.ts';
-import { decideCourse } from './decide/decide.ts';
 import type { Decision } from './decide/decision.ts';
-import { type About, type AnswerTo, keyOf, type Question, type QuestionKind } from './decide/facts.ts';
-import { type HostDisk, readDisks, settleAll } from './disks.ts';
+import type { About, AnswerTo } from './decide/facts.ts';
+import { type HostDisk, readDisks } from './disks.ts';
 import { forecastRebuild } from './forecast-rebuild.ts';
-import { gatherFacts, type Sources } from './gather.ts';
+import { gatherFacts, type Sources, type Answering, decideWith, askAboutVoters } from './gather.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
-import { describeLoss, type HostsPick, pickAmong } from './ranking.ts';
+import { type HostsPick, Rankings } from './ranking.ts';
 import { isConfiguredAs, type SurveyedHost } from './survey.ts';
-
-const ASK_OTHERS_MS = 2000;
 
 export interface Chosen {
   readonly course: Course;
@@ -26,17 +23,11 @@ export interface Chosen {
   readonly forecast: Forecast;
 }
 
-/** Gives `decideCourse` the facts that it asks for, until it has decided. It changes nothing on any host. */
+/** Decides what to do with the surveyed hosts. It changes nothing on any of them. */
 export async function chooseCourse(sources: Sources): Promise<Chosen> {
-  const facts = gatherFacts(sources);
   const gatherer = new Gatherer(sources);
-  const answers = new Map<string, unknown>();
-  for (;;) {
-    const result = decideCourse(facts, answers);
-    if (!('questions' in result))
-      return withProcedure({ ...gatherer.bind(result.decision), forecast: result.forecast }, sources);
-    await settleAll(result.questions.map(async (each) => answers.set(keyOf(each), await gatherer.answer(each))));
-  }
+  const { decision, forecast } = await decideWith(gatherFacts(sources), gatherer);
+  return withProcedure({ ...gatherer.bind(decision), forecast }, sources);
 }
 
 function withProcedure(chosen: Chosen, sources: Sources): Chosen {
@@ -46,29 +37,18 @@ function withProcedure(chosen: Chosen, sources: Sources): Chosen {
   return { ...chosen, course: { ...chosen.course, procedure }, forecast: { ...chosen.forecast, obstacles } };
 }
 
-type Answering = { [Kind in QuestionKind]: (about: About<Kind>) => Promise<AnswerTo<Kind>> };
-
 /** Answers the questions of a decision from the hosts, and keeps what it has opened for the steps. */
-class Gatherer implements Answering {
-  private readonly disks = new Map<string, HostDisk>();
-  private readonly picks = new Map<string, HostsPick>();
+class Gatherer extends Rankings<HostDisk> implements Answering {
   private readonly replays = new Map<string | null, Replay | undefined>();
 
-  constructor(private readonly sources: Sources) {}
-
-  answer({ kind, about }: Question): Promise<unknown> {
-    return (this[kind] as (about: Question['about']) => Promise<unknown>).call(this, about);
+  constructor(private readonly sources: Sources) {
+    super();
   }
 
   async disk({ host }: About<'disk'>): Promise<AnswerTo<'disk'>> {
     const [disk] = (await readDisks([this.host(host)], this.sources.runCase, this.sources.options)) as [HostDisk];
     this.disks.set(host, disk);
     return { evidence: disk.evidence, fault: disk.fault, hasOnlyDefaults: disk.hasOnlyDefaults };
-  }
-
-  async ranking({ hosts }: About<'ranking'>): Promise<AnswerTo<'ranking'>> {
-    const pick = this.pick(hosts);
-    return { outcome: pick.outcome, loss: describeLoss(pick) };
   }
 
   async laterWrites({ host }: About<'laterWrites'>): Promise<boolean> {
@@ -92,15 +72,8 @@ class Gatherer implements Answering {
 
   async otherVoters({ host, voters }: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
     const { server } = this.host(host);
-    const { store, software, clusterId } = this.diskOf(host).evidence.report;
     const ask = await this.sources.options.access.askOthersFrom(server);
-    return ask({
-      store,
-      product: software?.name ?? server.product.name,
-      clusterId,
-      voters: voters.map((voter) => ({ ...voter, clientAddresses: [] })),
-      timeoutMs: ASK_OTHERS_MS,
-    });
+    return askAboutVoters(ask, this.diskOf(host), server.product, voters);
   }
 
   async restore({ hosts, rival }: About<'restore'>): Promise<AnswerTo<'restore'>> {
@@ -157,34 +130,18 @@ class Gatherer implements Answering {
   /** Puts the hosts, disks and replay in the place of their names. */
   bind(decision: Decision): Pick<Chosen, 'course' | 'pick'> {
     const hosts = decision.hosts.map((each) => ({ ...each, host: { ...this.host(each.host), move: each.move } }));
-    const withMove = (disk: HostDisk): HostDisk => ({
-      ...disk,
-      host: hosts.find(({ host }) => host.name === disk.host.name)?.host ?? disk.host,
-    });
-    const pick = decision.ranked === null ? null : this.pick(decision.ranked);
     return {
       course: {
         ...decision,
         hosts,
         replay: decision.situation === 'restore' ? this.replays.get(decision.rival) : undefined,
       },
-      pick: pick && { ...pick, disks: pick.disks.map(withMove) },
+      pick: this.pickFor(decision),
     };
-  }
-
-  private pick(hosts: readonly string[]): HostsPick {
-    const key = hosts.join();
-    const pick = this.picks.get(key) ?? pickAmong(hosts.map((host) => this.diskOf(host)));
-    this.picks.set(key, pick);
-    return pick;
   }
 
   private host(name: string): SurveyedHost {
     return this.sources.survey.hosts.find((host) => host.name === name) as SurveyedHost;
-  }
-
-  private diskOf(host: string): HostDisk {
-    return this.disks.get(host) as HostDisk;
   }
 }
 

@@ -2,10 +2,13 @@ import { setImmediate } from 'node:timers/promises';
 import type { HostData } from '../../../hosts/data.ts';
 import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
 import type { OpenedMember } from '../../../places/open.ts';
+import type { Product } from '../../../products/product.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import { assessMember } from '../../inspect/verdict.ts';
 import { examineHostData } from '../apply/on-host.ts';
 import { findPartialCopy, partialCopyOf } from '../apply/partial-copies.ts';
 import { compareDisks, type SurveyedDisk, surveyDisks } from '../pick/open-survey.ts';
+import type { DiskFacts } from './decide/facts.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -16,12 +19,8 @@ const ATTEMPTS_WHILE_RUNNING = 3;
 const SHARED_ENTRIES = 8;
 
 /** The data of a host, read from its copy in the case. */
-export interface HostDisk extends SurveyedDisk {
+export interface HostDisk extends Readonly<SurveyedDisk>, DiskFacts {
   readonly host: SurveyedHost;
-  /** Why a server could not start on it, or null if one could. */
-  readonly fault: string | null;
-  /** Whether it is a cluster of one that holds only what the programs beside it create in any empty cluster. */
-  readonly hasOnlyDefaults: boolean;
 }
 
 const readEarly = new WeakMap<SurveyedHost, Promise<HostDisk>>();
@@ -96,12 +95,6 @@ function neededLog(disks: readonly HostDisk[]): number {
   return isDoubtful ? 0 : Math.max(0, committed - SHARED_ENTRIES);
 }
 
-/** Like `Promise.all`, but it fails only when everything has ended, so that no work on a host goes on unnoticed. */
-export async function settleAll<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  return Promise.all(work);
-}
-
 /** The data of a host, with the way in which this run transfers it. */
 export function dataOf({ server }: SurveyedHost, { dataOnHosts }: RunOptions): HostData {
   return dataOnHosts === true ? { ...server.data, prefersCompression: true } : server.data;
@@ -123,7 +116,10 @@ async function readDisk(host: SurveyedHost, runCase: RunCase, options: RunOption
   if (hasBackup || hasFailedOnData(host, runCase, options)) partial?.wantEverything();
   for (let attempt = 1; ; attempt += 1) {
     const how = { label: host.name, partial, ...(keys && { keys }), ...(progress && { progress }) };
-    const disk = await examineHostData(data, caseDir, how, (opened) => examine(opened, host, options, logFrom));
+    const disk = await examineHostData(data, caseDir, how, async (opened) => ({
+      ...(await examineDisk(opened, host.server.product, options.tool, logFrom)),
+      host,
+    }));
     const isSound = disk.fault === null && disk.evidence.report.health !== 'damaged';
     if (disk.fault !== null && host.isRunning && attempt < ATTEMPTS_WHILE_RUNNING) continue;
     // Damage is judged only on the whole data.
@@ -140,22 +136,18 @@ function hasFailedOnData({ name }: SurveyedHost, { journal }: RunCase, { rehears
   );
 }
 
-async function examine(
-  opened: OpenedMember,
-  host: SurveyedHost,
-  { tool }: RunOptions,
-  logFrom: number,
-): Promise<HostDisk> {
+/** Reduces a member's data to the facts that a decision needs. */
+export async function examineDisk(opened: OpenedMember, product: Product, tool: string, logFrom = Infinity) {
   const [disk] = (await surveyDisks([opened], { tool })) as [SurveyedDisk];
   disk.reading?.wantLogFrom?.(logFrom);
   const fault =
     opened.kind === 'unreadable'
       ? opened.error.message
       : assessMember(disk.evidence.report, disk.evidence.findings).whyNotWhole;
-  return { ...disk, host, fault, hasOnlyDefaults: await hasOnlyDefaults(disk, host) };
+  return { ...disk, fault, hasOnlyDefaults: await hasOnlyDefaults(disk, product) };
 }
 
-async function hasOnlyDefaults({ evidence, place }: SurveyedDisk, { server }: SurveyedHost): Promise<boolean> {
+async function hasOnlyDefaults({ evidence, place }: SurveyedDisk, product: Product): Promise<boolean> {
   if (place == null || evidence.report.confState?.members.length !== 1) return false;
-  return (await server.product.recovery.holdsOnlyDefaults?.(place.directory)) === true;
+  return (await product.recovery.holdsOnlyDefaults?.(place.directory)) === true;
 }

@@ -80,10 +80,8 @@ async function forecastRecovery(source: SurveyedHost, pick: HostsPick, context: 
   const { runCase, options } = context;
   const warnings: string[] = [];
   const advice = 'Let the run rehearse it with your own server program, from PATH or --binary.';
-  const plan = (): Promise<RecoveryPlan> =>
-    planRecovery(pick, options, (server) => {
-      warnings.push(`This recovery has not been tested with ${server}. ${advice}`);
-    });
+  const onUntested = (server: string) => warnings.push(`This recovery has not been tested with ${server}. ${advice}`);
+  const plan = (): Promise<RecoveryPlan> => planRecovery(pick, options, { onUntested });
   const planned = await (partialCopyFor(source, runCase, options)?.read(plan, options.progress) ?? plan());
   const copy = pick.disks.find(({ host }) => host.name === source.name)?.place?.directory ?? '';
   const listing = await listData(dataOf(source, options));

@@ -1,10 +1,28 @@
+import type { AskOthers } from '../../../model/other-voters.ts';
+import type { OldVoter } from '../../../model/run-report.ts';
 import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
+import type { Product } from '../../../products/product.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import type { RunBackup } from './backup.ts';
-import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from './decide/facts.ts';
+import { decideCourse, type Decided } from './decide/decide.ts';
+import {
+  type BackupFacts,
+  type CourseFacts,
+  type HostHistory,
+  type RunFacts,
+  type About,
+  type AnswerTo,
+  type DiskFacts,
+  keyOf,
+  type Question,
+  type QuestionKind,
+} from './decide/facts.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
+
+const ASK_OTHERS_MS = 2000;
 
 /** Where the facts of a decision come from. */
 export interface Sources extends RunBackup {
@@ -16,17 +34,8 @@ export interface Sources extends RunBackup {
 /** Reduces the survey, the backup, the journal and the flags to plain data. */
 export function gatherFacts(sources: Sources): CourseFacts {
   const { survey, options } = sources;
-  const { name, title, membership, recovery } = (survey.hosts[0] as SurveyedHost).server.product;
-  const { rejoinsWithOldId, learnsNewAddresses } = membership;
   return {
-    product: {
-      name,
-      title,
-      rejoinsWithOldId,
-      learnsNewAddresses,
-      recognisesDefaults: recovery.holdsOnlyDefaults !== null,
-      recognisesOwnCommands: recovery.loadOwnCommandTest !== undefined,
-    },
+    product: describeProduct((survey.hosts[0] as SurveyedHost).server.product),
     installer: survey.hosts[0]?.server.owner?.title,
     hosts: survey.hosts.map(({ server: _server, ...facts }) => facts),
     missing: survey.missing,
@@ -38,6 +47,46 @@ export function gatherFacts(sources: Sources): CourseFacts {
       selfAddress: options.selfAddress ?? null,
       overrides: options.overrides ?? [],
     },
+  };
+}
+
+export type Answering = { [Kind in QuestionKind]: (about: About<Kind>) => Promise<AnswerTo<Kind>> };
+
+/** Gives `decideCourse` the facts that it asks for, until it has decided. */
+export async function decideWith(facts: CourseFacts, answering: Partial<Answering>): Promise<Decided> {
+  const answers = new Map<string, unknown>();
+  const answer = async (question: Question): Promise<void> => {
+    const ask = answering[question.kind] as ((about: Question['about']) => Promise<unknown>) | undefined;
+    if (ask === undefined) throw new Error(`the question "${question.kind}" cannot be answered here`);
+    answers.set(keyOf(question), await ask.call(answering, question.about));
+  };
+  for (;;) {
+    const result = decideCourse(facts, answers);
+    if (!('questions' in result)) return result;
+    await settleAll(result.questions.map(answer));
+  }
+}
+
+/** Asks whether these voters of the cluster that a disk belongs to are running. */
+export function askAboutVoters(ask: AskOthers, { evidence }: DiskFacts, product: Product, voters: readonly OldVoter[]) {
+  const { store, software, clusterId } = evidence.report;
+  return ask({
+    store,
+    product: software?.name ?? product.name,
+    clusterId,
+    voters: voters.map((voter) => ({ ...voter, clientAddresses: [] })),
+    timeoutMs: ASK_OTHERS_MS,
+  });
+}
+
+export function describeProduct({ name, title, membership, recovery }: Product): CourseFacts['product'] {
+  return {
+    name,
+    title,
+    rejoinsWithOldId: membership.rejoinsWithOldId,
+    learnsNewAddresses: membership.learnsNewAddresses,
+    recognisesDefaults: recovery.holdsOnlyDefaults !== null,
+    recognisesOwnCommands: recovery.loadOwnCommandTest !== undefined,
   };
 }
 

@@ -6,13 +6,13 @@ import { confirmOtherVoters, markSilent, SIGN_OF_LIFE_MS } from '../../../live/c
 import { mayPass } from '../../../live/failures.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import { REAL_CLOCK, retry, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../hosts/dependents.ts';
 import { joinHost, startServers } from '../../hosts/join.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
 import { type Course, hostsWith } from './course.ts';
-import { settleAll } from './disks.ts';
 import { liftBlocks } from './lift-blocks.ts';
 import type { Steps } from './steps.ts';
 import { findMember, findSilentOn, isConfiguredAs, type SurveyedHost } from './survey.ts';

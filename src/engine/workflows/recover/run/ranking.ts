@@ -2,36 +2,82 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import type { OperatorFacts } from '../pick/facts.ts';
 import { describeLossTime } from '../pick/loss-time.ts';
-import { compareDisks } from '../pick/open-survey.ts';
+import { compareDisks, type SurveyedDisk } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
-import { makePlan } from '../plan/make-plan.ts';
+import { makePlan, type PlanRequest } from '../plan/make-plan.ts';
+import type { Decision } from './decide/decision.ts';
+import type { About, AnswerTo, DiskFacts, HostFacts } from './decide/facts.ts';
 import { isOutvoted } from './decide/judge.ts';
 import { recordedMember } from './decide/members.ts';
 import type { HostDisk } from './disks.ts';
 import type { RunOptions } from './options.ts';
+import type { SurveyedHost } from './survey.ts';
 
-export interface HostsPick {
-  readonly disks: readonly HostDisk[];
+/** The data of a member on a host, or in a directory of a local drill. */
+export interface RankedDisk extends Readonly<SurveyedDisk>, DiskFacts {
+  readonly host: HostFacts & Partial<Pick<SurveyedHost, 'move' | 'server'>>;
+}
+
+export interface HostsPick<Disk extends RankedDisk = HostDisk> {
+  readonly disks: readonly Disk[];
   readonly facts: OperatorFacts;
   readonly outcome: PickOutcome;
 }
 
 /** Ranks the disks. A store that does not record its server's id gets it from the host's settings. */
-export function pickAmong(disks: readonly HostDisk[]): HostsPick {
+export function pickAmong<Disk extends RankedDisk>(
+  disks: readonly Disk[],
+  stated: OperatorFacts = {},
+): HostsPick<Disk> {
   const ids = disks.flatMap((disk) => {
     const id = disk.evidence.report.memberId === null ? recordedMember(disk)?.id : undefined;
     return id === undefined ? [] : [[disk.host.name, id] as const];
   });
-  const facts = { ids: Object.fromEntries(ids) };
+  const facts = { ...stated, ids: Object.fromEntries(ids) };
   const evidences = disks.map(({ evidence }) => evidence);
   return { disks, facts, outcome: examine(evidences, facts, { pairs: compareDisks(disks) }) };
 }
 
+/** The disks that a decision has asked for, and its rankings of them. */
+export class Rankings<Disk extends RankedDisk> {
+  protected readonly disks = new Map<string, Disk>();
+  private readonly picks = new Map<string, HostsPick<Disk>>();
+
+  constructor(private readonly stated: OperatorFacts = {}) {}
+
+  async ranking({ hosts }: About<'ranking'>): Promise<AnswerTo<'ranking'>> {
+    const pick = this.pick(hosts);
+    return { outcome: pick.outcome, loss: describeLoss(pick) };
+  }
+
+  /** The ranking on which a decision rests, with the new addresses that it has found. Null if it compared no disks. */
+  pickFor({ ranked, hosts }: Decision): HostsPick<Disk> | null {
+    if (ranked === null) return null;
+    const pick = this.pick(ranked);
+    const withMove = (disk: Disk): Disk => ({
+      ...disk,
+      host: { ...disk.host, move: hosts.find(({ host }) => host === disk.host.name)?.move },
+    });
+    return { ...pick, disks: pick.disks.map(withMove) };
+  }
+
+  protected pick(hosts: readonly string[]): HostsPick<Disk> {
+    const disks = hosts.map((host) => this.diskOf(host));
+    const pick = this.picks.get(hosts.join()) ?? pickAmong(disks, this.stated);
+    this.picks.set(hosts.join(), pick);
+    return pick;
+  }
+
+  protected diskOf(host: string): Disk {
+    return this.disks.get(host) as Disk;
+  }
+}
+
 export function planRecovery(
-  { disks, facts, outcome }: HostsPick,
-  options: RunOptions,
-  onUntested?: (server: string) => void,
+  { disks, facts, outcome }: HostsPick<RankedDisk>,
+  options: Pick<RunOptions, 'bumpRevision' | 'overrides' | 'tool' | 'progress'>,
+  more: Partial<Pick<PlanRequest, 'onUntested' | 'factWords' | 'targetMembers'>> = {},
 ): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
   // A majority is of no use if its members cannot reach each other, or would overwrite committed entries.
@@ -50,14 +96,14 @@ export function planRecovery(
     tool: options.tool,
     dead: [],
     connection: null,
-    onUntested,
-    quotaBytes: source?.host.server.facts.quotaBytes ?? null,
+    quotaBytes: source?.host.server?.facts.quotaBytes ?? null,
     ...(options.progress && { progress: options.progress }),
+    ...more,
   });
 }
 
 /** What a recovery from the source of this pick may lose. */
-export function describeLoss({ disks, outcome }: HostsPick): RunReport['loss'] {
+export function describeLoss({ disks, outcome }: HostsPick<RankedDisk>): RunReport['loss'] {
   const { loss, source } = outcome.report;
   const { verdict, safeTo } = loss;
   const statement =

@@ -12,23 +12,23 @@ import type { CheckLine } from '../../../model/check-line.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
 import { type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
-import { loadReaders } from '../../../products/index.ts';
 import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import { retry } from '../../../system/wait.ts';
 import { prepareFirstMember, startServers } from '../../hosts/join.ts';
 import { keepProgram, needsKeptProgram } from '../../rehearsal/on-host.ts';
 import { rehearseSnapshot } from '../../rehearsal/rehearse-snapshot.ts';
-import { alarmsCheck, guarded, verifyRecovery } from '../../rehearsal/verify.ts';
+import { verifyInCase } from '../../rehearsal/verify-in-case.ts';
+import { alarmsCheck, guarded } from '../../rehearsal/verify.ts';
 import { applyOnHost, buildAhead, type BuiltResult } from '../apply/on-host.ts';
 import { writeNewFile } from '../case/case-directory.ts';
 import { newPlanFile } from '../case/case-files.ts';
-import { keepResult, passedRehearsal, VERIFICATION_FILE } from '../case/case-results.ts';
 import { keepEvidence } from '../pick/keep-evidence.ts';
 import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
-import { dataOf, type HostDisk, partialCopyFor, readDisks, settleAll } from './disks.ts';
+import { dataOf, type HostDisk, partialCopyFor, readDisks } from './disks.ts';
 import { describeLoss, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
 import type { Rebuild } from './journal.ts';
 import { serversOf, serversOn } from './decide/judge.ts';
@@ -37,6 +37,7 @@ import { checkOthers } from './old-voters.ts';
 import type { RunOptions } from './options.ts';
 import { type Prepared, rehearseRecovery } from './rehearsal.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
+import { makeClusterOfOne } from './sequence.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -50,35 +51,56 @@ const FRESH_MS = 2000;
  * @param pick The ranking that the operator confirmed, unless an interrupted rebuild is continued.
  */
 export async function rebuildCluster(steps: Steps, course: Course, source: SurveyedHost, pick: HostsPick | null) {
-  const { journal, options, runCase } = steps;
+  const { journal } = steps;
   const begun = journal.rebuild?.stage === 'verified' ? null : journal.rebuild;
-  // A snapshot that cannot be restored must be noticed while everything still runs.
-  const restored =
-    begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
-  const isInPlace = begun?.stage === 'rebuilt';
-  const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInPlace);
-  if (begun === null && restored === null) await keepServerProgram(source, options);
-  await settleAll(hosts.map((host) => steps.stop(host)));
+  const isInstalled = begun?.stage === 'rebuilt';
+  await makeClusterOfOne<NewData>({
+    isInstalled,
+    note: (event) => journal.note({ event }),
+    async prepare() {
+      // A snapshot that cannot be restored must be noticed while everything still runs.
+      const restored =
+        begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
+      const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInstalled);
+      if (begun === null && restored === null) await keepServerProgram(source, steps.options);
+      await settleAll(hosts.map((host) => steps.stop(host)));
 
-  if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
-  const decided: Rebuild | null = begun ?? restored;
-  const { rebuild, ...prepared } =
-    decided === null ? await prepareRecovery(steps, course, source, pick?.disks ?? []) : { rebuild: decided };
-  const { from, changeId, memberId } = rebuild;
-  const plan = await readRebuildPlan(steps.runCase.directory, rebuild);
+      if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
+      const decided: Rebuild | null = begun ?? restored;
+      const prepared =
+        decided === null ? await prepareRecovery(steps, course, source, pick?.disks ?? []) : { rebuild: decided };
+      const plan = await readRebuildPlan(steps.runCase.directory, prepared.rebuild);
+      return { ...prepared, plan, isBegun: begun !== null };
+    },
+    install: (data) => install(steps, source, data),
+    start: (data) => start(steps, source, data),
+    verify: (data) => verify(steps, source, data),
+  });
+}
 
-  if (!isInPlace) {
-    await steps.take(plan === null ? 'restore' : 'apply', source, async () => {
-      const { keptIn } = await (plan === null
-        ? installData(dataOf(source, options), changeId, restoredIn(rebuild, runCase))
-        : applyRecovery(steps, plan, source, { ...prepared, changeId, isBegun: begun !== null }));
-      await prepareFirstMember(source.server, changeId, { memberId, authorityKey: options.authorityKey });
-      return keptIn === null ? `${source.server.data.dataDir} was empty` : `the original files are in ${keptIn}`;
-    });
-    journal.note({ event: 'rebuilt' });
-  }
+interface NewData extends Prepared {
+  readonly rebuild: Rebuild;
+  /** Null if the data is restored from a snapshot. */
+  readonly plan: RecoveryPlan | null;
+  /** Whether an earlier run has decided on this rebuild. */
+  readonly isBegun: boolean;
+}
+
+function install(steps: Steps, source: SurveyedHost, { rebuild, plan, ...prepared }: NewData): Promise<void> {
+  const { options, runCase } = steps;
+  const { changeId, memberId } = rebuild;
+  return steps.take(plan === null ? 'restore' : 'apply', source, async () => {
+    const { keptIn } = await (plan === null
+      ? installData(dataOf(source, options), changeId, restoredIn(rebuild, runCase))
+      : applyRecovery(steps, plan, source, { ...prepared, changeId }));
+    await prepareFirstMember(source.server, changeId, { memberId, authorityKey: options.authorityKey });
+    return keptIn === null ? `${source.server.data.dataDir} was empty` : `the original files are in ${keptIn}`;
+  });
+}
+
+async function start(steps: Steps, source: SurveyedHost, { rebuild, plan }: NewData): Promise<void> {
+  const { journal, options, runCase } = steps;
   if (plan === null && options.dataOnHosts === true) removeTree(REAL_FILES, restoredIn(rebuild, runCase));
-
   journal.note({ event: 'starting' });
   await steps.take('start', source, async () => {
     await startServers([source.server], steps.startOptions).catch((error: unknown) => {
@@ -87,18 +109,23 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
     return 'a cluster of one';
   });
   steps.noteServing();
-  await steps.take('verify', source, async () => {
-    const cluster = await steps.options.access.open([source.server]);
+}
+
+function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }: NewData): Promise<void> {
+  return steps.take('verify', source, async () => {
+    const { access } = steps.options;
+    const cluster = await access.open([source.server]);
     try {
-      const checks = await (plan === null
-        ? verifyRestore(cluster, 'revision' in from ? from.revision : null)
-        : verifyPlan(cluster, plan, source, steps));
+      const asking = { timeoutMs: VERIFY_MS, endpoints: [access.endpoint(source.server)] };
+      const checks =
+        plan === null
+          ? await verifyRestore(cluster, 'revision' in from ? from.revision : null)
+          : (await verifyInCase(steps.runCase.directory, plan, cluster, asking)).checks;
       return summariseChecks(checks, source, steps);
     } finally {
       await cluster.close();
     }
   });
-  journal.note({ event: 'verified' });
 }
 
 /** A rehearsal on the host needs the program of a container, which can be read only while it runs. */
@@ -336,21 +363,6 @@ export function describeRestoreEffects({ server: { product } }: SurveyedHost): s
 function describeRestore(report: RestoreReport): string[] {
   const needs = (report.snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`);
   return [...describeAlarms(report), ...needs];
-}
-
-async function verifyPlan(cluster: LiveCluster, plan: RecoveryPlan, source: SurveyedHost, { options, runCase }: Steps) {
-  const {
-    stateHash: _hash,
-    revision: _revision,
-    compactRevision: _compacted,
-    ...report
-  } = await verifyRecovery(plan, cluster, {
-    timeoutMs: VERIFY_MS,
-    endpoints: [options.access.endpoint(source.server)],
-    rehearsed: passedRehearsal(runCase.directory, plan),
-  });
-  keepResult(await loadReaders(), runCase.directory, VERIFICATION_FILE, report);
-  return report.checks;
 }
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {

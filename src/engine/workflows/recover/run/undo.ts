@@ -13,7 +13,6 @@ import { findDependents } from '../../hosts/dependents.ts';
 import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
 import { findServer, undoSettingsChange } from '../../hosts/platforms.ts';
 import { operatorName } from '../plan/operator.ts';
-import { settleAll } from './disks.ts';
 import type { RunJournal } from './journal.ts';
 import { liftBlocksOn } from './lift-blocks.ts';
 import { incidentReport, keepReport } from './report.ts';
@@ -21,6 +20,7 @@ import { hostPart } from './returning-voters.ts';
 import { RunCase } from './run-case.ts';
 import { openRecord, publisherOf, refuseNewerRecord } from './shared-case.ts';
 import { transportOf } from '../../../hosts/transports.ts';
+import { settleAll } from '../../../system/parallel.ts';
 
 /** The answer of `recover undo` for a case of `recover run`. */
 export interface RunUndoReport {

@@ -1,0 +1,82 @@
+// Puts the data directories of a local drill before the decision of `recover run`, each as a host whose server is stopped.
+import { CLEAR_FORECAST } from '../../model/forecast.ts';
+import { openPlaces } from '../../places/open.ts';
+import { productNamed } from '../../products/index.ts';
+import type { OperatorFacts } from '../recover/pick/facts.ts';
+import type { About, CourseFacts } from '../recover/run/decide/facts.ts';
+import { examineDisk } from '../recover/run/disks.ts';
+import { type Answering, askAboutVoters, decideWith, describeProduct } from '../recover/run/gather.ts';
+import { type HostsPick, type RankedDisk, Rankings } from '../recover/run/ranking.ts';
+import type { DrillStage } from './stage/drill-stage.ts';
+
+/** Data directories or archives, by the label of the member. */
+export type Disks = Readonly<Record<string, string>>;
+
+/** What the operator adds to the data. */
+export interface Stated {
+  readonly facts?: OperatorFacts;
+  readonly overrides?: string[];
+  /** The address of the rebuilt member, if its stored configuration refers to another machine. */
+  readonly selfAddress?: string;
+}
+
+export interface LocalCourse extends HostsPick<RankedDisk> {
+  /** Why `recover run` would not recover from these disks, or null if it would. */
+  readonly refusal: Error | null;
+}
+
+type Stage = Pick<DrillStage, 'kind' | 'identity' | 'world'>;
+
+export async function readLocalDisks(stage: Stage, places: Disks, tool: string): Promise<RankedDisk[]> {
+  const words = Object.entries(places).map(([label, directory]) => `${label}=${directory}`);
+  const disks: RankedDisk[] = [];
+  for (const opened of await openPlaces(words, { need: 'records' })) {
+    const { label: name, path: dataDir } = opened;
+    const stopped = { isRunning: false, hasFiles: true, state: null, view: null };
+    const host = { ...stopped, name, target: name, dataDir, identity: stage.identity(name) };
+    disks.push({ ...(await examineDisk(opened, productNamed(stage.kind), tool)), host });
+  }
+  return disks;
+}
+
+export async function chooseLocalCourse(stage: Stage, disks: RankedDisk[], stated: Stated): Promise<LocalCourse> {
+  const facts: CourseFacts = {
+    product: describeProduct(productNamed(stage.kind)),
+    hosts: disks.map(({ host }) => host),
+    missing: [],
+    backup: null,
+    run: { caseDir: '', rebuild: null, oldVoters: null, repeated: [], hosts: new Map() },
+    flags: { keep: null, replace: [], selfAddress: stated.selfAddress ?? null, overrides: stated.overrides ?? [] },
+  };
+  const answers = new LocalAnswers(stage, disks, stated);
+  const { decision, forecast } = await decideWith(facts, answers);
+  const otherCourse = new Error(`recover run would not rebuild this cluster. ${decision.summary}`);
+  const pick = answers.pickFor(decision);
+  if (pick === null) throw otherCourse;
+  const obstacle = decision.conflict ?? forecast.obstacles[0];
+  return { ...pick, refusal: obstacle ?? (decision.situation === 'recover' ? null : otherCourse) };
+}
+
+class LocalAnswers extends Rankings<RankedDisk> implements Partial<Answering> {
+  constructor(
+    private readonly stage: Stage,
+    disks: readonly RankedDisk[],
+    { facts }: Stated,
+  ) {
+    super(facts);
+    for (const disk of disks) this.disks.set(disk.host.name, disk);
+  }
+
+  disk = async ({ host }: About<'disk'>) => this.diskOf(host);
+  otherVoters = ({ host, voters }: About<'otherVoters'>) =>
+    askAboutVoters(this.stage.world.askOthers, this.diskOf(host), productNamed(this.stage.kind), voters);
+  /** The data may be a backup from production, so the names in it are never resolved. */
+  network = async () => ({ own: [], resolved: {} });
+
+  // The drill starts its own servers, so no service, settings file, route or credential can stand in the way.
+  server = async () => CLEAR_FORECAST;
+  connection = async () => null;
+  credentials = async () => null;
+  /** A drill shows no preview. The plan and the apply make their own checks right away. */
+  rebuild = async () => CLEAR_FORECAST;
+}
