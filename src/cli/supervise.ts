@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { orElse } from '../engine/system/or-else.ts';
 import { parseDuration } from './flags/measure.ts';
 import { terminalWidth } from './frame/output.ts';
 import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './frame/command-line.ts';
@@ -124,9 +125,5 @@ function scratchRoot(): string | undefined {
 /** `--timeout` in milliseconds; an invalid value is ignored here, and the command reports it. */
 function readTimeout(words: readonly string[]): number | undefined {
   const text = valueIn(wordsBeforeData(words), '--timeout');
-  try {
-    return text === undefined ? undefined : parseDuration(text);
-  } catch {
-    return undefined;
-  }
+  return orElse(() => (text === undefined ? undefined : parseDuration(text)), undefined);
 }

@@ -5,12 +5,12 @@ import type { Suite } from 'mocha';
 import { REAL_FILES } from '../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_CHANGES, FAKE_FILES, FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../helpers/fake-recovery.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 
 const SWAPS: Record<string, Swap> = {
   files: { kind: 'files' },

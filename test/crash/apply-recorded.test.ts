@@ -5,7 +5,6 @@ import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { verifyBackup } from '../../src/engine/workflows/recover/apply/backup.ts';
 import { Journal } from '../../src/engine/workflows/recover/apply/journal.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import {
   FAKE_CHANGES,
   FAKE_DATA,
@@ -16,6 +15,7 @@ import {
   plantFake,
 } from '../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 import { crashEverywhere } from './recorded.ts';
 
 /** `RAFT_INSPECTOR_CRASH=long` takes every kind of exchange and crashes every re-run as well, with the random subsets of the reference. */

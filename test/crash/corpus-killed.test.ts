@@ -5,7 +5,6 @@ import path from 'node:path';
 import type { Suite } from 'mocha';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { restoreSnapshot } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
@@ -14,6 +13,7 @@ import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { KilledChildren, LONG, tree } from './killed.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 
 /** One of each kind of store and of exchange. */
 const CASES: readonly { name: string; from: () => string; words: string[] }[] = [

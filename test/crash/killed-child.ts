@@ -3,11 +3,11 @@ import process from 'node:process';
 import { REAL_FILES } from '../../src/engine/system/file-ops.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { restoreSnapshot } from '../../src/engine/workflows/recover/restore/restore.ts';
 import type { RestoreRequest } from '../../src/engine/disk/restore-recipe.ts';
 import { FAKE_OPTIONS, fakeTarget } from '../helpers/fake-recovery.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 
 /** What a child is to do, and where it ends itself by SIGKILL: before or after its n-th call that changes a file; 0 never. */
 export interface KilledJob {

@@ -4,12 +4,12 @@ import { makeDirectories, removeTree, replaceDurably, syncPath } from '../../src
 import type { RecoveryPlan, Swap } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { fence } from '../../src/engine/workflows/recover/apply/fence.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { MOVED_ON } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import { FAKE_CHANGES, FAKE_DATA, FAKE_FILES, FAKE_OPTIONS, fakePlan, plantFake } from '../helpers/fake-recovery.ts';
 import { mountedWorld } from '../helpers/mounts.ts';
 import { sampled } from '../helpers/scope.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 import { crashEverywhere } from './recorded.ts';
 
 const LONG = process.env['RAFT_INSPECTOR_CRASH'] === 'long';

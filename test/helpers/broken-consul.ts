@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { boltCounter } from '../../src/engine/formats/bbolt/bytes.ts';
 import { BoltFile } from '../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../src/engine/system/file-source.ts';
-import { boltCounter } from '../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { rewriteBolt } from '../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { ROOT } from './cli.ts';
 

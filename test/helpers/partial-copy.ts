@@ -6,9 +6,14 @@ import { InspectorError, RefusedError } from '../../src/engine/errors.ts';
 import type { HostData } from '../../src/engine/hosts/data.ts';
 import { PartialCopy, type PartialLimits } from '../../src/engine/hosts/data/partial-copy.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
+import type { OpenedMember } from '../../src/engine/places/open.ts';
 import { listFiles } from '../../src/engine/system/tree.ts';
 import { assessMember } from '../../src/engine/workflows/inspect/verdict.ts';
-import { applyOnHost, examineHostData, openHostData } from '../../src/engine/workflows/recover/apply/on-host.ts';
+import {
+  applyOnHost,
+  examineHostData,
+  type HostOpenOptions,
+} from '../../src/engine/workflows/recover/apply/on-host.ts';
 import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../src/engine/workflows/recover/plan/make-plan.ts';
@@ -116,4 +121,8 @@ export async function compareWithFullCopy(dataDir: string, root: string, over: P
   }
   assert.deepEqual(await recover(dataOn(dataDir, { prefersCompression: true }), partial), expected);
   return { unread: partial.unread, refusal: expected.refusal, decision: expected.decision };
+}
+
+export function openHostData(data: HostData, caseDir: string, options: HostOpenOptions): Promise<OpenedMember> {
+  return examineHostData(data, caseDir, options, (member) => Promise.resolve(member));
 }

@@ -1,10 +1,10 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { boltCounter } from '../../src/engine/formats/bbolt/bytes.ts';
 import type { RaftServer } from '../../src/engine/products/hashicorp/disk/configuration.ts';
 import { LOG_TYPE } from '../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { bytesField, varintField } from '../../src/engine/formats/protobuf-writer.ts';
-import { boltCounter } from '../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { encodeConfiguration, encodeMsgpackLog } from '../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import { encodeVaultConfiguration, encodeVaultPosition } from '../../src/engine/products/hashicorp/disk/vault-state.ts';
 import type { LogPosition } from '../../src/engine/raft/core/types.ts';

@@ -8,7 +8,6 @@ import type { ApplyReport, RecoveryStatus, UndoReport } from '../../src/engine/m
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import type { FenceReport } from '../../src/engine/workflows/recover/apply/fence.ts';
-import { undoPlan } from '../../src/engine/workflows/recover/apply/undo.ts';
 import { MOVED_ON } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { ensureBuilt, type Envelope, runJson } from '../helpers/cli.ts';
@@ -19,6 +18,7 @@ import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { undoPlan } from '../helpers/undo-plan.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 

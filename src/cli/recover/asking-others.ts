@@ -7,6 +7,7 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { type ApplyWorld, REAL_WORLD } from '../../engine/workflows/recover/apply/world.ts';
 import { findProduct } from '../../engine/products/index.ts';
+import { unlessThrown } from '../../engine/system/or-else.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
 import {
   authorityOf,
@@ -124,10 +125,5 @@ async function labFiles(dataDir: string | null): Promise<Record<'cacert' | 'cert
  * that asks for it then stays unidentified, which refuses the change if a majority does.
  */
 function optional<Source>(read: (source: Source) => string | null, source: Source | null | undefined): string | null {
-  try {
-    return source == null ? null : read(source);
-  } catch (error) {
-    if (error instanceof InspectorError) return null;
-    throw error;
-  }
+  return unlessThrown(InspectorError, () => (source == null ? null : read(source)), null);
 }

@@ -30,6 +30,7 @@ import { formatCommand, PROGRAM, shellCommand } from '../../engine/model/command
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { textFlag } from '../flags/common.ts';
 import { loadReaders, type Readers } from '../../engine/products/index.ts';
+import { unlessThrown } from '../../engine/system/or-else.ts';
 
 /** `--case`, of every command that belongs to a recovery. */
 export const caseFlags = {
@@ -206,12 +207,7 @@ function planOfId(word: string, given: string | undefined): string {
 
 /** The id in the text; empty if there is none. Opening the plan checks the rest. */
 function readPlanId(file: string): string {
-  try {
-    return /"planId"\s*:\s*"([0-9a-f-]{36})"/.exec(readPlanText(file))?.[1] ?? '';
-  } catch (error) {
-    if (error instanceof InspectorError) return '';
-    throw error;
-  }
+  return unlessThrown(InspectorError, () => /"planId"\s*:\s*"([0-9a-f-]{36})"/.exec(readPlanText(file))?.[1] ?? '', '');
 }
 
 /** A command that only reads plans: one for each argument, or the only plan of the case. */

@@ -28,6 +28,7 @@ import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
 import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { type Evidence } from '../../engine/model/evidence.ts';
+import { freeName } from '../../engine/system/new-file.ts';
 
 const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
 
@@ -264,13 +265,6 @@ export function movePeersFile({ report, surveys, findings }: PickOutcome): Comma
   const file = [place, path.dirname(place)]
     .map((at) => path.join(at, found.file ?? ''))
     .find((text) => fs.existsSync(text));
+  // `mv -n` would do nothing where the name is taken.
   return file === undefined ? [] : [shellCommand('mv', '-n', file, freeName(`${file}.moved`))];
-}
-
-/** `mv -n` would do nothing where the name is taken. */
-function freeName(name: string): string {
-  for (let number = 1; ; number += 1) {
-    const free = number === 1 ? name : `${name}-${number}`;
-    if (!fs.existsSync(free)) return free;
-  }
 }

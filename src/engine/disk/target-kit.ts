@@ -6,7 +6,7 @@ import type { CheckLine } from '../model/check-line.ts';
 import { commandText } from '../model/command.ts';
 import type { FileChange } from '../model/plan.ts';
 import type { SnapshotFileReport } from '../model/snapshot-file.ts';
-import { FileSource, isFile } from '../system/file-source.ts';
+import { isFile, readFileStart } from '../system/file-source.ts';
 
 // Helpers for recovery targets and restore recipes: they plan changes, write new files and check the result.
 
@@ -30,8 +30,7 @@ export function plannedRemoval(dataDir: string, name: string, lines: string[]): 
 
 /** Reads at most `maxBytes` of `name`, a path below `directory`, as text. */
 export function readText(directory: string, name: string, maxBytes: number): string {
-  using source = FileSource.open(path.join(directory, name), name);
-  return source.read(0, maxBytes).toString('utf8');
+  return readFileStart(path.join(directory, name), maxBytes, name).toString('utf8');
 }
 
 /**

@@ -2,10 +2,11 @@ import path from 'node:path';
 import { RefusedError, UsageError } from '../errors.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
 import { partialOf } from '../system/partial-file.ts';
+import { isBelow, parentOf } from '../system/scope.ts';
 import { listTree } from '../system/tree.ts';
 import { type Arrival, type Change, continueSwap, rootOf, stageChange, unfinishedJournal } from './data/change.ts';
 import { type ChangeNote, type HostJournal, listData, type Listing } from './data/listing.ts';
-import { type HostData, isKeyFile, isMainFile, isSpareFile, isWithin, parentOf } from './data/shape.ts';
+import { type HostData, isKeyFile, isMainFile, isSpareFile } from './data/shape.ts';
 
 export type { HostData } from './data/shape.ts';
 
@@ -147,7 +148,7 @@ export function contentOf(listing: Listing, directory: string, mirror: string | 
   const owner = listing.owner ?? main?.owner ?? root?.owner ?? '0:0';
   const { only } = listing.data;
   const belongs = (below: string): boolean =>
-    only === null || only.some((part) => isWithin(below, part) || isWithin(part, below));
+    only === null || only.some((part) => isBelow(below, part) || isBelow(part, below));
   const names = listTree(directory).filter((name) => belongs(name.path) && !isKeyFile(name.path));
   const odd = names.find((name) => /\p{Cc}/u.test(name.path));
   if (odd !== undefined)

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { RefusedError } from '../errors.ts';
+import { tryParseJson } from '../model/is-record.ts';
+import { orElse } from '../system/or-else.ts';
 
 /** What a lock says about its holder. */
 export interface Holder {
@@ -31,11 +33,7 @@ export function releaseHolder({ call }: Holder): void {
 export function hasEnded(other: Holder, me: Holder): boolean {
   if (other.origin !== me.origin) return false;
   if (other.pid === me.pid) return !openCalls.has(other.call);
-  try {
-    return !process.kill(other.pid, 0);
-  } catch {
-    return true;
-  }
+  return orElse(() => !process.kill(other.pid, 0), true);
 }
 
 export function lockRefusal(subject: string, other: Holder | null, leaseSeconds: number): RefusedError {
@@ -49,12 +47,8 @@ export function lockRefusal(subject: string, other: Holder | null, leaseSeconds:
 }
 
 export function parseHolder(text: string): Holder | null {
-  try {
-    const holder = JSON.parse(text) as Holder;
-    return typeof holder.name === 'string' && typeof holder.since === 'string' && holder.pid > 0 ? holder : null;
-  } catch {
-    return null;
-  }
+  const holder = tryParseJson(text) as Holder | null | undefined;
+  return typeof holder?.name === 'string' && typeof holder.since === 'string' && holder.pid > 0 ? holder : null;
 }
 
 /**

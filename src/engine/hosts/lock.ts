@@ -2,7 +2,7 @@ import type { Host } from './host.ts';
 import type { HostLock, LockOptions } from './transport.ts';
 import { commonTransport } from './transports.ts';
 
-export type { HostLock, LockOptions };
+export type { HostLock };
 
 /**
  * Keeps other operators from changing these hosts. A lock ends with the process or the connection that holds it, so

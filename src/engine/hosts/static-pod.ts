@@ -9,8 +9,6 @@ import { killProcesses } from './processes.ts';
 import type { Service } from './service.ts';
 import { runTask } from './task.ts';
 
-export { activeManifestPath, MANIFESTS, parkedManifestPath, parkingDirectory } from './pod-manifest.ts';
-
 export interface StaticPodOptions {
   /** Where the kubelet keeps the logs of pods. */
   readonly logs?: string;

@@ -11,3 +11,11 @@ export function tryParseJson(text: string): unknown {
     return undefined;
   }
 }
+
+/** Replaces every string in a JSON value, except the names of fields. */
+export function mapStrings<T>(value: T, change: (text: string) => string): T {
+  if (typeof value === 'string') return change(value) as T;
+  if (Array.isArray(value)) return value.map((item: unknown) => mapStrings(item, change)) as T;
+  if (!isRecord(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, mapStrings(field, change)])) as T;
+}

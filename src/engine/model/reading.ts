@@ -1,3 +1,4 @@
+import type { Hash } from 'node:crypto';
 import type { EntryKind, LogIndex, Term } from '../raft/core/types.ts';
 import type { Keyring } from '../raft/native/keyring.ts';
 import type { EvidenceFile } from './evidence-schema.ts';
@@ -142,4 +143,16 @@ export function nestedOperations<T extends { nested?: T[]; branch?: 'then' | 'el
     const inner = nestedOperations(operation);
     return operation.branch === 'else' ? inner.map((each) => ({ ...each, branch: 'else' as const })) : inner;
   });
+}
+
+/** Adds an entry to the digest of a log. Evidence and plans store such digests, so this format cannot change. */
+export function hashEntry(hash: Hash, entry: LogEntry): void {
+  hash.update(`${entry.index} ${entry.term} ${entry.kind} ${entry.data.length} ${entry.extensions?.length ?? 0}\n`);
+  hash.update(entry.data);
+  if (entry.extensions !== undefined) hash.update(entry.extensions);
+}
+
+/** An entry that concerns no key. */
+export function keylessEntry(op: string, detail = ''): DecodedEntry {
+  return { op, key: null, valueBytes: null, detail };
 }

@@ -1,3 +1,5 @@
+import { mapStrings } from './is-record.ts';
+
 const HIDDEN = '<hidden>';
 
 /** A quoted or bare shell word. A word that starts with `$` only names a variable, so it is not hidden. */
@@ -44,10 +46,7 @@ export function hideSecrets(text: string): string {
 
 /** Applies `hideSecrets` to every string in a JSON value. */
 export function hideSecretsIn<T>(value: T): T {
-  if (typeof value === 'string') return hideSecrets(value) as T;
-  if (Array.isArray(value)) return value.map(hideSecretsIn) as T;
-  if (value === null || typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, hideSecretsIn(field)])) as T;
+  return mapStrings(value, hideSecrets);
 }
 
 /** Hides the password in an endpoint, whatever characters it has, or a token that is given in place of the user. */

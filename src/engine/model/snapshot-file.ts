@@ -52,3 +52,7 @@ export interface SnapshotFileReport {
   /** When the file was written, which is too late for a copy. Set if `takenAt` is null or in the future. */
   fileTime?: string;
 }
+
+export function serversOf({ confState }: SnapshotFileReport): string[] {
+  return [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
+}

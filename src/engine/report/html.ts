@@ -6,6 +6,7 @@ import { buildSections, type Block, type Cell, type Section, type Table } from '
 import { styleSheet } from './style.ts';
 import { headFacts, summaryOf, tileWord, verdictTone } from './words.ts';
 import { printableLines } from '../model/control-characters.ts';
+import { mapStrings } from '../model/is-record.ts';
 
 /** Longer texts are truncated on the page. The record keeps them in full. */
 const MAX_CHARACTERS = 400;
@@ -77,10 +78,7 @@ ${when(since !== '', () => markup`<p class="change">${since}</p>`)}</div>`;
 
 /** Truncates every string in a value to a length that fits on a page. */
 function truncateStrings<T>(value: T, most: number): T {
-  if (typeof value === 'string') return clip(value, most) as T;
-  if (Array.isArray(value)) return value.map((item: unknown) => truncateStrings(item, most)) as T;
-  if (value === null || typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, truncateStrings(field, most)])) as T;
+  return mapStrings(value, (text) => clip(text, most));
 }
 
 /** The number of lines of a file or a screen that a page shows. */

@@ -158,8 +158,11 @@ function tryStat(file: string): fs.Stats | null {
 
 /** Returns the first bytes of a regular file as text, to detect its type. It is empty if the file cannot be read. */
 export function readHead(file: string, bytes: number): string {
-  return orElse(() => {
-    using source = FileSource.open(file);
-    return headText(source.read(0, bytes));
-  }, '');
+  return orElse(() => headText(readFileStart(file, bytes)), '');
+}
+
+/** Reads at most `maxBytes` from the start of a file. @param name The file's name in errors. */
+export function readFileStart(file: string, maxBytes: number, name?: string): Buffer {
+  using source = FileSource.open(file, name);
+  return source.read(0, maxBytes);
 }

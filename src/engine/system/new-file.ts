@@ -36,3 +36,11 @@ export function cannotWrite(file: string, cause: unknown): UsageError {
     cause,
   });
 }
+
+/** The first of `name`, `name-2` and so on, each with the ending, that does not exist. */
+export function freeName(name: string, ending = ''): string {
+  for (let number = 1; ; number += 1) {
+    const free = `${name}${number === 1 ? '' : `-${number}`}${ending}`;
+    if (!fs.existsSync(free)) return free;
+  }
+}

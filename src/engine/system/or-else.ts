@@ -16,3 +16,15 @@ export function unlessDenied<T>(read: () => T, otherwise: T): T {
     return otherwise;
   }
 }
+
+type ErrorClass = abstract new (...args: never[]) => Error;
+
+/** Like `orElse`, but only for errors of one class. Any other error is passed on. */
+export function unlessThrown<T, Other>(kind: ErrorClass, read: () => T, otherwise: Other): T | Other {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof kind) return otherwise;
+    throw error;
+  }
+}

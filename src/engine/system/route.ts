@@ -25,3 +25,7 @@ export function splitAddress(address: string): { host: string; port: number } {
 export function joinAddress(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
+
+export function hostOf(address: string): string {
+  return splitAddress(addressOf(address)).host;
+}

@@ -20,3 +20,13 @@ export function withinScope(ops: FileOps, root: string, scope: readonly string[]
   // Every other operation is inherited, which also works if `ops` is an instance of a class.
   return Object.assign(Object.create(ops) as FileOps, { list });
 }
+
+/** Whether `file` is `directory` or inside it. Among relative paths, the data directory itself is `''`. */
+export function isBelow(file: string, directory: string): boolean {
+  return directory === '' || file === directory || file.startsWith(`${directory}/`);
+}
+
+/** The directory that holds a file or directory below the data directory. */
+export function parentOf(file: string): string {
+  return file.slice(0, Math.max(0, file.lastIndexOf('/')));
+}

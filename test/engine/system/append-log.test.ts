@@ -44,7 +44,7 @@ describe('AppendLog', () => {
     fs.mkdirSync(`${file}.run`);
     const line = (at: string): string => JSON.stringify({ at, planId: 'p' });
     fs.writeFileSync(`${file}.run/journal.ndjson`, `${line('1')}\n\n{"at":"2\n${line('3')}\n{"at":"4`);
-    const journal = new PlanJournal(file, 'p', assert.fail);
+    const journal = new PlanJournal(file, 'p', { rule: 'upgrade-running', reason: 'in use', hint: '' });
     journal.close();
     assert.deepEqual(
       journal.events.map(({ at }) => at),

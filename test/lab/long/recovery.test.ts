@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { encodeFence } from '../../../src/engine/raft/native/fence-record.ts';
-import { undoPlan } from '../../../src/engine/workflows/recover/apply/undo.ts';
 import { labPaths, readLabFile } from '../../../src/engine/workflows/lab/lab-file.ts';
 import type { LabStatus } from '../../../src/engine/workflows/lab/orders.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
@@ -13,6 +12,7 @@ import { Load } from '../../helpers/load.ts';
 import { apply, planOf } from '../../helpers/recover-native.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
+import { undoPlan } from '../../helpers/undo-plan.ts';
 
 /** Content alone: names, sizes and bytes; times of links and copies differ. */
 const bytesOf = (directory: string): string[] =>

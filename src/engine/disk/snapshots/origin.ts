@@ -2,6 +2,7 @@ import crypto from 'node:crypto';
 import { CorruptDataError, InspectorError } from '../../errors.ts';
 import { BoltFile } from '../../formats/bbolt/file.ts';
 import { FileSource } from '../../system/file-source.ts';
+import { unlessThrown } from '../../system/or-else.ts';
 
 /** Distinguishes the cluster of a snapshot from another one whose members have the same names. */
 export interface SnapshotOrigin {
@@ -53,10 +54,5 @@ export function sampleDigest(value: Uint8Array): string {
 
 /** The top-level buckets of a bbolt file, which show the program that wrote it. Null if the file is damaged. */
 export function readBucketNames(source: FileSource): string[] | null {
-  try {
-    return BoltFile.open(source).bucketNames();
-  } catch (error) {
-    if (error instanceof CorruptDataError) return null;
-    throw error;
-  }
+  return unlessThrown(CorruptDataError, () => BoltFile.open(source).bucketNames(), null);
 }

@@ -93,3 +93,10 @@ export class PageSet {
 }
 
 const PAGES_PER_BLOCK = 32768;
+
+/** etcd and raft-boltdb store indexes and terms as big-endian u64. */
+export function boltCounter(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}

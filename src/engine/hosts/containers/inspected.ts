@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../model/is-record.ts';
-import { isWithin } from '../data/shape.ts';
+import { isBelow } from '../../system/scope.ts';
 
 const text = z
   .string()
@@ -88,7 +88,7 @@ export function isLasting({ Type, RW }: Mount): boolean {
 
 /** The innermost mount that holds a path. */
 export function mountAt({ Mounts }: Inspected, file: string): Mount | undefined {
-  return Mounts.filter((mount) => isWithin(file, placeOf(mount)))
+  return Mounts.filter((mount) => isBelow(file, placeOf(mount)))
     .toSorted((a, b) => placeOf(b).length - placeOf(a).length)
     .at(0);
 }

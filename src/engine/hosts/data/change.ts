@@ -11,6 +11,7 @@ import {
   partialOf,
   readRange,
 } from '../../system/partial-file.ts';
+import { isBelow, parentOf } from '../../system/scope.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { START_BLOCKER } from '../../system/start-blocker.ts';
 import type { FileProgress } from '../../system/tree.ts';
@@ -24,7 +25,7 @@ import {
   type Listing,
 } from './listing.ts';
 import { pack, packingOf } from './read-ranges.ts';
-import { type HostData, isMainFile, isWithin, LOG_PLACE, parentOf } from './shape.ts';
+import { type HostData, isMainFile, LOG_PLACE } from './shape.ts';
 
 type Access = Pick<HostEntry, 'owner' | 'mode'>;
 
@@ -175,8 +176,8 @@ export function keptPlace(listing: Listing, changeId: string): string {
 
 /** The directory that a file is in, or else the nearest one above it. Undefined if its filesystem is not known. */
 function nearestDirectory({ directories, data }: Listing, file: string): HostDirectory | undefined {
-  const top = data.walDir !== null && isWithin(file, LOG_PLACE) ? LOG_PLACE : '';
-  return directories.findLast((directory) => isWithin(file, directory.path) && isWithin(directory.path, top));
+  const top = data.walDir !== null && isBelow(file, LOG_PLACE) ? LOG_PLACE : '';
+  return directories.findLast((directory) => isBelow(file, directory.path) && isBelow(directory.path, top));
 }
 
 /**
@@ -188,7 +189,7 @@ export function chooseHome(listing: Listing, change: Pick<Change, 'files'>): Hos
     .filter((file) => isMainFile(file.path))
     .sort((a, b) => b.allocatedBytes - a.allocatedBytes);
   const mount = nearestDirectory(listing, main?.path ?? '')?.mount;
-  const home = listing.directories.find((found) => found.mount === mount && !isWithin(found.path, LOG_PLACE));
+  const home = listing.directories.find((found) => found.mount === mount && !isBelow(found.path, LOG_PLACE));
   return home ?? rootOf(listing);
 }
 
@@ -235,7 +236,7 @@ export function checkRoom(listing: Listing, change: Change, home = chooseHome(li
 
 /** The path for a script that runs in the data directory, so that the journal stays valid if the disk is moved. */
 function livePath({ walDir }: HostData, file: string): string {
-  if (walDir !== null && isWithin(file, LOG_PLACE)) return `${walDir}${file.slice(LOG_PLACE.length)}`;
+  if (walDir !== null && isBelow(file, LOG_PLACE)) return `${walDir}${file.slice(LOG_PLACE.length)}`;
   return file === '' ? '.' : `./${file}`;
 }
 
@@ -251,13 +252,13 @@ function swapSteps(
   const live = (file: string): string => livePath(data, file);
   const old = (file: string): string => path.posix.join(keep, 'data', file).replace(/^/, './');
   const manner = (file: string, mount: string | undefined): string => {
-    const isLogElsewhere = data.walDir !== null && isWithin(file, LOG_PLACE);
+    const isLogElsewhere = data.walDir !== null && isBelow(file, LOG_PLACE);
     const found = nearestDirectory(listing, file);
     return found?.mount === mount && (found !== undefined || !isLogElsewhere) ? 'rename' : 'copy';
   };
   const has = (list: readonly { path: string }[], file: string): boolean => list.some((entry) => entry.path === file);
   const mains = [...new Set([...files, ...change.files].map((file) => file.path).filter(isMainFile))];
-  const isAboveMain = (directory: string): boolean => mains.some((main) => isWithin(main, directory));
+  const isAboveMain = (directory: string): boolean => mains.some((main) => isBelow(main, directory));
   const created = change.directories.filter((directory) => directory.path !== '' && !has(directories, directory.path));
   const emptied = directories.filter(({ path: below }) => !['.', data.walDir].includes(live(below)));
   const keptDirectories = files.length === 0 ? [] : directories;

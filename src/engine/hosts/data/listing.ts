@@ -3,9 +3,10 @@ import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { tryParseJson } from '../../model/is-record.ts';
+import { isBelow } from '../../system/scope.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { type HostUser, refusalOf, scriptError } from './call.ts';
-import { type HostData, isKeyFile, isMainFile, isWithin, LOG_PLACE, placeName, STORE_DIRECTORIES } from './shape.ts';
+import { type HostData, isKeyFile, isMainFile, LOG_PLACE, placeName, STORE_DIRECTORIES } from './shape.ts';
 
 /** A file or directory on a host. */
 export interface HostEntry {
@@ -140,7 +141,7 @@ function parseListing(data: HostData, text: string): Listing {
   const [reals, frees] = [all('real'), all('free')];
   const directories = all('directory').map((fields, at): HostDirectory => {
     const real = reals[at]?.[0] ?? '';
-    const above = mounts.filter((mount) => isWithin(real, mount)).sort((a, b) => b.length - a.length);
+    const above = mounts.filter((mount) => isBelow(real, mount)).sort((a, b) => b.length - a.length);
     return {
       ...parseEntry(data, fields, nowMs),
       real,
@@ -213,8 +214,8 @@ function parseTime(text: string): number {
 function placeInCopy(data: HostData, source: string): string {
   const { dataDir, walDir } = data;
   if (source === dataDir) return '';
-  const isLog = walDir !== null && isWithin(source, walDir);
-  if (!isLog && !isWithin(source, dataDir)) throw malformed(data);
+  const isLog = walDir !== null && isBelow(source, walDir);
+  if (!isLog && !isBelow(source, dataDir)) throw malformed(data);
   const below = isLog ? `${LOG_PLACE}${source.slice(walDir.length)}` : source.slice(dataDir.length + 1);
   if (below.split('/').some((part) => ['', '.', '..'].includes(part) || part.includes('\0'))) throw malformed(data);
   return below;

@@ -46,16 +46,6 @@ export function isMainFile(file: string): boolean {
   return STORES.some((store) => store.reading.mainFiles.some((pattern) => pattern.test(file)));
 }
 
-/** Whether `file` is `directory` or inside it. The data directory itself is `''`. */
-export function isWithin(file: string, directory: string): boolean {
-  return directory === '' || file === directory || file.startsWith(`${directory}/`);
-}
-
-/** The directory that holds a file or directory below the data directory. */
-export function parentOf(file: string): string {
-  return file.slice(0, Math.max(0, file.lastIndexOf('/')));
-}
-
 /** `host:dataDir`. */
 export function placeName({ host, dataDir }: Pick<HostData, 'host' | 'dataDir'>): string {
   return `${host.target}:${dataDir}`;

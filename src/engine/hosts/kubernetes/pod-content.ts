@@ -1,7 +1,7 @@
 // Works out the command, the variables and the files of a container from the objects that its pod refers to, as the
 // kubelet does. That needs no shell in the image, and no running container.
 import path from 'node:path';
-import { isWithin } from '../data/shape.ts';
+import { isBelow } from '../../system/scope.ts';
 import type { ContainerFile } from '../host.ts';
 import { type Api, unless } from './api.ts';
 import type { ContainerSpec, Pod, Projection, Variable, Volume } from './objects.ts';
@@ -39,7 +39,7 @@ export class PodContent {
   async readFile({ spec }: Pod, { volumeMounts = [] }: ContainerSpec, file: string): Promise<ContainerFile> {
     const mounts = volumeMounts.map((mount) => ({ ...mount, mountPath: path.posix.resolve('/', mount.mountPath) }));
     const [mount] = mounts
-      .filter(({ mountPath }) => isWithin(file, mountPath))
+      .filter(({ mountPath }) => isBelow(file, mountPath))
       .toSorted((a, b) => b.mountPath.length - a.mountPath.length);
     const volume = spec.volumes?.find(({ name }) => name === mount?.name);
     const projected = await this.project(volume);

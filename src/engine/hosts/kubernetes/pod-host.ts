@@ -4,8 +4,8 @@ import { UsageError } from '../../errors.ts';
 import { isLoopback } from '../../live/client-listener.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { splitAddress } from '../../system/route.ts';
+import { isBelow } from '../../system/scope.ts';
 import { shellScript } from '../../system/shell-script.ts';
-import { isWithin } from '../data/shape.ts';
 import {
   type Container,
   type ContainerFile,
@@ -139,7 +139,7 @@ export class PodHost implements Host, Container {
   /** Whether a path is on a volume that outlives the pod, and that the helper therefore sees. */
   async isLasting(file: string): Promise<boolean> {
     const { pod, container } = await this.lookAtServer();
-    return lastingMounts(pod, container).some(({ mountPath }) => isWithin(file, path.posix.resolve('/', mountPath)));
+    return lastingMounts(pod, container).some(({ mountPath }) => isBelow(file, path.posix.resolve('/', mountPath)));
   }
 
   formatCommand(words: readonly string[]): string {

@@ -17,7 +17,7 @@ import { counted, showList } from '../../model/measure-words.ts';
 import { type MemberInfo, type MemberReport, nameOf } from '../../model/member-report.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import { parseVersion } from '../../model/version.ts';
-import { addressOf, splitAddress } from '../../system/route.ts';
+import { hostOf } from '../../system/route.ts';
 import { HOST_ADVICE } from './recover/host-advice.ts';
 import { ADDRESS_CHANGED, DATA_LOST, WRONG_VERSION } from '../../model/causes.ts';
 import type { Finding } from '../../model/finding.ts';
@@ -56,7 +56,7 @@ function splitUrls(list: string | null | undefined): string[] {
 
 function secureHosts(list: string | undefined): string[] {
   const secure = splitUrls(list).filter((url) => /^https:\/\/[^\0]+$/i.test(url));
-  return [...new Set(secure.map((url) => splitAddress(addressOf(url)).host))];
+  return [...new Set(secure.map(hostOf))];
 }
 
 /** The names under which kubeadm renews its files. */

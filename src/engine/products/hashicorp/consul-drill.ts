@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
 import type { DrillDriver, DrillMember, DrillStart } from '../../live/servers/driver.ts';
 import { consulGet, findConsul, readRaftStatus, startConsul } from './consul-server.ts';
 import { gossipFlags, hashPairs, type Pair, peerAddress, RAFT_MULTIPLIER, toKeyListing } from './drill-kit.ts';
@@ -31,12 +31,8 @@ export async function openDrill(): Promise<DrillDriver | null> {
     readPlanName: ({ dataDir }) => fs.readFileSync(path.join(dataDir, 'node-id'), 'utf8').trim(),
 
     async status(endpoint, member) {
-      try {
-        return { self: peerAddress(member), ...(await readRaftStatus(endpoint, STATUS_MS)) };
-      } catch (error) {
-        if (error instanceof InspectorError) return null;
-        throw error;
-      }
+      const status = await unlessFailed(readRaftStatus(endpoint, STATUS_MS));
+      return status && { self: peerAddress(member), ...status };
     },
 
     async listKeys([endpoint = ''], prefix, timeoutMs) {

@@ -14,8 +14,6 @@ const READY_MS = 60_000;
 const STATUS_MS = 2000;
 
 export interface NomadOptions extends Pick<FoundProgram, 'binary'>, DrillMember {
-  /** Where the configuration is written. Defaults to a file beside the data directory. */
-  readonly configFile?: string | undefined;
   /** Additional command-line arguments. */
   readonly extra?: readonly string[] | undefined;
   /** Additional lines of the `server` block. */
@@ -36,7 +34,8 @@ export function findNomad(binary?: string, env = process.env): Promise<FoundProg
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startNomad(options: NomadOptions): Promise<StartedServer> {
-  const { dataDir, ports, configFile = `${dataDir}.hcl`, launch = ChildServer.launch } = options;
+  const { dataDir, ports, launch = ChildServer.launch } = options;
+  const configFile = `${dataDir}.hcl`;
   const url = `http://127.0.0.1:${ports.client}`;
   const lines = [
     `name = ${JSON.stringify(options.name)}`,

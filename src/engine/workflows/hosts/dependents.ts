@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { activeManifestPath, listPods, MANIFESTS, parkingDirectory } from '../../hosts/pod-manifest.ts';
 import type { Service } from '../../hosts/service.ts';
-import { type StaticPodOptions, staticPodService } from '../../hosts/static-pod.ts';
+import { staticPodService } from '../../hosts/static-pod.ts';
 import type { HostServer } from './find-server.ts';
 
 /** Programs on a host that cache the cluster's data, and must be restarted after that data has gone back in time. */
@@ -13,7 +13,7 @@ export interface Dependents {
 }
 
 /** Finds them among the static pods of the host, including those that an interrupted restart has left parked. */
-export async function findDependents(server: HostServer, options: StaticPodOptions = {}): Promise<Dependents> {
+export async function findDependents(server: HostServer): Promise<Dependents> {
   const { host, product, service, foundIn } = server;
   const { cachingPrograms } = product.recovery;
   if (cachingPrograms.length === 0 || host.container !== undefined)
@@ -25,7 +25,7 @@ export async function findDependents(server: HostServer, options: StaticPodOptio
   ];
   const found = cachingPrograms.flatMap((name) => pods.filter(([, pod]) => pod.program === name));
   const services = found.map(([file]) =>
-    staticPodService(host, path.posix.join(manifests, file), { ...options, isStateless: true }),
+    staticPodService(host, path.posix.join(manifests, file), { isStateless: true }),
   );
   return { names: [...new Set(found.map(([, pod]) => pod.program))], restart: () => restartTogether(services) };
 }

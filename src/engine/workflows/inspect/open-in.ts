@@ -1,5 +1,5 @@
-import fs from 'node:fs';
 import type { MemberReport } from '../../model/member-report.ts';
+import { readProcessName } from '../../system/proc.ts';
 
 /**
  * Describes the process that has the member's files open, such as `etcd (pid 4711)`. Null if there is none. Use it only
@@ -9,9 +9,6 @@ export function describeOpeningProcess({ running }: Pick<MemberReport, 'running'
   if (running === null) return null;
   const { pid } = running;
   if (pid === null) return 'a process that is not visible from here, such as one in another container';
-  try {
-    return `${fs.readFileSync(`${proc}/${pid}/comm`, 'utf8').trim()} (pid ${pid})`;
-  } catch {
-    return `pid ${pid}`;
-  }
+  const name = readProcessName(pid, proc);
+  return name === null ? `pid ${pid}` : `${name} (pid ${pid})`;
 }

@@ -29,16 +29,11 @@ export class RunbookJournal extends PlanJournal<RunbookEvent> {
 
   /** @throws {RefusedError} `runbook-running`. @throws {UsageError} When the place cannot be written. */
   static open(file: string, { id = BY_HAND }: RunbookFile): RunbookJournal {
-    return new RunbookJournal(
-      file,
-      id,
-      (holder) =>
-        new RefusedError(
-          'runbook-running',
-          `another run of this runbook is under way (${holder})`,
-          'Wait for it, or stop it first: the steps that are done stay done',
-        ),
-    );
+    return new RunbookJournal(file, id, {
+      rule: 'runbook-running',
+      reason: 'another run of this runbook is under way',
+      hint: 'Wait for it, or stop it first: the steps that are done stay done',
+    });
   }
 
   /** The file in which a command records its state. Each failure of the step leads to a new file. */

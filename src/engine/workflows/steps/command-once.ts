@@ -147,9 +147,5 @@ function linesIn(file: string): string[] {
 }
 
 function readText(file: string): Buffer {
-  try {
-    return fs.readFileSync(file);
-  } catch {
-    return Buffer.alloc(0);
-  }
+  return orElse(() => fs.readFileSync(file), Buffer.alloc(0));
 }

@@ -29,14 +29,13 @@ export class PlanJournal<Event extends PlanEvent> {
   private readonly log: AppendLog<Event>;
 
   /**
-   * @param inUse Builds the refusal for the case that another run holds the journal.
-   * @throws {RefusedError} That refusal.
+   * @throws {RefusedError} The refusal `inUse`, if another run holds the journal.
    * @throws {UsageError} When the directory cannot be written.
    */
   constructor(
     planFile: string,
     protected readonly planId: string,
-    inUse: (holder: string) => RefusedError,
+    inUse: Pick<RefusedError, 'rule' | 'reason' | 'hint'>,
   ) {
     this.directory = runDirectory(planFile);
     try {
@@ -46,7 +45,8 @@ export class PlanJournal<Event extends PlanEvent> {
       this.log = readLog(planFile, planId);
       this.events = this.log.lines;
     } catch (cause) {
-      if (cause instanceof RefusedError) throw inUse(cause.reason);
+      if (cause instanceof RefusedError)
+        throw new RefusedError(inUse.rule, `${inUse.reason} (${cause.reason})`, inUse.hint);
       throw notWritable(this.directory, cause);
     }
   }

@@ -1,6 +1,5 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { RefusedError } from '../../errors.ts';
 import type { LiveMember } from '../../live/member-list.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../steps/command-once.ts';
@@ -67,16 +66,11 @@ export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
 
   /** @throws {RefusedError} `upgrade-running`. @throws {UsageError} When the place cannot be written. */
   static open(planFile: string, planId: string): UpgradeJournal {
-    return new UpgradeJournal(
-      planFile,
-      planId,
-      (holder) =>
-        new RefusedError(
-          'upgrade-running',
-          `another run of this upgrade is under way (${holder})`,
-          'Wait for it, or stop it first',
-        ),
-    );
+    return new UpgradeJournal(planFile, planId, {
+      rule: 'upgrade-running',
+      reason: 'another run of this upgrade is under way',
+      hint: 'Wait for it, or stop it first',
+    });
   }
 
   /** Finds a restart command that is still running. Such a command outlives the run that started it. */

@@ -1,7 +1,7 @@
 import type { EntryDecoders } from '../../../disk/store.ts';
 import { runsBuiltIn } from '../../../raft/native/machine-names.ts';
 import { decodeConfiguration, learnersOf, votersOf } from '../../../raft/core/configuration.ts';
-import type { DecodedEntry, EntryDecoder } from '../../../model/reading.ts';
+import { type DecodedEntry, type EntryDecoder, keylessEntry } from '../../../model/reading.ts';
 import { decodeKvCommand, type KvCommand } from '../../../raft/native/kv-messages.ts';
 import { recoveryOf, type RecoveryMark } from '../../../raft/native/recovery-record.ts';
 import { whyNotStorable } from '../../../raft/native/json-fields.ts';
@@ -9,19 +9,22 @@ import { whyNotStorable } from '../../../raft/native/json-fields.ts';
 /** Decodes entries of the kv state machine into operation, key and sizes. Values appear only in `value`. */
 export const decodeNativeEntry: EntryDecoder = ({ kind, data }) => {
   try {
-    if (kind === 'noop' || kind === 'session') return plain(kind, kind === 'noop' ? '' : 'opened');
+    if (kind === 'noop' || kind === 'session') return keylessEntry(kind, kind === 'noop' ? '' : 'opened');
     return kind === 'confChange' ? decodeMembers(data) : decodeCommand(decodeKvCommand(data));
   } catch (error) {
     // The decoders throw RangeError. Any other error is a bug.
     if (!(error instanceof RangeError)) throw error;
-    return { ...plain(kind === 'confChange' ? 'configuration' : 'undecodable', error.message), undecodable: true };
+    return {
+      ...keylessEntry(kind === 'confChange' ? 'configuration' : 'undecodable', error.message),
+      undecodable: true,
+    };
   }
 };
 
 /** For unknown state machines: decodes the engine's own entries, and shows only the size of commands. */
 export const decodeOtherEntry: EntryDecoder = (entry) =>
   entry.kind === 'command'
-    ? { ...plain('command'), valueBytes: entry.bytes, isOpaque: true }
+    ? { ...keylessEntry('command'), valueBytes: entry.bytes, isOpaque: true }
     : decodeNativeEntry(entry);
 
 /** For state machines with JSON commands: shows the operation and its subject. Payloads appear only in `value`. */
@@ -31,7 +34,7 @@ export const decodeJsonEntry: EntryDecoder = (entry) => {
     const command = JSON.parse(Buffer.from(entry.data).toString('utf8')) as Record<string, unknown> | null;
     if (typeof command !== 'object' || command === null) throw new SyntaxError('no JSON object');
     const text = (name: string): string | null => (typeof command[name] === 'string' ? command[name] : null);
-    if (Array.isArray(command['expired'])) return plain('expire', `${command['expired'].length} leases`);
+    if (Array.isArray(command['expired'])) return keylessEntry('expire', `${command['expired'].length} leases`);
     const op = text('op');
     if (op === null) throw new SyntaxError('the "op" field is missing');
     const key = ['job', 'key', 'id', 'check', 'prefix'].map(text).find((name) => name !== null) ?? null;
@@ -41,20 +44,16 @@ export const decodeJsonEntry: EntryDecoder = (entry) => {
     return { op, key, valueBytes: bytes?.length ?? null, detail, ...(bytes === null ? {} : { value: bytes }) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    return { ...plain('undecodable', error.message), undecodable: true };
+    return { ...keylessEntry('undecodable', error.message), undecodable: true };
   }
 };
-
-function plain(op: string, detail = ''): DecodedEntry {
-  return { op, key: null, valueBytes: null, detail };
-}
 
 function decodeMembers(data: Uint8Array): DecodedEntry {
   const configuration = decodeConfiguration(data);
   const learners = learnersOf(configuration);
   const recovery = recoveryOf(data);
-  if (recovery !== null) return plain('recovery', describeRecovery(recovery, votersOf(configuration)));
-  return plain(
+  if (recovery !== null) return keylessEntry('recovery', describeRecovery(recovery, votersOf(configuration)));
+  return keylessEntry(
     'configuration',
     `voters ${votersOf(configuration).join(' ')}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''}`,
   );

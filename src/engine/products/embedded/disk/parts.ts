@@ -18,8 +18,9 @@ import {
   type HostFacts,
   type LockRecord,
 } from '../../../raft/native/lock-record.ts';
-import { FileSource, toInode } from '../../../system/file-source.ts';
+import { FileSource, toInode, readFileStart } from '../../../system/file-source.ts';
 import { thisHost } from '../../../raft/adapters/host-facts.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** Everything that was read from one member. `log` is null if its environment is unusable. */
 export interface MemberParts {
@@ -131,8 +132,7 @@ function runningOn(
 
 function readLock(root: string, name: string): LockRecord | null {
   try {
-    using source = FileSource.open(path.join(root, name), name);
-    return parseLockRecord(source.read(0, MAX_LOCK_BYTES + 1));
+    return parseLockRecord(readFileStart(path.join(root, name), MAX_LOCK_BYTES + 1, name));
   } catch (error) {
     // A missing or half-written lock file means that no process holds the directory.
     if (error instanceof InspectorError || error instanceof RangeError) return null;
@@ -141,9 +141,5 @@ function readLock(root: string, name: string): LockRecord | null {
 }
 
 function readInodes(file: string): { inode: FileSource['inode'] }[] {
-  try {
-    return [{ inode: toInode(fs.statSync(file)) }];
-  } catch {
-    return [];
-  }
+  return orElse(() => [{ inode: toInode(fs.statSync(file)) }], []);
 }

@@ -4,6 +4,7 @@ import { ProtobufError, ProtobufReader } from '../../../formats/protobuf.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
 import { asBuffer } from '../../../raft/native/bytes.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { decodeRequests, findField } from './requests.ts';
 
 /** A resource takes two parts of the key if it begins with its API group, and so do services and their endpoints. */
@@ -87,10 +88,5 @@ export function readRenewTime(entry: ReplicatedEntry): number | null {
 }
 
 function unlessMalformed<T>(decode: () => T): T | null {
-  try {
-    return decode();
-  } catch (error) {
-    if (error instanceof ProtobufError) return null;
-    throw error;
-  }
+  return unlessThrown(ProtobufError, decode, null);
 }

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { ReplayJob } from '../../../disk/replay.ts';
 import { CheckFailedError } from '../../../errors.ts';
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import { editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import { type FoundProgram, startTimeoutMs } from '../../../live/servers/child-server.ts';
@@ -104,7 +105,7 @@ export async function applyInScratch(
   const members = base === null ? [] : readDb(base.file).members;
   editBolt(image, [
     { bucket: 'members', kind: 'replace', items: members.map((member) => [member.id, memberJson(member)]) },
-    { bucket: 'meta', kind: 'set', items: [['consistent_index', counter(last.index)]] },
+    { bucket: 'meta', kind: 'set', items: [['consistent_index', boltCounter(last.index)]] },
   ]);
   return image;
 }
@@ -126,7 +127,7 @@ function writeMember(dataDir: string, image: string, { from, hasConfState, entri
   editBolt(image, [
     { bucket: 'members', kind: 'replace', items: [SELF, ABSENT].map((member) => [member.id, memberJson(member)]) },
     { bucket: 'members_removed', kind: 'replace', items: [] },
-    { bucket: 'meta', kind: 'set', items: [...meta, ['consistent_index', counter(from.index)]] },
+    { bucket: 'meta', kind: 'set', items: [...meta, ['consistent_index', boltCounter(from.index)]] },
   ]);
   const store = v2StoreJson(SELF, [], readDb(image).clusterVersion, [ABSENT]);
   writeSnapFile(path.join(snap, snapName(from)), from, confState, store);
@@ -147,10 +148,4 @@ function readDb(file: string) {
   using source = FileSource.open(file);
   const { members, clusterVersion } = readEtcdDb(source, { depth: 'log' });
   return { members, clusterVersion };
-}
-
-function counter(value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
 }

@@ -1,3 +1,5 @@
+import { orElse } from '../../../system/or-else.ts';
+
 /** Whether `key` may lead to a wanted string, given that the keys above it do. `depth` counts from 0. */
 export type Wanted = (key: string, depth: number) => boolean;
 
@@ -118,9 +120,5 @@ export class JsonStrings {
 function decodeString(raw: Buffer): string {
   const text = raw.toString('utf8');
   if (!text.includes('\\')) return text;
-  try {
-    return JSON.parse(`"${text}"`) as string;
-  } catch {
-    return '';
-  }
+  return orElse(() => JSON.parse(`"${text}"`) as string, '');
 }

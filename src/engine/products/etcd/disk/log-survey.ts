@@ -108,8 +108,8 @@ export class LogSurvey {
     if (bytes >= SERVER_MAX_RECORD_BYTES) this.oversized ??= { file: segment.name, byteOffset: frame.offset, bytes };
     const reason = this.record(frame, segment);
     if (reason === undefined) return;
-    const { offset, type: recordType, claimedBytes } = frame;
-    this.damage(walDamage('bad-record', segment, offset, reason, { inNewest, recordType, claimedBytes }));
+    const { offset, claimedBytes } = frame;
+    this.damage(walDamage('bad-record', segment, offset, reason, { inNewest, claimedBytes }));
   }
 
   noteGap(segment: WalSegment): void {
@@ -240,9 +240,7 @@ export class LogSurvey {
     Object.assign(report, { fromIndex: run.last + 1, toIndex: index - 1 });
     this.behindSeen.add(report);
     const reason = `entry ${index} follows ${run.last}: ${index - run.last - 1} entries are missing, and no snapshot covers them`;
-    this.damages.push(
-      walDamage('bad-record', segment, frame.offset, reason, { recordType: RECORD.entry, server: null }),
-    );
+    this.damages.push(walDamage('bad-record', segment, frame.offset, reason, { server: null }));
     run.close('damage');
   }
 

@@ -16,8 +16,6 @@ export interface WalDamage {
   reason: string;
   /** Damage in the newest segment ends the log. After damage in an older one, the log starts again. */
   inNewest: boolean;
-  /** The type of the record, if its header can still be read. */
-  recordType: number;
   /** Whether etcd `cuts` the log off here or `refuses` to start. Null if that depends on the patch release. */
   server: 'cuts' | 'refuses' | null;
   /** Which checksum is wrong: the record's own, or the `chain` from one record or segment to the next. */
@@ -34,7 +32,7 @@ export function walDamage(
   reason: string,
   details: Partial<WalDamage>,
 ): WalDamage {
-  const usual = { inNewest: false, recordType: 0, server: 'refuses', checksum: null, claimedBytes: 0 } as const;
+  const usual = { inNewest: false, server: 'refuses', checksum: null, claimedBytes: 0 } as const;
   return { kind, segment, byteOffset, reason, ...usual, ...details };
 }
 
@@ -224,7 +222,6 @@ class SegmentScan {
           kind: 'broken-chain',
           byteOffset: 0,
           reason: 'the checksum does not continue the segment before it: records are missing at its end',
-          recordType: frame.type,
           server: 'refuses',
           checksum: 'chain',
           inNewest: false,
@@ -291,7 +288,6 @@ class SegmentScan {
       kind,
       byteOffset: offset,
       reason: hollow ? `the file breaks off ${HOLLOW}` : (problem ?? reasonFor(status)),
-      recordType,
       server: this.serverOn(frame, status, hasZeroSector),
       checksum: problem === undefined ? null : recordType === RECORD.crc ? 'chain' : 'record',
       claimedBytes: frame.claimedBytes,
@@ -326,7 +322,7 @@ class SegmentScan {
   private report(damage: Pick<WalDamage, 'kind' | 'byteOffset' | 'reason' | 'server'> & Partial<WalDamage>): void {
     this.damages++;
     const { segment, inNewest } = this;
-    this.pending = { segment, inNewest, recordType: 0, checksum: null, claimedBytes: 0, ...damage };
+    this.pending = { segment, inNewest, checksum: null, claimedBytes: 0, ...damage };
   }
 }
 

@@ -9,7 +9,7 @@ import type {
   InstallerUnit,
 } from '../../../model/cluster-installer.ts';
 import { firstSetting, type Settings } from '../../../model/host-rules.ts';
-import { addressOf, joinAddress, splitAddress } from '../../../system/route.ts';
+import { joinAddress, hostOf } from '../../../system/route.ts';
 import { type Flavour, type RancherServer, rancherSteps } from './rancher-steps.ts';
 
 const DATABASE = '/server/db/etcd/member/snap/db';
@@ -78,10 +78,6 @@ function rank({ isActive, isEnabled }: InstallerUnit): number {
 /** The program replaces its arguments by a title, which is one word with a space in it. */
 function isServer(name: string, { words }: InstallerProcess): boolean {
   return new RegExp(`^(?:\\S*/)?${name}(?:-server)? server\\b`).test(words.join(' '));
-}
-
-function hostOf(url: string): string {
-  return splitAddress(addressOf(url)).host;
 }
 
 /** Flags override the files, and the files override variables. */

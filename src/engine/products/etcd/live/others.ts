@@ -5,6 +5,7 @@ import { type EtcdMember, toEtcdMember } from './merge-members.ts';
 import { METHODS, toHexId } from './methods.ts';
 import type { OthersAccess } from '../../../live/client-conventions.ts';
 import { type HttpProbe, probeHttp, isPortOpen } from '../../../live/probes.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** The members as the peer port lists them. */
 const MEMBERS = z.array(
@@ -112,11 +113,7 @@ function judgePeerPort(voter: OtherVoter, url: string, clusterId: string | null,
 
 /** The ids are 64-bit numbers, which a double would round, so they are quoted before parsing. */
 function parseMembers(body: string): EtcdMember[] {
-  try {
-    return MEMBERS.parse(JSON.parse(body.replaceAll(/"id":\s*(\d{1,20})/g, '"id":"$1"')));
-  } catch {
-    return [];
-  }
+  return orElse(() => MEMBERS.parse(JSON.parse(body.replaceAll(/"id":\s*(\d{1,20})/g, '"id":"$1"'))), []);
 }
 
 function listVoters(members: readonly EtcdMember[]): OtherVoter[] {

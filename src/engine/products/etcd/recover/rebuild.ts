@@ -9,6 +9,7 @@ import type {
 } from '../../../disk/recovery-target.ts';
 import { plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
@@ -384,11 +385,6 @@ function writeStore(dataDir: string, file: string, parameters: RebuildParameters
 
 /** Writes a db that has applied entry 1 and holds no key. The server applies the rest and adds the missing buckets. */
 function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edits: readonly BucketEdit[]): void {
-  const counter = (value: number): Buffer => {
-    const bytes = Buffer.alloc(8);
-    bytes.writeBigUInt64BE(BigInt(value));
-    return bytes;
-  };
   writeFreshBolt(
     file,
     [
@@ -396,8 +392,8 @@ function buildEmptyDb(file: string, { snapshot, minor }: RebuildParameters, edit
       {
         name: 'meta',
         items: [
-          [Buffer.from('consistent_index'), counter(snapshot.index)],
-          ...(minor >= FIRST_MINOR_WITH_CONF_STATE ? [[Buffer.from('term'), counter(snapshot.term)] as const] : []),
+          [Buffer.from('consistent_index'), boltCounter(snapshot.index)],
+          ...(minor >= FIRST_MINOR_WITH_CONF_STATE ? [[Buffer.from('term'), boltCounter(snapshot.term)] as const] : []),
         ],
       },
     ],

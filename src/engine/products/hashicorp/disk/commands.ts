@@ -1,37 +1,34 @@
 import { decode, type DecoderOptions } from '@msgpack/msgpack';
 import type { EntryDecoders } from '../../../disk/store.ts';
-import type { DecodedEntry, EntryDecoder, LogEntry } from '../../../model/reading.ts';
+import { type DecodedEntry, type EntryDecoder, type LogEntry, keylessEntry } from '../../../model/reading.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { NOMAD_VARIABLE_TYPE } from './msgpack-log.ts';
 import { chunkOf } from './raft-log.ts';
 import { decodeServers, idsBySuffrage } from './configuration.ts';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 const MAX_NESTED = 128;
 
-function plain(op: string, detail = ''): DecodedEntry {
-  return { op, key: null, valueBytes: null, detail };
-}
-
 function undecodable(op: string, detail: string): DecodedEntry {
-  return { ...plain(op, detail), undecodable: true };
+  return { ...keylessEntry(op, detail), undecodable: true };
 }
 
 /** Raft's own entries: configurations with their servers, barriers and no-ops; null for a command of the program. */
 function decodeOwnEntry(entry: { kind: string; data: Uint8Array }): DecodedEntry | null {
   if (entry.kind === 'command') return null;
-  if (entry.kind !== 'confChange') return plain(entry.kind);
+  if (entry.kind !== 'confChange') return keylessEntry(entry.kind);
   const servers = decodeServers(entry.data);
   if (servers === null) return undecodable('configuration', 'not a configuration');
   const { voters, learners } = idsBySuffrage(servers);
   const others = learners.length > 0 ? `, learners ${learners.join(' ')}` : '';
-  return plain('configuration', `voters ${voters.join(' ')}${others}`);
+  return keylessEntry('configuration', `voters ${voters.join(' ')}${others}`);
 }
 
 /** For programs whose commands are not known: raft's own entries, and sizes of the rest. */
 export const decodeRaftEntry: EntryDecoder = (entry) =>
-  decodeOwnEntry(entry) ?? { ...plain('command'), valueBytes: entry.bytes, isOpaque: true };
+  decodeOwnEntry(entry) ?? { ...keylessEntry('command'), valueBytes: entry.bytes, isOpaque: true };
 
 type Fields = Record<string, unknown>;
 
@@ -57,7 +54,7 @@ export const decodeConsulEntry: EntryDecoder = (entry) => {
   if (entry.data.length === 0) return undecodable('empty', 'no bytes');
   if (type >= FIRST_ENTERPRISE_TYPE)
     return {
-      ...plain(`Enterprise(${type})`, 'a command of Consul Enterprise'),
+      ...keylessEntry(`Enterprise(${type})`, 'a command of Consul Enterprise'),
       valueBytes: entry.bytes - 1,
       isOpaque: true,
     };
@@ -84,16 +81,13 @@ function decodePart(entry: LogEntry, name: string | null): DecodedEntry | null {
   const chunk = chunkOf(entry);
   if (chunk === null || chunk.parts === 1) return null;
   const op = chunk.part === 1 && name !== null ? name : 'chunk';
-  return { ...plain(op, `part ${chunk.part} of ${chunk.parts} of one large command`), valueBytes: entry.bytes };
+  return { ...keylessEntry(op, `part ${chunk.part} of ${chunk.parts} of one large command`), valueBytes: entry.bytes };
 }
 
 /** Decodes msgpack with strings as bytes. Returns undefined if it is broken. */
 export function unpack(bytes: Uint8Array): unknown {
-  try {
-    return decodeMsgpack(bytes, { rawStrings: true, useBigInt64: true });
-  } catch {
-    return undefined; // the caller reports broken bytes
-  }
+  // The caller reports broken bytes.
+  return orElse(() => decodeMsgpack(bytes, { rawStrings: true, useBigInt64: true }), undefined);
 }
 
 function consulBody(name: string, body: Fields, bytes: number): DecodedEntry {
@@ -102,16 +96,16 @@ function consulBody(name: string, body: Fields, bytes: number): DecodedEntry {
     case 'KVS':
       return kvs(op ?? '', body['DirEnt']);
     case 'Tombstone':
-      return plain(op === null ? 'Tombstone' : `Tombstone ${op}`);
+      return keylessEntry(op === null ? 'Tombstone' : `Tombstone ${op}`);
     case 'Txn':
       return transaction(body);
     case 'Session':
-      return { ...plain(op === null ? 'Session' : `Session ${op}`), key: text(fields(body['Session'])?.['ID']) };
+      return { ...keylessEntry(op === null ? 'Session' : `Session ${op}`), key: text(fields(body['Session'])?.['ID']) };
     case 'Register':
     case 'Deregister':
       return registration(name, body);
     default:
-      return { ...plain(op === null ? name : `${name} ${op}`), valueBytes: bytes - 1 };
+      return { ...keylessEntry(op === null ? name : `${name} ${op}`), valueBytes: bytes - 1 };
   }
 }
 
@@ -132,7 +126,7 @@ function kvs(op: string, dirEnt: unknown): DecodedEntry {
 function transaction(body: Fields): DecodedEntry {
   const ops = Array.isArray(body['Ops']) ? (body['Ops'] as unknown[]) : [];
   const nested = ops.slice(0, MAX_NESTED).map((op) => nestedOperation(fields(op) ?? {}));
-  return { ...plain('Txn', `${ops.length} ops`), ...nesting(nested, ops.length) };
+  return { ...keylessEntry('Txn', `${ops.length} ops`), ...nesting(nested, ops.length) };
 }
 
 function nesting(nested: DecodedEntry[], count: number): Pick<DecodedEntry, 'nested' | 'omitted'> {
@@ -156,12 +150,12 @@ function nestedOperation(op: Fields): DecodedEntry {
     const part = fields(op[kind]);
     if (part !== null)
       return {
-        ...plain(`${kind} ${text(part['Verb']) ?? text(part['Op']) ?? ''}`.trim()),
+        ...keylessEntry(`${kind} ${text(part['Verb']) ?? text(part['Op']) ?? ''}`.trim()),
         key: nameIn(part[kind] ?? part),
         ...(READING_VERB.test(text(part['Verb']) ?? '') && { isRead: true }),
       };
   }
-  return plain('unknown');
+  return keylessEntry('unknown');
 }
 
 function nameIn(value: unknown): string | null {
@@ -173,7 +167,7 @@ function registration(name: string, body: Fields): DecodedEntry {
   const service = text(fields(body['Service'])?.['ID']) ?? text(body['ServiceID']);
   const check = text(fields(body['Check'])?.['CheckID']) ?? text(body['CheckID']);
   const detail = [service && `service ${service}`, check && `check ${check}`].filter(Boolean).join(', ');
-  return { ...plain(name, detail), key: text(body['Node']) };
+  return { ...keylessEntry(name, detail), key: text(body['Node']) };
 }
 
 const SIDER_OPS = new Set(['register', 'deregister', 'heartbeat', 'renew_ttl', 'report_check']);
@@ -220,7 +214,7 @@ export const decodeNomadEntry: EntryDecoder = (entry) => {
     text(fields(body['Node'])?.['ID']) ??
     text(body['NodeID']) ??
     text(fields(body['Var'])?.['Path']);
-  return { ...plain(name), key, valueBytes: entry.bytes - 1 };
+  return { ...keylessEntry(name), key, valueBytes: entry.bytes - 1 };
 };
 
 const VAULT_OPS = new Map([
@@ -247,7 +241,7 @@ export const decodeVaultEntry: EntryDecoder = (entry) => {
     }
     return nested.length === 1
       ? (nested[0] as DecodedEntry)
-      : { ...plain('batch', `${count} ops`), ...nesting(nested, count) };
+      : { ...keylessEntry('batch', `${count} ops`), ...nesting(nested, count) };
   } catch (error) {
     if (error instanceof ProtobufError) return undecodable('command', error.message);
     throw error;
@@ -255,7 +249,7 @@ export const decodeVaultEntry: EntryDecoder = (entry) => {
 };
 
 function vaultOperation(message: Uint8Array): DecodedEntry {
-  const decoded = plain('unknown');
+  const decoded = keylessEntry('unknown');
   for (const reader = new ProtobufReader(message); reader.next();) {
     if (reader.field === 1 && reader.wire === WIRE.varint) decoded.op = VAULT_OPS.get(reader.low) ?? `op ${reader.low}`;
     if (reader.wire !== WIRE.bytes) continue;

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { InspectorError } from '../../../errors.ts';
 import { finding } from '../../../model/finding.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { isDirectory, isFile, listDirectory, readFileStart } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
@@ -50,10 +50,7 @@ const DOWNGRADE = 'downgrading Raft is not supported';
  */
 export function protocolFile({ root, program, raft }: RaftLayout): StartEffect {
   const file = path.posix.join(raft, 'version');
-  const read = (): string => {
-    using source = FileSource.open(path.join(root, file));
-    return source.read(0, 16).toString('latin1');
-  };
+  const read = (): string => readFileStart(path.join(root, file), 16).toString('latin1');
   const text = program === 'nomad' ? orElse(read, '') : '';
   if (!/^\d+$/.test(text) || Number(text) <= NEWEST_PROTOCOL) return { findings: [], start: null };
   const message = `${file} names raft protocol ${text}, which does not exist: Nomad does not start: "${DOWNGRADE}"`;
@@ -111,8 +108,7 @@ export function readKeyring({ root, program, raft }: RaftLayout): Pick<MemberRea
   if (name === undefined) return {};
   const file = path.posix.join(path.posix.dirname(raft), name);
   const read = (): Pick<MemberReading, 'keyring'> => {
-    using source = FileSource.open(path.join(root, file));
-    const keys = keyringSchema.parse(JSON.parse(source.read(0, MAX_BYTES).toString('utf8')));
+    const keys = keyringSchema.parse(JSON.parse(readFileStart(path.join(root, file), MAX_BYTES).toString('utf8')));
     return { keyring: { file, fingerprints: keys.map(fingerprintKey) } };
   };
   return orElse(read, {});
@@ -140,8 +136,7 @@ function isKeyringBad(file: string): boolean {
 /** A file that this user may not read is assumed to be good. */
 function isJsonBad(file: string, isValid: (json: unknown) => boolean): boolean {
   try {
-    using source = FileSource.open(file);
-    return !isValid(JSON.parse(source.read(0, MAX_BYTES).toString('utf8')));
+    return !isValid(JSON.parse(readFileStart(file, MAX_BYTES).toString('utf8')));
   } catch (error) {
     return !(error instanceof InspectorError); // not JSON
   }

@@ -6,6 +6,7 @@ import { lostStableState, type StableState } from './stable-store.ts';
 import type { RaftLayout } from './layout.ts';
 import { CorruptDataError, UnreadableError } from '../../../errors.ts';
 import type { Finding } from '../../../model/finding.ts';
+import { tryReadLink } from '../../../system/proc.ts';
 
 /** Access to an opened log. Each walk opens the files again, so nothing stays open between walks. */
 export interface LogStore {
@@ -73,11 +74,7 @@ export function noteOpening(parts: StoreParts, outcome: ServerStart | null): voi
 /** The target of a dangling link, for example one to a disk that is not mounted. Null for anything else. */
 export function danglingLink(file: string): string | null {
   if (fileState(file) !== 'missing') return null;
-  try {
-    return fs.readlinkSync(file);
-  } catch {
-    return null; // not a link
-  }
+  return tryReadLink(file);
 }
 
 /** What a server would find at a path. `other` is a file with content, or something that it cannot open. */

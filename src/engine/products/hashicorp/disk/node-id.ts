@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { finding, type Finding } from '../../../model/finding.ts';
 import { idChoices } from '../../../model/member-report.ts';
-import { FileSource, isDirectory } from '../../../system/file-source.ts';
+import { isDirectory, readFileStart } from '../../../system/file-source.ts';
 import type { RaftServer } from './configuration.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
@@ -28,8 +28,7 @@ export function readNodeId({ root, nodeId: file, program }: RaftLayout, servers:
   if (file === null) return NONE;
   let text: string;
   try {
-    using source = FileSource.open(path.join(root, file), file);
-    text = source.read(0, MAX_ID_BYTES).toString('utf8').trim();
+    text = readFileStart(path.join(root, file), MAX_ID_BYTES, file).toString('utf8').trim();
   } catch {
     if (program !== 'consul' && program !== 'nomad') return NONE;
     if (fileState(path.join(root, file)) === 'missing') return absent(file, program, servers);

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { FileSource, isDirectory, isFile, listDirectory, readFileStart } from '../../../system/file-source.ts';
 import { InspectorError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { decodeBinaryLog, FRAME, FrameWalker, framePayload } from './raft-wal/frames.ts';
@@ -9,6 +9,7 @@ import { LOG_TYPE } from './raft-log.ts';
 import { decodeVaultWrites, isEncryptedValue } from './vault-operations.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 import type { Finding } from '../../../model/finding.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
 
@@ -78,12 +79,7 @@ export function markedProgram(raft: string, beside: string): 'consul' | 'nomad' 
 
 function readHead(file: string, bytes: number): Buffer {
   if (!isFile(file)) return Buffer.alloc(0);
-  try {
-    using source = FileSource.open(file);
-    return source.read(0, bytes);
-  } catch {
-    return Buffer.alloc(0); // an unreadable file identifies nothing
-  }
+  return orElse(() => readFileStart(file, bytes), Buffer.alloc(0)); // an unreadable file identifies nothing
 }
 
 /** Whether the program starts on the files as they are, and what it prints if not. Null means unknown. */

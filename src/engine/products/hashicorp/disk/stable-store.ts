@@ -82,10 +82,3 @@ export function termBehindLog(
   const fix = 'Do not start this member: it would lead in terms that were already used, and may vote twice';
   return [finding('term-behind-log', 'error', message, { file, fix })];
 }
-
-/** raft-boltdb stores keys and terms as big-endian u64. */
-export function boltCounter(value: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
-  return bytes;
-}

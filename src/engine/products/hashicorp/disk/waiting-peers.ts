@@ -1,12 +1,13 @@
 import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
 import { finding, type Severity } from '../../../model/finding.ts';
-import { FileSource, isDirectory, isFile } from '../../../system/file-source.ts';
+import { isDirectory, isFile, readFileStart } from '../../../system/file-source.ts';
 import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
 import { inDirectory, type RaftLayout } from './layout.ts';
 import { PROGRAM_NAMES, type ServerStart, type StartEffect } from './program.ts';
 import { NOT_IN_CONFIGURATION, serverChoices } from './node-id.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 
 const MAX_BYTES = 1 << 20;
 
@@ -72,13 +73,7 @@ export function waitingPeers(layout: RaftLayout, facts: PeersFacts): StartEffect
 
 /** Returns null if the file cannot be read here. The server may run as another user. */
 function readIfPermitted(file: string, name: string): string | null {
-  try {
-    using source = FileSource.open(file, name);
-    return source.read(0, MAX_BYTES).toString('utf8');
-  } catch (error) {
-    if (error instanceof UnreadableError) return null;
-    throw error;
-  }
+  return unlessThrown(UnreadableError, () => readFileStart(file, MAX_BYTES, name).toString('utf8'), null);
 }
 
 /** What each program prints before the reason. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { counter } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
-import type { LogEntry, MemberReading } from '../../../model/reading.ts';
+import { type MemberReading, hashEntry } from '../../../model/reading.ts';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { LogEdit } from './log-edit.ts';
 
@@ -48,12 +48,6 @@ export function hashLog(reading: MemberReading, from: LogIndex, to: LogIndex, bu
     entries++;
   }
   return { from, entries, sha256: hash.digest('hex') };
-}
-
-function hashEntry(hash: crypto.Hash, entry: LogEntry): void {
-  hash.update(`${entry.index} ${entry.term} ${entry.kind} ${entry.data.length} ${entry.extensions?.length ?? 0}\n`);
-  hash.update(entry.data);
-  if (entry.extensions !== undefined) hash.update(entry.extensions);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import {
   type BoltPair,
   type BucketEdit,
@@ -6,7 +7,6 @@ import {
   writeFreshBolt,
 } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
-import { boltCounter } from '../disk/stable-store.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
 import { encodeMsgpackLog } from './msgpack-bytes.ts';

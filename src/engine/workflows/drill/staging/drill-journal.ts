@@ -1,6 +1,5 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { RefusedError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { type PlanEvent, PlanJournal } from '../../steps/plan-journal.ts';
 
@@ -30,13 +29,11 @@ export type KeyJournal = Pick<DrillJournal<DrillEvent<never>>, 'keys' | 'noteKey
 export abstract class DrillJournal<Event extends DrillEvent<string>> extends PlanJournal<Event> {
   /** @throws {RefusedError} `drill-running`. @throws {UsageError} When the directory cannot be written. */
   constructor(history: string, name: string) {
-    const inUse = (holder: string): RefusedError =>
-      new RefusedError(
-        'drill-running',
-        `another drill is already running on a cluster (${holder})`,
-        'Wait for it, or end it with Ctrl-C, which brings its cluster back',
-      );
-    super(path.join(history, name), name, inUse);
+    super(path.join(history, name), name, {
+      rule: 'drill-running',
+      reason: 'another drill is already running on a cluster',
+      hint: 'Wait for it, or end it with Ctrl-C, which brings its cluster back',
+    });
   }
 
   /** Whether a member may still be down. */

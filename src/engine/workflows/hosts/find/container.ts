@@ -5,13 +5,13 @@ import { ContainerHost } from '../../../hosts/containers/container-host.ts';
 import { ContainerService } from '../../../hosts/containers/container-service.ts';
 import { type Engine, findEngines } from '../../../hosts/containers/engine.ts';
 import { type Inspected, isLasting, mountAt, placeOf, schedulerOf } from '../../../hosts/containers/inspected.ts';
-import { isWithin } from '../../../hosts/data/shape.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import { extendService } from '../../../hosts/service.ts';
 import { transportOf } from '../../../hosts/transports.ts';
 import { CLEAR_FORECAST } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { parseAssignments } from '../../../places/from/launch.ts';
+import { isBelow } from '../../../system/scope.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
 
@@ -150,7 +150,7 @@ async function whyNotOnMachine(
     const mount = mountAt(inspected, directory);
     if (mount?.Type === 'volume' && !(await (await host.engine()).isPlainVolume(mount.Name)))
       return refusal(`the volume ${mount.Name} is mounted only while the container runs`);
-    const inner = inspected.Mounts.map(placeOf).find((at) => isWithin(at, directory) && !directories.includes(at));
+    const inner = inspected.Mounts.map(placeOf).find((at) => isBelow(at, directory) && !directories.includes(at));
     if (inner !== undefined) return refusal(`another volume is mounted inside it, at ${inner}`);
   }
   return null;

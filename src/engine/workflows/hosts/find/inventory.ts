@@ -19,7 +19,6 @@ export interface UnitEntry {
 export interface Inventory {
   /** Where a relative path of the operator starts. */
   readonly directory: string;
-  readonly hasSystemd: boolean;
   /** The units that may run a server. */
   readonly units: readonly UnitEntry[];
   /** The names of all units that have a file. */
@@ -58,7 +57,6 @@ export async function takeInventory(host: Host): Promise<Inventory> {
   const names = new Set([...matching, ...enabled, ...loaded.map(([, name = '']) => name)]);
   return {
     directory: all('directory')[0] ?? '/',
-    hasSystemd: all('systemd').length > 0,
     units: [...names]
       .filter((name) => !name.endsWith('@.service') && (matching.has(name) || matching.has(templateOf(name))))
       .flatMap((name) => findUnit(name) ?? []),

@@ -8,7 +8,6 @@ for name; do
   [ ! -r "$state/$name.json" ] || printf '%s\0' note "$(cat -- "$state/$name.json")"
 done
 [ -d /run/systemd/system ] || exit 0
-printf '%s\0' systemd ''
 
 # A unit is of interest if its name or its command names a program. Only the units that an administrator wrote, and
 # those with Raft in their name, are read for this.

@@ -10,6 +10,7 @@ import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, replaceDurably, syncPath } from '../../../system/durable.ts';
 import { isNotData } from '../../../system/not-data.ts';
 import { readPermitted } from '../../../system/permission.ts';
+import { isBelow, parentOf } from '../../../system/scope.ts';
 import { findMainFile, memberScope } from '../plan/data-directory.ts';
 import { storeHasTarget } from '../targets.ts';
 import { Journal, type JournalEvent } from './journal.ts';
@@ -24,7 +25,7 @@ import {
   removeStaging,
   type Site,
 } from './staged.ts';
-import { isBelow, listDirectories, findWorkArea, freeName, isNearWork, STAGING, workFor } from './work-area.ts';
+import { listDirectories, findWorkArea, freeName, isNearWork, STAGING, workFor } from './work-area.ts';
 import { type LocalWorld, REAL_WORLD } from './world.ts';
 
 /** The result of `recover fence`. */
@@ -317,7 +318,7 @@ async function moveOut(site: Site, { to, mainFile }: InnerFence): Promise<void> 
   const { dataDir, ops } = site;
   const part = `${to}.part`;
   if (ops.facts(to) === null) {
-    mirrorDirectory(site, dataDir, part, mainFile === null ? '' : parentPath(mainFile));
+    mirrorDirectory(site, dataDir, part, mainFile === null ? '' : parentOf(mainFile));
     if (mainFile !== null) await keepAndBlock(site, mainFile, part);
     await moveNames(site, dataDir, part, '', mainFile);
     renameDurably(ops, part, to);
@@ -325,7 +326,7 @@ async function moveOut(site: Site, { to, mainFile }: InnerFence): Promise<void> 
   if (mainFile !== null && isBlocked(site, mainFile)) {
     ops.unlink(path.join(dataDir, mainFile));
     syncPath(ops, path.dirname(path.join(dataDir, mainFile)));
-    for (let below = parentPath(mainFile); below !== ''; below = parentPath(below)) removeIfEmpty(site, dataDir, below);
+    for (let below = parentOf(mainFile); below !== ''; below = parentOf(below)) removeIfEmpty(site, dataDir, below);
   }
   removeStaging(site);
   syncPath(ops, site.work);
@@ -336,7 +337,7 @@ async function moveBack(site: Site, { to, mainFile }: InnerFence): Promise<void>
   const { dataDir, ops } = site;
   const last = mainFile !== null && ops.facts(path.join(to, mainFile)) !== null ? mainFile : null;
   if (last !== null) {
-    mirrorDirectory(site, to, dataDir, parentPath(last));
+    mirrorDirectory(site, to, dataDir, parentOf(last));
     blockStart(site, last);
   }
   await moveNames(site, to, dataDir, '', last);
@@ -385,7 +386,7 @@ async function moveName(site: Site, from: string, to: string, below: string): Pr
 /** Creates a directory and its parents in one tree, with the owner and mode that they have in the other. */
 function mirrorDirectory(site: Site, from: string, to: string, below: string): void {
   const { ops } = site;
-  if (below !== '') mirrorDirectory(site, from, to, parentPath(below));
+  if (below !== '') mirrorDirectory(site, from, to, parentOf(below));
   const [made, facts] = [path.join(to, below), ops.facts(path.join(from, below))];
   if (made === site.dataDir || facts === null) return;
   makeDirectories(ops, made, 0o700);
@@ -398,8 +399,4 @@ function removeIfEmpty({ dataDir, mounts, ops }: Site, root: string, below: stri
   if ((root === dataDir && mounts.includes(below)) || ops.list(directory).length > 0) return;
   ops.removeDirectory(directory);
   syncPath(ops, path.dirname(directory));
-}
-
-function parentPath(below: string): string {
-  return below.split('/').slice(0, -1).join('/');
 }

@@ -17,6 +17,7 @@ import { type OpenedMember, type OpenOptions, openPlaces } from '../../../places
 import { copyFile } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import { isBelow } from '../../../system/scope.ts';
 import { differences, digestOfFiles, listTree, type TreeFile } from '../../../system/tree.ts';
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
 import { buildResult, checkResult, filesNow, hasExactFiles, syncTree } from './build.ts';
@@ -24,7 +25,7 @@ import type { ApplyStepId, JournalEvent } from './journal.ts';
 import { type OnStep, systemFailure, ChangeSteps, type StepEvent } from './run-steps.ts';
 import { tryLink } from './staged.ts';
 import { recordedEvents } from './status.ts';
-import { isBelow, listFirstFew } from './work-area.ts';
+import { listFirstFew } from './work-area.ts';
 import { createJob, REAL_WORLD, type RecoveryJob } from './world.ts';
 
 /** The directory in which a case keeps its copy of the data on a host. It does not depend on the user who logs in. */
@@ -43,14 +44,10 @@ export type HostOpenOptions = OpenOptions & { readonly label?: string; readonly 
 /**
  * Brings the copy of a member's data in the case up to date, and reads it. Only what has changed since the last call
  * crosses the network. The host is only read. The member's `path` is `host:dataDir`, its `directory` is the copy, and a
- * plan made from it can be given to `applyOnHost`.
+ * plan made from it can be given to `applyOnHost`. With a partial copy, `examine` is repeated until all that it reads
+ * has been fetched.
  * @throws {HostError} A host that cannot be used is never returned as an unreadable member.
  */
-export function openHostData(data: HostData, caseDir: string, options: HostOpenOptions): Promise<OpenedMember> {
-  return examineHostData(data, caseDir, options, (member) => Promise.resolve(member));
-}
-
-/** Like `openHostData`. With a partial copy, `examine` is repeated until all that it reads has been fetched. */
 export async function examineHostData<T>(
   data: HostData,
   caseDir: string,

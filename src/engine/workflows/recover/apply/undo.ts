@@ -61,11 +61,6 @@ export async function prepareUndo(
   };
 }
 
-/** Undoes the plan unless a check refuses it. */
-export async function undoPlan(plan: RecoveryPlan, options: ApplyOptions, world?: LocalWorld): Promise<UndoReport> {
-  return (await prepareUndo(plan, options, world)).run();
-}
-
 function buildPreview({ plan, dataDir }: RecoveryJob, { checks, manner, isUndone }: UndoPreflight): UndoReport {
   return {
     planId: plan.planId,

@@ -10,6 +10,7 @@ import { Journal } from './journal.ts';
 import { unlessDenied } from '../../../system/or-else.ts';
 import { mountsIn } from '../../../places/directory-use.ts';
 import { isNotData, WORK_DIRECTORY } from '../../../system/not-data.ts';
+import { isBelow } from '../../../system/scope.ts';
 
 /** The calls that show how a data directory is mounted. Tests replace them. */
 export const THIS_MACHINE = {
@@ -62,11 +63,6 @@ function findMounts(dataDir: string, directories: readonly string[], machine: Ma
 export function containingMount(mounts: readonly string[], file: string): string | null {
   const above = mounts.filter((mount) => isBelow(file, mount));
   return above.toSorted((a, b) => a.length - b.length).at(-1) ?? null;
-}
-
-/** Whether `file` is `directory` or inside it. Both are relative to the data directory. */
-export function isBelow(file: string, directory: string): boolean {
-  return directory === '' || file === directory || file.startsWith(`${directory}/`);
 }
 
 /**

@@ -9,6 +9,7 @@ import { readTextFile } from '../../../system/text-file.ts';
 import { directoryHolding } from '../apply/work-area.ts';
 import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import type { Readers } from '../../../products/index.ts';
+import { freeName } from '../../../system/new-file.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
@@ -69,10 +70,7 @@ export function newPlanFile(caseDir: string): string {
 }
 
 export function freeJsonFile(directory: string, name: string): string {
-  for (let number = 1; ; number += 1) {
-    const file = path.join(directory, number === 1 ? `${name}.json` : `${name}-${number}.json`);
-    if (!fs.existsSync(file)) return file;
-  }
+  return freeName(path.join(directory, name), '.json');
 }
 
 /**

@@ -1,7 +1,7 @@
 import { showList } from '../../../model/measure-words.ts';
 import { inDoubtAfter } from '../../../model/member-report.ts';
 import type { BackupReplay, LossReport, PickReport, RankedBackup, RankedMember } from '../../../model/pick-report.ts';
-import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { type SnapshotFileReport, serversOf } from '../../../model/snapshot-file.ts';
 import { STORES } from '../../../products/index.ts';
 import type { OperatorFacts } from './facts.ts';
 import { highestHeldIndex } from './loss.ts';
@@ -114,10 +114,6 @@ function disqualify(backup: SnapshotFileReport, servers: readonly string[], need
   return servers.length > 0 && !own.some((id) => servers.includes(id))
     ? 'is of another cluster: it shares no server with the members that were read'
     : null;
-}
-
-function serversOf({ confState }: SnapshotFileReport): string[] {
-  return [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
 }
 
 function areStrangers(a: SnapshotFileReport, b: SnapshotFileReport): boolean {

@@ -19,6 +19,7 @@ import {
   type LogEntry,
   type DecodedEntry,
   nestedOperations,
+  hashEntry,
 } from '../../../model/reading.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
 
@@ -89,12 +90,6 @@ export function entryDigest({ extensions, ...entry }: LogEntry, withExtensions =
   const hash = crypto.createHash('sha256');
   hashEntry(hash, withExtensions && extensions !== undefined ? { ...entry, extensions } : entry);
   return hash.digest('hex').slice(0, DIGEST_WIDTH);
-}
-
-function hashEntry(hash: crypto.Hash, entry: LogEntry): void {
-  hash.update(`${entry.index} ${entry.term} ${entry.kind} ${entry.data.length} ${entry.extensions?.length ?? 0}\n`);
-  hash.update(entry.data);
-  if (entry.extensions !== undefined) hash.update(entry.extensions);
 }
 
 /** Builds the fingerprint of a log while it is streamed. Only the term runs and the digests stay in memory. */

@@ -52,7 +52,6 @@ export function describeLossTime(
   source: string,
   loss: Pick<LossReport, 'verdict' | 'safeTo'>,
   reading: MemberReading,
-  keepTo?: number,
 ): string | null {
-  return loss.verdict === 'none' ? null : lossTimeWords(source, findLossTimes(loss, reading, keepTo));
+  return loss.verdict === 'none' ? null : lossTimeWords(source, findLossTimes(loss, reading));
 }

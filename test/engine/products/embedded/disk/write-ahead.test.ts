@@ -3,10 +3,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const FIXTURE = path.resolve(import.meta.dirname, '../../../../../fixtures/native/v3-killed/n1');
 

@@ -4,7 +4,6 @@ import path from 'node:path';
 import { nativeReader } from '../../../../../src/engine/products/embedded/disk/reader.ts';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { Chance, MutableTree } from '../../../../helpers/mutations.ts';
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
@@ -21,6 +20,7 @@ import {
   writeMember,
 } from './damaged-members.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const SEEDS = Number(process.env['RAFT_INSPECTOR_SALVAGE_SEEDS'] ?? 8);
 const FIRST_SEED = Number(process.env['RAFT_INSPECTOR_SALVAGE_FROM'] ?? 1);

@@ -4,10 +4,10 @@ import path from 'node:path';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
 import { fingerprintTree } from '../../../../../src/engine/system/tree.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 import { planFor } from '../../hashicorp/recover/plan-and-apply.ts';
 
 const ONE = { caseDir: null, overrides: [] };

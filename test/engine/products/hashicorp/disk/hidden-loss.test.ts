@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
+import { boltCounter } from '../../../../../src/engine/formats/bbolt/bytes.ts';
 import { rewriteBolt } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
 import { findCommandFault } from '../../../../../src/engine/products/hashicorp/disk/msgpack-log.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { LOG_TYPE } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { encodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
 import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
 import { SNAPSHOT_INDEX, unpackConsul } from '../../../../helpers/broken-consul.ts';

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';
 import { targetNamed } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { baseSnapshot } from '../../../../../src/engine/products/hashicorp/recover/kept-log.ts';
@@ -10,6 +9,7 @@ import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { apply, copyCase, planFor, recoverableCases, serverIdsOf } from './plan-and-apply.ts';
 import { commandsOf, failed, removeAll } from './recover-directory.ts';
 import { divided } from '../../../../helpers/scope.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 /** Names, sizes and bytes; times are not kept by an undo in every place. */
 function contentOf(directory: string): string[] {

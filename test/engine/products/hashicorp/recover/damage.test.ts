@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError } from '../../../../../src/engine/errors.ts';
+import { boltCounter } from '../../../../../src/engine/formats/bbolt/bytes.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { Chance } from '../../../../helpers/mutations.ts';
 import { raftAppendTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-append.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { confItems, madeMember, splitMember, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, sourceAt } from './recover-directory.ts';
 

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { boltCounter } from '../../../../../src/engine/formats/bbolt/bytes.ts';
 import { writeFreshBolt, type BoltPair } from '../../../../../src/engine/formats/bbolt/write/fresh-file.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import {
   type AppendedAtForm,
   encodeConfiguration,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
+import { boltCounter } from '../../../../../src/engine/formats/bbolt/bytes.ts';
 import { BoltFile } from '../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { appendedAtForm } from '../../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
-import { boltCounter } from '../../../../../src/engine/products/hashicorp/disk/stable-store.ts';
 import { raftAppendTarget } from '../../../../../src/engine/products/hashicorp/recover/raft-append.ts';
 import { chooseTarget } from '../../../../../src/engine/workflows/recover/targets.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { makeDirectories } from '../../../../../src/engine/system/durable.ts';
 import type { Swap } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import {
   FAKE_CHANGES,
   FAKE_DATA,
@@ -13,6 +12,7 @@ import {
   previewApply,
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const SWAPS: Record<string, Swap> = {
   files: { kind: 'files' },

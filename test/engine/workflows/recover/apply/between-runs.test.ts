@@ -8,7 +8,6 @@ import { Journal } from '../../../../../src/engine/workflows/recover/apply/journ
 import type { OnStep } from '../../../../../src/engine/workflows/recover/apply/run-steps.ts';
 import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import {
   FAKE_DATA,
   FAKE_OPTIONS,
@@ -19,6 +18,7 @@ import {
   previewUndo,
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const WORK = `${FAKE_DATA}.ri`;
 const SWAPS: readonly Swap[] = [

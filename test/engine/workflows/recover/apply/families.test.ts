@@ -6,11 +6,11 @@ import type { MemberId } from '../../../../../src/engine/raft/core/types.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { planOf } from '../../../../helpers/recover-native.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures');
 const CONSUL_ID = '5a898d6a-a0f4-4e29-8865-e01ca3b1129a';

@@ -8,11 +8,11 @@ import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/app
 import { findDirectoryUsers } from '../../../../../src/engine/places/directory-use.ts';
 import { fence } from '../../../../../src/engine/workflows/recover/apply/fence.ts';
 import { planBeside } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../../../../helpers/fake-recovery.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 

@@ -6,11 +6,11 @@ import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { fence } from '../../../../../src/engine/workflows/recover/apply/fence.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { MOVED_ON } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { FAKE_DATA, FAKE_OPTIONS, fakePlan, plantFake } from '../../../../helpers/fake-recovery.ts';
 import { mountedWorld } from '../../../../helpers/mounts.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const MOVED = '/moved/data';
 const THERE = { ...FAKE_OPTIONS, dataDir: MOVED };

@@ -4,12 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { type HostData, undoDataChange } from '../../../../../src/engine/hosts/data.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
-import {
-  applyOnHost,
-  backupOf,
-  buildAhead,
-  openHostData,
-} from '../../../../../src/engine/workflows/recover/apply/on-host.ts';
+import { applyOnHost, backupOf, buildAhead } from '../../../../../src/engine/workflows/recover/apply/on-host.ts';
 import { recordedEvents } from '../../../../../src/engine/workflows/recover/apply/status.ts';
 import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
 import { pick } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
@@ -19,6 +14,7 @@ import { BUILT_PROGRAM, ensureBuilt, ROOT } from '../../../../helpers/cli.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { dataOn, metered, readFiles, writeFiles } from '../../../../helpers/host-data.ts';
 import { localHost } from '../../../../helpers/local-host.ts';
+import { openHostData } from '../../../../helpers/partial-copy.ts';
 import { apply, planOf } from '../../../../helpers/recover-native.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';

@@ -5,7 +5,6 @@ import type { Fence, PlannedMember, RecoveryPlan } from '../../../../../src/engi
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { Journal } from '../../../../../src/engine/workflows/recover/apply/journal.ts';
 import { readClientAddresses } from '../../../../../src/engine/products/etcd/recover/data-directory.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import {
   FAKE_DATA,
@@ -16,6 +15,7 @@ import {
   previewApply,
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 /** Members n1 to n`voters` and a learner; n1 is the source. */
 function clusterOf(voters: number): Pick<RecoveryPlan, 'cluster' | 'fences'> {

@@ -8,13 +8,13 @@ import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { findDirectoryUsers } from '../../../../../src/engine/places/directory-use.ts';
 import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake, previewApply } from '../../../../helpers/fake-recovery.ts';
 import type { Context } from 'mocha';
 import { skipWithout } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 

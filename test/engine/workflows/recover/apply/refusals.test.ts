@@ -6,7 +6,6 @@ import { sealPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import type { ApplyOptions } from '../../../../../src/engine/workflows/recover/apply/work-area.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import type { ApplyWorld } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import {
   FAKE_CHANGES,
@@ -20,6 +19,7 @@ import {
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
 import { formatCommand } from '../../../../../src/engine/model/command.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const OTHER_ID = '77777700-0000-4000-8000-000000000002';
 

@@ -4,7 +4,6 @@ import path from 'node:path';
 import { makeDirectories } from '../../../../../src/engine/system/durable.ts';
 import { parsePlan } from '../../../../../src/engine/workflows/recover/plan/plan-file.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import {
   FAKE_CHANGES,
   FAKE_DATA,
@@ -15,6 +14,7 @@ import {
 } from '../../../../helpers/fake-recovery.ts';
 import { mountedWorld } from '../../../../helpers/mounts.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 /** What 0.1.0 left on the disk when it was killed before its last rename: the data, its plan, journal and backup. */
 interface CutOff {

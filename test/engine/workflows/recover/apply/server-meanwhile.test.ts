@@ -3,10 +3,10 @@ import path from 'node:path';
 import type { RecoveryPlan, Swap } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import type { ApplyWorld } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { FAKE_DATA, FAKE_OPTIONS, fakePlan, fakeWorld, plantFake } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 const WORK = `${FAKE_DATA}.ri`;
 const DATABASE = path.join(FAKE_DATA, 'member/snap/db');

@@ -5,7 +5,6 @@ import { openEtcdCluster } from '../../../../../src/engine/products/etcd/live/et
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { startEtcd } from '../../../../../src/engine/products/etcd/server.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
-import { undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import { EtcdCluster, etcdMissing } from '../../../../helpers/etcd-server.ts';
 import { FAKE_OPTIONS, previewUndo } from '../../../../helpers/fake-recovery.ts';
@@ -13,6 +12,7 @@ import { planOf } from '../../../../helpers/recover-native.ts';
 import { skipWithout } from '../../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 describe('undo after a real etcd was started on the result', function () {
   this.timeout(120_000);

@@ -3,7 +3,7 @@ import { InspectorError } from '../../../../../src/engine/errors.ts';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyPlan, prepareApply } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { recoveryStatus } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { prepareUndo, undoPlan } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
+import { prepareUndo } from '../../../../../src/engine/workflows/recover/apply/undo.ts';
 import type { ApplyWorld } from '../../../../../src/engine/workflows/recover/apply/world.ts';
 import {
   FAKE_DATA,
@@ -14,6 +14,7 @@ import {
   previewUndo,
 } from '../../../../helpers/fake-recovery.ts';
 import { SimulatedFiles } from '../../../../helpers/simulated-files.ts';
+import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 describe('recover undo', () => {
   let ops: SimulatedFiles;

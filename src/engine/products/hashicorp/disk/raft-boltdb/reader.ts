@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { InspectorError, CorruptDataError } from '../../../../errors.ts';
+import { boltCounter } from '../../../../formats/bbolt/bytes.ts';
 import { finding, type Finding } from '../../../../model/finding.ts';
 import { BoltFile } from '../../../../formats/bbolt/file.ts';
 import { FileSource, isDirectory } from '../../../../system/file-source.ts';
@@ -7,7 +8,7 @@ import { openCheckedBolt } from '../bolt-findings.ts';
 import type { RaftLayout } from '../layout.ts';
 import { danglingLink, fileState, type LogStore, type StoreRead, describeFailure, noteOpening } from '../log-store.ts';
 import type { ServerStart } from '../program.ts';
-import { lostStableState, readStableState, type StableState, boltCounter } from '../stable-store.ts';
+import { lostStableState, readStableState, type StableState } from '../stable-store.ts';
 import { BadMetasError } from '../../../../formats/bbolt/meta.ts';
 import { storeReader } from '../member-report.ts';
 import type { EntryRange, LogRecord, LogDamage } from '../../../../model/reading.ts';

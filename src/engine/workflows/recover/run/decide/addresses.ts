@@ -1,5 +1,5 @@
 import { isLoopback, isWildcard } from '../../../../live/client-listener.ts';
-import { addressOf, joinAddress, splitAddress } from '../../../../system/route.ts';
+import { addressOf, joinAddress, splitAddress, hostOf } from '../../../../system/route.ts';
 import type { Move } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { HostFacts, NetworkFacts } from './facts.ts';
@@ -75,10 +75,6 @@ export function isAsRecorded({ host, addresses }: Placement): boolean {
   const present = presentAddress(host);
   const plain = (address: string): string => addressOf(address).toLowerCase();
   return present !== null && addresses.some((address) => plain(address) === plain(present));
-}
-
-function hostOf(address: string): string {
-  return splitAddress(addressOf(address)).host;
 }
 
 function portOf(address: string): number {

@@ -1,12 +1,13 @@
 import { RefusedError, UsageError } from '../../../../errors.ts';
 import { showList } from '../../../../model/measure-words.ts';
+import { serversOf } from '../../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../../raft/core/types.ts';
 import { NoSourceError } from '../../plan/refusals.ts';
 import { noteMoves } from './addresses.ts';
 import { type Decision, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { BackupFacts, HostFacts, RankingFacts } from './facts.ts';
-import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, isOutvoted, serversOf, serversOn } from './judge.ts';
+import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, isOutvoted, serversOn } from './judge.ts';
 import { type ReadDisk, recordedMember, votersOn } from './members.ts';
 import { askOtherVoters, checkOtherVoters, findOriginals } from './old-voters.ts';
 

@@ -1,6 +1,6 @@
 import type { MemberList } from '../../../../live/member-list.ts';
 import { hasNeverJoined, type MemberReport } from '../../../../model/member-report.ts';
-import type { SnapshotFileReport } from '../../../../model/snapshot-file.ts';
+import { type SnapshotFileReport, serversOf } from '../../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../../raft/core/types.ts';
 import type { PickOutcome } from '../../pick/pick-outcome.ts';
 import type { DiskFacts } from './facts.ts';
@@ -96,10 +96,6 @@ export function isAhead(snapshot: SnapshotFileReport, index: number, revision: n
 
 export function describeAmount(index: number, revision: number | null | undefined): string {
   return revision == null ? `entry ${index}` : `revision ${revision}`;
-}
-
-export function serversOf({ confState }: SnapshotFileReport): string[] {
-  return [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
 }
 
 /** Every server that these disks know of, including former members. */
