@@ -42,8 +42,6 @@ export interface OpenOptions extends ReadOptions {
   need?: 'report' | 'records';
   /** Puts the separate log of a remote member into its copy, because a plan needs one directory with both. */
   joinsLog?: boolean;
-  /** Gives up on a silent host after this long. */
-  idleMs?: number;
 }
 
 /** `own` is the name that the member has in its own data. */
@@ -131,15 +129,15 @@ interface Fetched {
 async function fetchRemote(
   remote: Extract<Place, { kind: 'remote' }>,
   walDir: string | undefined,
-  { need, idleMs, keys, joinsLog }: OpenOptions,
+  { need, keys, joinsLog }: OpenOptions,
 ): Promise<Fetched> {
   const { fetchCopy, fetchEvidence } = await import('./ssh.ts');
   const place: HostPath = { host: remote.path.slice(0, -remote.directory.length - 1), path: remote.directory };
   const isReportEnough = need === 'report' && walDir === undefined && keys === undefined;
-  const copy = (isReportEnough ? await fetchEvidence(place, idleMs) : null) ?? (await fetchCopy(place, idleMs));
+  const copy = (isReportEnough ? await fetchEvidence(place) : null) ?? (await fetchCopy(place));
   if (walDir === undefined) return { copy, walDir };
   try {
-    const log = await fetchCopy(parseHostPath(walDir) ?? { ...place, path: walDir }, idleMs);
+    const log = await fetchCopy(parseHostPath(walDir) ?? { ...place, path: walDir });
     const usual = path.join(copy, (await import('../hosts/data/shape.ts')).LOG_PLACE);
     if (joinsLog !== true || !isDirectory(path.dirname(usual))) return { copy, walDir: log };
     fs.rmSync(usual, { recursive: true, force: true });
@@ -159,7 +157,7 @@ async function open(
   options: OpenOptions,
 ): Promise<Content> {
   if (fetch?.status === 'rejected') throw fetch.reason;
-  const { from: _from, need: _need, idleMs: _idleMs, joinsLog: _joinsLog, walDir: _walDir, ...rest } = options;
+  const { from: _from, need: _need, joinsLog: _joinsLog, walDir: _walDir, ...rest } = options;
   const walDir = fetch?.value == null ? givenWalDir : fetch.value.walDir;
   const read: ReadOptions = walDir === undefined ? rest : { ...rest, walDir };
   if (fetch?.value != null) {

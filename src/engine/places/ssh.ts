@@ -106,9 +106,9 @@ function complaint({ stderr, code }: HostResult): string {
  * Asks the tool on the host, if it is installed there, for the evidence of a member. That saves copying its data.
  * @returns A temporary file, or null if the files are needed.
  */
-export async function fetchEvidence(place: HostPath, idleMs = IDLE_MS): Promise<string | null> {
+export async function fetchEvidence(place: HostPath): Promise<string | null> {
   const file = path.join(scratchDirectory(), 'remote.evidence.json');
-  const limits = { asLoginUser: true, idleMs, maxBytes: MAX_EVIDENCE_BYTES };
+  const limits = { asLoginUser: true, maxBytes: MAX_EVIDENCE_BYTES };
   const { code } = await download(place, COLLECT, [pathForScript(place)], file, limits);
   return code === 0 && looksLikeEvidence(file) ? file : null;
 }
@@ -120,15 +120,15 @@ export async function fetchEvidence(place: HostPath, idleMs = IDLE_MS): Promise<
  * @throws {HostError} If the host cannot be used, or stops sending.
  * @throws {UnreadableError} If the host answers but the path cannot be read.
  */
-export async function fetchCopy(place: HostPath, idleMs = IDLE_MS): Promise<string> {
+export async function fetchCopy(place: HostPath): Promise<string> {
   const target = pathForScript(place);
   const name = path.posix.basename(target);
   const args = [target, path.posix.dirname(target), name, ...LEFT_OUT.map((each) => `--exclude=${each}`)];
   const archive = path.join(scratchDirectory(), 'remote.tar');
   try {
     const end = await asUserThenRoot(place, 'read', async (asLoginUser) => {
-      const locked = await findLockedFiles(hostOf(place), target, shown(place), { asLoginUser, timeoutMs: idleMs });
-      const limits = { asLoginUser, idleMs, maxBytes: MAX_UNPACKED_BYTES };
+      const locked = await findLockedFiles(hostOf(place), target, shown(place), { asLoginUser, timeoutMs: IDLE_MS });
+      const limits = { asLoginUser, maxBytes: MAX_UNPACKED_BYTES };
       return { ...(await download(place, shellScript('places/shell/pack.sh'), args, archive, limits)), locked };
     });
     // GNU tar exits with 1 if a file changed while it was read. That means a running server.
@@ -153,14 +153,14 @@ async function download(
   script: string,
   args: readonly string[],
   file: string,
-  { asLoginUser, idleMs, maxBytes }: { asLoginUser: boolean; idleMs: number; maxBytes: number },
+  { asLoginUser, maxBytes }: { asLoginUser: boolean; maxBytes: number },
 ): Promise<HostResult> {
   const host = hostOf(place);
   const stop = new AbortController();
   const idle = setTimeout(() => {
-    const message = `${host.name} sent nothing for ${Math.round(idleMs / 1000)} s`;
+    const message = `${host.name} sent nothing for ${IDLE_MS / 1000} s`;
     stop.abort(new HostError(host.name, 'timeout', message, 'Check its disks and the network'));
-  }, idleMs);
+  }, IDLE_MS);
   let bytes = 0;
   const output = new Transform({
     transform(chunk: Buffer, _encoding, done): void {

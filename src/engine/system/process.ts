@@ -1,6 +1,5 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
 const MAX_STDOUT_BYTES = 1024 * 1024;
@@ -20,10 +19,6 @@ export interface RunOptions {
 
 export interface StreamOptions extends RunOptions {
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-  /** Receives stdout, which is then neither collected nor limited. */
-  readonly output?: Writable;
-  /** The program is killed when no byte has moved in either direction for this long. */
-  readonly idleMs?: number;
   /** The program is killed when this is aborted. */
   readonly signal?: AbortSignal;
 }
@@ -42,10 +37,10 @@ export interface RunResult {
 
 /**
  * Runs a program without a shell, and with bounded memory. A failure of the program is reported in the result.
- * @throws The error of `input` or `output`, after killing the program.
+ * @throws The error of `input`, after killing the program.
  */
 export async function run(program: string, args: readonly string[], options: StreamOptions = {}): Promise<RunResult> {
-  const { input = [], output, timeoutMs, idleMs, maxBytes = MAX_STDOUT_BYTES, signal } = options;
+  const { input = [], timeoutMs, maxBytes = MAX_STDOUT_BYTES, signal } = options;
   const child = spawn(program, args, { env: options.env });
   const result: RunResult = { code: null, stdout: '', stderr: '', startError: null, exceeded: null };
   child.on('error', (error) => (result.startError ??= error));
@@ -60,24 +55,18 @@ export async function run(program: string, args: readonly string[], options: Str
     result.exceeded ??= limit;
     kill();
   };
-  const [timer, idleTimer] = [timeoutMs, idleMs].map((ms) =>
-    ms === undefined ? undefined : setTimeout(killFor, ms, 'time'),
-  );
-  const noteActivity = (): void => void idleTimer?.refresh();
+  const timer = timeoutMs === undefined ? undefined : setTimeout(killFor, timeoutMs, 'time');
   signal?.addEventListener('abort', kill);
   if (signal?.aborted) kill();
 
   const collected: Buffer[] = [];
   let bytes = 0;
   child.stdout.on('data', (chunk: Buffer) => {
-    noteActivity();
-    if (output !== undefined) return;
     collected.push(chunk);
     bytes += chunk.length;
     if (bytes > maxBytes) killFor('output');
   });
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    noteActivity();
     result.stderr = (result.stderr + text).slice(0, MAX_STDERR_CHARS);
   });
 
@@ -88,24 +77,12 @@ export async function run(program: string, args: readonly string[], options: Str
     streamErrors.push(error);
     kill();
   };
-  const [code] = await Promise.all([
-    closed,
-    pipeline(observe(input, noteActivity), child.stdin).catch(onStreamError),
-    output && pipeline(child.stdout, output).catch(onStreamError),
-  ]);
+  const [code] = await Promise.all([closed, pipeline(input, child.stdin).catch(onStreamError)]);
   clearTimeout(timer);
-  clearTimeout(idleTimer);
   signal?.removeEventListener('abort', kill);
   if (result.startError !== null) return result;
   if (streamErrors.length > 0) throw streamErrors[0];
   return { ...result, code, stdout: Buffer.concat(collected).toString('utf8', 0, maxBytes) };
-}
-
-async function* observe<T>(chunks: AsyncIterable<T> | Iterable<T>, onChunk: () => void): AsyncGenerator<T> {
-  for await (const chunk of chunks) {
-    onChunk();
-    yield chunk;
-  }
 }
 
 /** Like `run`, but blocks this process. `output` is a file descriptor. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Writable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { run, runShell, runSync } from '../../../src/engine/system/process.ts';
 
 for (const [name, start] of [
@@ -30,13 +30,12 @@ describe('run with streams', () => {
     assert.deepEqual([code, stdout], [0, 'xxx']);
   });
 
-  it('kills the program and throws when the output fails', async () => {
-    const output = new Writable({ write: (_chunk, _encoding, done) => done(new Error('disk full')) });
-    await assert.rejects(run('yes', [], { output }), /disk full/);
+  it('kills the program and throws when the input fails', async () => {
+    const input: Readable = new Readable({ read: () => input.destroy(new Error('bad disk')) });
+    await assert.rejects(run('sleep', ['300'], { input }), /bad disk/);
   });
 
-  it('kills a program that is idle or aborted', async () => {
-    assert.equal((await run('sleep', ['30'], { idleMs: 50 })).exceeded, 'time');
+  it('kills a program that is aborted', async () => {
     assert.equal((await run('sleep', ['30'], { signal: AbortSignal.timeout(50) })).code, null);
   });
 });

@@ -13,7 +13,7 @@ import { shellScript } from '../../system/shell-script.ts';
 import { type FileProgress, listFiles, listTree } from '../../system/tree.ts';
 import { scriptError } from './call.ts';
 import { type HostEntry, listData, type Listing } from './listing.ts';
-import { readRanges } from './read-ranges.ts';
+import { readRanges, type FileRange } from './read-ranges.ts';
 import { type HostData, isMainFile, isSpareFile } from './shape.ts';
 
 /** What is stored beside a copy, in `<copy>.json`. */
@@ -110,25 +110,18 @@ export function matchNames({ directories }: Listing, files: readonly HostEntry[]
     if (kind === 'directory') fs.mkdirSync(path.join(copy, below), { recursive: true, mode: 0o700 });
 }
 
-/** A part of a file that begins with the block `index`. */
-interface Block {
-  readonly file: HostEntry;
-  readonly index: number;
-  readonly bytes: number;
-}
-
 /** A part that differs here, with its digest on the host if that was computed. */
-type Wanted = Block & { readonly digest: string | null };
+type Wanted = FileRange & { readonly digest: string | null };
 
 type Digest = (content: Buffer) => string;
 
-function split({ file, index, bytes }: Block, size: number): Block[] {
+function split({ file, index, bytes }: FileRange, size: number): FileRange[] {
   return Array.from({ length: Math.ceil(bytes / size) }, (_, at) => {
     return { file, index: index + (at * size) / BLOCK_BYTES, bytes: Math.min(size, bytes - at * size) };
   });
 }
 
-async function compare(listing: Listing, parts: readonly Block[], copy: string, digest: Digest): Promise<Wanted[]> {
+async function compare(listing: Listing, parts: readonly FileRange[], copy: string, digest: Digest): Promise<Wanted[]> {
   if (parts.length === 0) return [];
   const [there, here] = await Promise.all([hashOnHost(listing, parts), hashHere(parts, copy, digest)]);
   return parts.map((part, at) => ({ ...part, digest: there[at] ?? '' })).filter((part, at) => part.digest !== here[at]);
@@ -144,13 +137,13 @@ async function findDiffering(listing: Listing, files: readonly HostEntry[], copy
     2 * allocatedBytes >= bytes && ops.facts(path.join(copy, below)) === null;
   // A database that is in use and has no copy yet is needed up to the hole at its end, and is verified once the server
   // has stopped.
-  const isNeeded = ({ file, index, bytes }: Block): boolean =>
+  const isNeeded = ({ file, index, bytes }: FileRange): boolean =>
     listing.user !== null && isMainFile(file.path) && index * BLOCK_BYTES + bytes <= file.allocatedBytes && isNew(file);
   const all = files.flatMap((file) => split({ file, index: 0, bytes: file.bytes }, SPAN_BYTES));
   const [needed, hashed] = [all.filter(isNeeded), all.filter((span) => !isNeeded(span))];
   const spans = await compare(listing, hashed, copy, digest);
   // The zeros of a preallocated file begin in the last span that holds anything.
-  const isFull = (span: Block, next: Block | undefined): boolean =>
+  const isFull = (span: FileRange, next: FileRange | undefined): boolean =>
     next?.file === span.file && next.index === span.index + SPAN_BYTES / BLOCK_BYTES && isNew(span.file);
   const full = new Set(spans.filter((span, at) => isFull(span, spans[at + 1])));
   const mixed = spans.filter((span) => !full.has(span) && span.bytes > BLOCK_BYTES);
@@ -219,7 +212,7 @@ function digester({ hasher }: Listing): Digest {
   };
 }
 
-async function hashOnHost({ data, hasher }: Listing, parts: readonly Block[]): Promise<string[]> {
+async function hashOnHost({ data, hasher }: Listing, parts: readonly FileRange[]): Promise<string[]> {
   const lines = parts.map(({ file, index, bytes }) => `${index}\t${Math.ceil(bytes / BLOCK_BYTES)}\t${file.source}\n`);
   const options = { input: [Buffer.from(lines.join(''))], maxBytes: 140 * (parts.length + 1) };
   const result = await data.host.run(
@@ -233,7 +226,7 @@ async function hashOnHost({ data, hasher }: Listing, parts: readonly Block[]): P
 }
 
 /** What is missing here counts as zeros, which is what extending a file gives. */
-async function hashHere(parts: readonly Block[], copy: string, digest: Digest): Promise<string[]> {
+async function hashHere(parts: readonly FileRange[], copy: string, digest: Digest): Promise<string[]> {
   const digests: string[] = [];
   const buffer = Buffer.allocUnsafe(parts.reduce((most, { bytes }) => Math.max(most, bytes), 0));
   for (const { file, index, bytes } of parts) {
@@ -269,7 +262,7 @@ async function prepareFile(local: string, { bytes }: HostEntry, isTouched: boole
   if (stats?.size !== bytes) fs.truncateSync(local, bytes);
 }
 
-function writeBlock(copy: string, { file, index }: Block, content: Buffer): void {
+function writeBlock(copy: string, { file, index }: FileRange, content: Buffer): void {
   const fd = fs.openSync(path.join(copy, file.path), 'r+');
   try {
     ops.write(fd, content, index * BLOCK_BYTES);

@@ -35,9 +35,6 @@ export interface NativeMemberOptions {
   /** Creates a service's own state machine, which takes the place of `machine`. */
   readonly machineModule?: string | undefined;
   readonly encryption?: KeySource | undefined;
-  /** Defaults to a free port. */
-  readonly port?: number | undefined;
-  readonly timing?: 'fast' | 'calm' | undefined;
   readonly readyMs?: number | undefined;
   readonly launch?: Launch | undefined;
 }
@@ -100,7 +97,7 @@ export async function startNativeMember(
   options: NativeMemberOptions,
 ): Promise<StartedServer & { readonly port: number }> {
   const { scratch, dataDir, member, encryption } = options;
-  const [port = 0] = options.port === undefined ? await freePorts(1) : [options.port];
+  const [port = 0] = await freePorts(1);
   const address = `127.0.0.1:${port}`;
   const { dump } = await import('js-yaml');
   const config = {
@@ -110,7 +107,7 @@ export async function startNativeMember(
     dataDir: path.resolve(dataDir),
     listen: address,
     insecureLoopback: true,
-    timing: options.timing ?? 'fast',
+    timing: 'fast',
     machine: options.machine ?? 'kv',
     ballastBytes: 0,
     ...(encryption && { encryption: resolveKeySource(encryption) }),

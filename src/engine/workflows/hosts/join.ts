@@ -67,8 +67,6 @@ export interface JoinOptions extends StartOptions {
 
 export interface Joined {
   memberId: string;
-  /** The id of the earlier member of this host, if this call removed it. */
-  removed: string | null;
   changedFiles: string[];
 }
 
@@ -123,7 +121,6 @@ function exceptFirst(call: (() => Promise<void>) | undefined): () => Promise<voi
 
 /** The way of one host into the cluster. It keeps no journal: each step is decided by what the host and the cluster show. */
 class Join {
-  private removed: string | null = null;
   private changedFiles: string[] = [];
 
   constructor(
@@ -137,7 +134,7 @@ class Join {
   async run(): Promise<Joined> {
     if (this.needsFirstData) await finishInterruptedChange(this.server.data);
     const memberId = ((await this.hasBegun()) ? await this.resume() : null) ?? (await this.begin());
-    return { memberId, removed: this.removed, changedFiles: this.changedFiles };
+    return { memberId, changedFiles: this.changedFiles };
   }
 
   close(): Promise<void> {
@@ -262,7 +259,6 @@ class Join {
         retryOn: (error) => error instanceof RefusedError && error.rule === 'margin-lost',
       });
       await this.change({ kind: 'remove', id: old.id }, list.clusterId);
-      this.removed = old.id;
     }
   }
 

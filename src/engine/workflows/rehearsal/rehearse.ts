@@ -37,8 +37,6 @@ export interface RehearseOptions extends RehearsalServerOptions {
   readonly scratch?: string | undefined;
   readonly verifyMs?: number | undefined;
   readonly progress?: Progress | undefined;
-  /** Called when a phase begins. */
-  readonly onPhase?: ((name: RehearsedPhase['name']) => void) | undefined;
 }
 
 type CopyChecks = Pick<Verification, 'checks' | 'stateHash' | 'revision' | 'compactRevision'>;
@@ -191,7 +189,6 @@ class Rehearsal {
    * failure is the result of the rehearsal.
    */
   private async phase(name: RehearsedPhase['name'], work: () => Promise<string>): Promise<boolean> {
-    this.options.onPhase?.(name);
     const startedAt = performance.now();
     const end = (ok: boolean, detail: string): boolean => {
       this.phases.push({ name, ok, durationMs: Math.round(performance.now() - startedAt), detail });

@@ -26,7 +26,6 @@ export interface FreshFileOptions {
   txid?: number;
   /** With `none`, the file is marked as having no freelist, as with bbolt's `NoFreelistSync`. */
   freelist?: 'synced' | 'none';
-  mode?: number;
 }
 
 /**
@@ -41,8 +40,8 @@ export function writeFreshBolt(
   buckets: readonly FreshBucket[],
   options: FreshFileOptions = {},
 ): { bytes: number; pages: number } {
-  const { pageSize = USUAL_PAGE_BYTES, txid = 1, freelist = 'synced', mode = 0o600 } = options;
-  const fd = fs.openSync(file, 'wx', mode);
+  const { pageSize = USUAL_PAGE_BYTES, txid = 1, freelist = 'synced' } = options;
+  const fd = fs.openSync(file, 'wx', 0o600);
   try {
     const writer = new PageWriter(fd, pageSize);
     const freelistPage = freelist === 'none' ? null : writer.write(FREELIST_FLAG, []);

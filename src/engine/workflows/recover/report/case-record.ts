@@ -94,7 +94,6 @@ const membersSchema = z.object({
 export interface CaseRecord {
   caseDir: string;
   plan: RecoveryPlan;
-  planFile: string;
   planText: string;
   transcript: TranscriptLine[];
   /** The journal lines of this plan, in order. */
@@ -125,7 +124,6 @@ export async function readCase(
   return {
     caseDir,
     plan,
-    planFile,
     // Files of earlier versions may hold a password, and a report is made to be passed on.
     planText: hideSecrets(planText),
     // Writing a report is not part of the recovery.

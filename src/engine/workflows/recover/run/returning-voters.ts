@@ -1,5 +1,6 @@
 import net from 'node:net';
 import { showList } from '../../../model/measure-words.ts';
+import type { OldVoter } from '../../../model/run-report.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { Product } from '../../../products/product.ts';
 import { quorumOf } from '../../../raft/core/types.ts';
@@ -7,17 +8,9 @@ import { quorumOf } from '../../../raft/core/types.ts';
 /** The priority of the routing rules that block old voters. It is ahead of the usual ones, and identifies them. */
 export const BLOCK_PRIORITY = 7;
 
-/** A voter of the old cluster that the run has neither stopped nor kept. */
-export interface UnaccountedVoter {
-  readonly id: string;
-  readonly name: string | null;
-  /** Its peer addresses, as `host:port` or as URLs. */
-  readonly addresses: readonly string[];
-}
-
 export interface ReturningVotersFacts {
   readonly product: Product;
-  readonly voters: readonly UnaccountedVoter[];
+  readonly voters: readonly OldVoter[];
   /** The number of voters that the old cluster had. */
   readonly formerVoterCount: number;
   readonly rebuild: 'recover' | 'restore';
@@ -50,7 +43,7 @@ export function isBlockCommand(line: string): boolean {
   return line.startsWith('sudo ip ');
 }
 
-function showVoter({ id, name, addresses }: UnaccountedVoter): string {
+function showVoter({ id, name, addresses }: OldVoter): string {
   const hosts = [...new Set(addresses.flatMap((address) => hostPart(address) ?? []))];
   const label = name ?? id;
   return hosts.length === 0 || hosts.includes(label) ? label : `${label} (${hosts.join(', ')})`;
@@ -58,7 +51,7 @@ function showVoter({ id, name, addresses }: UnaccountedVoter): string {
 
 function describeBlock({ voters, members = [] }: ReturningVotersFacts): string[] {
   const own = new Set(members.flatMap(({ host, address }) => [host.toLowerCase(), hostPart(address ?? '')]));
-  const targetsOf = ({ addresses }: UnaccountedVoter): string[] =>
+  const targetsOf = ({ addresses }: OldVoter): string[] =>
     addresses.flatMap((address) => hostPart(address) ?? []).filter((host) => !own.has(host) && !isLocal(host));
   const targets = [...new Set(voters.flatMap(targetsOf))];
   const others = voters.filter((voter) => targetsOf(voter).length === 0).map(({ id, name }) => name ?? id);
