@@ -52,7 +52,11 @@ export class TcpProxy {
   /** Ends every connection with a reset. */
   cut(): void {
     for (const { client, server } of this.pairs.splice(0))
-      for (const socket of [client, server]) socket.resetAndDestroy();
+      for (const socket of [client, server]) {
+        // A reset fails on a socket that is shutting down, and Node then waits for it for ever when it exits.
+        if (socket.writableEnded) socket.destroy();
+        else socket.resetAndDestroy();
+      }
   }
 
   async close(): Promise<void> {
