@@ -2,9 +2,9 @@ import type { Clock } from '../ports/clock.ts';
 
 const MIN_SLICE_MS = 0.3;
 const MAX_SLICE_MS = 8;
-const REST_MS = 1;
+const REST_MS = 2;
 /** A slice lasts this share of the pause before it, so that the work also advances when the event loop is full. */
-const SHARE_OF_PAUSE = 0.25;
+const SHARE_OF_PAUSE = 0.15;
 const MAX_PIECE_BYTES = 256 * 1024;
 
 /**

@@ -22,7 +22,7 @@ const STAGGER = 0.1;
  * A snapshot gives way to writes until this share of the next interval has passed. The log cannot be trimmed before it
  * ends, and LMDB cannot reuse pages while its view is open.
  */
-const URGENT_SHARE = 0.1;
+const URGENT_SHARE = 0.25;
 /** A member that has applied nothing for this long has no writes to give way to. */
 const IDLE_MS = 50;
 const TRIM_REST_MS = 10;

@@ -30,11 +30,11 @@ async function consume(pieces: readonly Uint8Array[], turnMs: number, isUrgent: 
 describe('paced content', () => {
   it('comes in short slices, and leaves most of the time to writes', async () => {
     const { longestMs, share } = await consume(PIECES, 0, false);
-    assert.ok(longestMs <= 0.5 && share < 0.3, `${longestMs} ms, share ${share}`);
+    assert.ok(longestMs <= 0.5 && share < 0.2, `${longestMs} ms, share ${share}`);
   });
 
   it('keeps its share of a full event loop, and gets more when it is urgent', async () => {
-    assert.ok((await consume(PIECES, 8, false)).share > 0.19);
+    assert.ok((await consume(PIECES, 8, false)).share > 0.13);
     assert.ok((await consume(PIECES, 8, true)).share > 0.45);
   });
 
