@@ -56,7 +56,7 @@ and 9 if there is no data to recover from.`;
     '--statefulset vault/vault',
     '--host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute',
     '--container etcd-1,etcd-2,etcd-3',
-    '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # In a script, where nobody can be asked',
+    '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # Run from a script, without prompts',
     '--profile prod --repo s3://backups/etcd --identity key.txt',
   ];
   static override commonFlags = ['host', 'statefulset', 'execute', 'confirm', 'data-on-hosts', 'snapshot', 'repo'];

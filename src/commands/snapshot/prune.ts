@@ -39,7 +39,7 @@ Without --execute, this command only previews the change.`;
   static override flags = {
     repo: repoFlag,
     keep: countFlag(1, 'Number of intact snapshots to keep, newest first'),
-    'keep-within': durationFlag({ summary: 'Keep what is needed to restore any moment of this period, such as 7d' }),
+    'keep-within': durationFlag({ summary: 'Keep enough to restore to any point in this period, such as 7d' }),
     'remove-unexplained': Flags.boolean({
       summary:
         'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',

@@ -29,8 +29,8 @@ export const UNIT_BLOCKED: Cause = {
 
 export const NOT_EXECUTABLE: Cause = {
   id: 'not-executable',
-  summary: 'The user of the server may not run its program',
-  check: 'The program lacks the permission to execute, as after a download. SELinux and noexec have the same effect',
+  summary: 'The server binary is not executable',
+  check: 'The execute permission is missing, which is common after a download. SELinux and noexec have the same effect',
   repair: 'Make the program executable, and start the server. With SELinux, also run restorecon on it',
   returns: 'restart',
   remedy: ({ program }, line) =>
@@ -160,13 +160,13 @@ export const KEY_UNREADABLE: Cause = {
 
 export const SETTINGS_UNREADABLE: Cause = {
   id: 'settings-unreadable',
-  summary: 'The server may not read its settings',
-  check: 'The file that its last message names belongs to another user, as after it was replaced with sudo',
+  summary: 'The server cannot read its configuration file',
+  check: 'The file in its last log message belongs to another user, for example because it was replaced with sudo',
   repair: 'Let the user that runs the server read the file, and start the server',
   returns: 'restart',
   remedy({ user, settingsPaths }, line) {
     const file = path.posix.normalize(/open (\/[^:]+): permission denied/.exec(line)?.[1] ?? '');
-    // Others can write to a log, so it must not choose any file that it likes.
+    // Others can write to a log, so a path from it is trusted only if it is one of the server's own.
     const isOwn = settingsPaths.includes(file) || settingsPaths.includes(path.posix.dirname(file));
     return isOwn && user !== null ? shellCommand('chown', '-h', user, file) : null;
   },
@@ -191,7 +191,7 @@ export const PORT_IN_USE: Cause = {
 
 export const PRIVILEGED_PORT: Cause = {
   id: 'privileged-port',
-  summary: 'The server may not listen on its port',
+  summary: 'The server is not allowed to listen on its port',
   check: 'The port is below 1024, and the server does not run as root',
   repair: 'Grant it the capability NET_BIND_SERVICE or give it a higher port, and start it',
   returns: 'restart',

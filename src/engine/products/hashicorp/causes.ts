@@ -15,7 +15,8 @@ function copyKeyring({ product, settings }: RepairSite): Remedy {
 export const GOSSIP_KEY: Cause = {
   id: 'gossip-key',
   summary: 'The servers have different gossip keys',
-  check: 'The keyring file in its data directory differs from that of the others, as after a rotation that it missed',
+  check:
+    'The keyring file in its data directory differs from that of the others, for example after a rotation that it missed',
   repair:
     'Copy the keyring file that most servers have to the one that differs, and restart that one. The setting encrypt counts only while there is no such file, so correct that too',
   returns: 'restart',
@@ -33,7 +34,7 @@ export const GOSSIP_UNENCRYPTED: Cause = {
 export const KEYRING_DAMAGED: Cause = {
   id: 'keyring-damaged',
   summary: 'The file with the gossip keys is damaged',
-  check: 'The keyring file in the data directory is empty or cut off, as after a power failure or a full disk',
+  check: 'The keyring file in the data directory is empty or cut off, for example after a power failure or a full disk',
   repair:
     'Copy it from a healthy server. If there is none, move it away: the server rewrites it from the setting encrypt',
   returns: 'restart',
@@ -43,7 +44,7 @@ export const KEYRING_DAMAGED: Cause = {
 export const ID_FILE_DAMAGED: Cause = {
   id: 'id-file-damaged',
   summary: 'The file with the id of the server is damaged',
-  check: 'The file node-id is empty or holds no id, as after a power failure or a full disk',
+  check: 'The file node-id is empty or holds no id, for example after a power failure or a full disk',
   repair: 'Write the id into it that the cluster lists for its address, and start the server',
   returns: 'restart',
   remedy({ product, settings, dataDir, vacantId }) {
