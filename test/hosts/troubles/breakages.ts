@@ -116,6 +116,17 @@ function withKubeadmFiles(script: string, logged: string) {
   };
 }
 
+async function changeKeyring(bed: Bed): Promise<void> {
+  const keyring = `printf '["%s"]' $(head -c 32 /dev/urandom | base64) | tee $(find $data -name '*.keyring')`;
+  await whileStopped(keyring, /No installed keys could decrypt/i)(bed);
+  await waitFor('the others to miss it', () =>
+    bed.installer.checkHealth(bed, bed.members).then(
+      () => false,
+      () => true,
+    ),
+  );
+}
+
 export const BREAKAGES: readonly Breakage[] = [
   { cause: 'stopped', title: 'it was stopped', products: ALL, make: whileStopped(':') },
   {
@@ -340,15 +351,18 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'gossip-key',
     title: 'its keyring has another key',
     products: ['consul', 'nomad'],
+    make: changeKeyring,
+  },
+  {
+    cause: 'gossip-key',
+    title: 'its keyring has another key, and the cluster has dropped it',
+    products: ['consul'],
     async make(bed) {
-      const keyring = `printf '["%s"]' $(head -c 32 /dev/urandom | base64) | tee $(find $data -name '*.keyring')`;
-      await whileStopped(keyring, /No installed keys could decrypt/i)(bed);
-      await waitFor('the others to miss it', () =>
-        bed.installer.checkHealth(bed, bed.members).then(
-          () => false,
-          () => true,
-        ),
-      );
+      await changeKeyring(bed);
+      await waitFor('its removal', async () => {
+        await callApi(bed, 1, `agent/force-leave/${bed.name(3)}`, {});
+        await bed.installer.checkHealth(bed, [1, 2]);
+      });
     },
   },
   {

@@ -8,6 +8,7 @@ import {
   type ToolCommand,
   withFlags,
 } from '../../../model/command.ts';
+import { MEMBER_REMOVED } from '../../../model/causes.ts';
 import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
@@ -55,12 +56,21 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
   const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
-  const unfit = patients.find(
-    ({ host, member, failsRequests }) =>
-      member?.healthy === true && failsRequests && verdict.diagnosis?.servers.includes(host),
+  return {
+    ...verdict,
+    hosts: reports,
+    corrected: list?.leader == null ? undefined : correctMembers(verdict, patients),
+  };
+}
+
+/** The member list hides a server that receives entries but fails requests, and one that autopilot has dropped. */
+function correctMembers({ diagnosis }: Verdict, patients: readonly Patient[]): DoctorCheck | undefined {
+  // A spare host and a retired member do not make the cluster unhealthy.
+  if (diagnosis === null || diagnosis.cause === MEMBER_REMOVED.id) return undefined;
+  const failing = patients.find(
+    ({ host, server, isBlank }) => diagnosis.servers.includes(host) && server?.isRunning === true && !isBlank,
   );
-  const corrected = unfit && wrong('members', `${unfit.host} receives entries, but fails requests`, '');
-  return { ...verdict, hosts: reports, corrected };
+  return failing && wrong('members', `${failing.host} is running, but does not serve this cluster`, '');
 }
 
 function nextInCluster(
