@@ -167,7 +167,7 @@ export class LinkProxy {
   private accept(client: net.Socket): void {
     if (this.fault.mode === 'cut') {
       client.on('error', () => undefined);
-      client.resetAndDestroy();
+      resetSocket(client);
       return;
     }
     const upstream = net.connect({ host: HOST, port: this.targetPort, allowHalfOpen: true, noDelay: true });
@@ -185,11 +185,11 @@ export class LinkProxy {
     };
     // An error on one side (the member was killed, refused, or reset it) is passed on as a reset.
     client.on('error', () => {
-      upstream.resetAndDestroy();
+      resetSocket(upstream);
       end();
     });
     upstream.on('error', () => {
-      client.resetAndDestroy();
+      resetSocket(client);
       end();
     });
     const endIfBothClosed = (): void => {
@@ -201,6 +201,12 @@ export class LinkProxy {
 }
 
 function reset({ client, upstream }: Connection): void {
-  client.resetAndDestroy();
-  upstream.resetAndDestroy();
+  resetSocket(client);
+  resetSocket(upstream);
+}
+
+/** A reset fails on a socket that is shutting down, and Node then waits for that socket when it exits. */
+function resetSocket(socket: net.Socket): void {
+  if (socket.writableEnded) socket.destroy();
+  else socket.resetAndDestroy();
 }
