@@ -1,6 +1,7 @@
 import type { DoctorCheck } from '../model/doctor-check.ts';
 import type { Finding } from '../model/finding.ts';
 import type { MemberReading } from '../model/reading.ts';
+import type { Cause } from '../model/troubles.ts';
 import type { KeyPairFiles } from './client-listener.ts';
 import type { ServerDescription } from './join-rules.ts';
 
@@ -42,6 +43,8 @@ export interface Comparison {
   readonly checks: readonly DoctorCheck[];
   /** The reader's findings that these checks already report, or that the settings make irrelevant. */
   readonly explained: readonly Finding[];
+  /** The findings that have a more exact cause than damaged data. */
+  readonly causeOfRule?: Readonly<Record<string, Cause>>;
 }
 
 export interface ConfiguredListener {

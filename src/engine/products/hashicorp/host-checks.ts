@@ -35,7 +35,6 @@ export function hostChecks(kind: HashicorpKind): HostChecks {
 
 const isAboutPeersFile = ({ rule }: Finding): boolean => rule.startsWith('peers-json-');
 const isAboutIdFile = ({ rule }: Finding): boolean => rule === 'node-id-missing' || rule === 'node-id-unlisted';
-const isAboutBadId = ({ rule }: Finding): boolean => rule === 'node-id-invalid';
 
 async function compare(kind: HashicorpKind, server: ConfiguredServer, data: StoredMember): Promise<Comparison> {
   if (data === 'empty') return { checks: [], explained: [] };
@@ -45,10 +44,8 @@ async function compare(kind: HashicorpKind, server: ConfiguredServer, data: Stor
     ...judgeLeftovers(kind, server, data),
     ...(await judgeVersion(kind, server, data.report)),
   ];
-  const hasBadId = checks.some(({ cause }) => cause === ID_FILE_DAMAGED);
-  const isExplained = (found: Finding): boolean =>
-    isAboutPeersFile(found) || isAboutIdFile(found) || (hasBadId && isAboutBadId(found));
-  return { checks, explained: data.findings.filter(isExplained) };
+  const explained = data.findings.filter((found) => isAboutPeersFile(found) || isAboutIdFile(found));
+  return { checks, explained, causeOfRule: { 'node-id-invalid': ID_FILE_DAMAGED } };
 }
 
 const MOVE_PEERS_FILE = 'Unless a recovery is under way, move the file away before the server starts again';
@@ -102,8 +99,6 @@ async function judgeIdentity(
   const configured = await joinRules[kind].identity(server);
   const id = configured.id ?? report.memberId;
   const atAddress = members.find(({ addresses }) => addresses.includes(configured.address ?? ''));
-  const bad = findings.find(isAboutBadId);
-  if (bad !== undefined) return [causedBy(ID_FILE_DAMAGED, wrong('identity', bad.message, bad.fix))];
   if (id === null) {
     const missing = findings.find(isAboutIdFile);
     if (missing !== undefined) return [warning('identity', missing.message, missing.fix)];

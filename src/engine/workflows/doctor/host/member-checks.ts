@@ -1,6 +1,7 @@
 // The checks that compare a member's settings with its data and its certificates, on this machine or on a host.
 import { InspectorError, PermissionError } from '../../../errors.ts';
 import type {
+  Comparison,
   ConfiguredCertificate,
   ConfiguredServer,
   ProgramVersion,
@@ -8,8 +9,7 @@ import type {
 } from '../../../live/host-checks.ts';
 import { probeHttp } from '../../../live/probes.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
-import { type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
-import type { Finding } from '../../../model/finding.ts';
+import { causedBy, type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import type { ServerSettings } from '../../../places/from.ts';
 import type { Launch } from '../../../places/from/launch.ts';
@@ -122,7 +122,7 @@ export async function checkMember(
     [certificate, key ?? [], ca ?? [], trusts].flat(),
   );
   return {
-    content: judgeContent(member, data, comparison?.explained ?? []),
+    content: judgeContent(member, data, comparison ?? {}),
     settings: comparison?.checks ?? [],
     certificates: checkCertificates(all, { uid, nowMs: Date.now(), machine: await machine.files([...new Set(paths)]) }),
     ports: memberPorts(listeners, member.usualPorts),
@@ -132,7 +132,7 @@ export async function checkMember(
 function judgeContent(
   { product, isRunning }: Member,
   data: MemberData,
-  explained: readonly Finding[],
+  { explained = [], causeOfRule = {} }: Partial<Comparison>,
 ): DoctorCheck | null {
   if (data === 'empty') return null;
   if ('ok' in data) return data;
@@ -144,7 +144,12 @@ function judgeContent(
   if (isRunning) return good('data', `${content}; its server has it open, so a second one cannot start on it`);
   const errors = findings.filter(({ severity }) => severity === 'error');
   const fault = errors.find((found) => !explained.includes(found));
-  if (fault !== undefined) return wrong('data', fault.message, damageAdvice(fault.fix));
+  if (fault !== undefined) {
+    const cause = causeOfRule[fault.rule];
+    return cause === undefined
+      ? wrong('data', fault.message, damageAdvice(fault.fix))
+      : causedBy(cause, wrong('data', fault.message, fault.fix));
+  }
   if (report.serverStarts !== false) return good('data', content);
   if (explained.length > 0 && errors.length > 0) return { name: 'data', ok: null, detail: content };
   const says = report.serverSays ? `: "${report.serverSays}"` : '';
