@@ -40,9 +40,10 @@ describe('a zip of a data directory', () => {
       const [tgz, zip] = ['tgz', 'zip'].map((ending) => {
         const more = verb === 'plan' ? ['--dead', 'n3,n4,n5', '--case', ending] : [];
         const { code, stdout } = runCli(['recover', verb, `n1.${ending}`, `n2.${ending}`, ...more], { cwd });
-        return { code, headline: stdout.split('\n')[0]?.replace(/^PLAN \w+|accepted .*/g, '') };
+        // The headline of a plan also has its id and the time of day.
+        return { code, facts: stdout.split('\n')[0]?.match(/\bn\d\b|LOSS \w+/g) };
       });
-      assert.equal(zip?.code, 0, zip?.headline);
+      assert.deepEqual([zip?.code, zip?.facts?.[0]], [0, 'n2']);
       assert.deepEqual(zip, tgz);
     });
 
