@@ -14,7 +14,7 @@ import { gatherFacts, type Sources, type Answering, decideWith, askAboutVoters }
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import { type HostsPick, Rankings } from './ranking.ts';
-import { isConfiguredAs, type SurveyedHost } from './survey.ts';
+import { askServer, isConfiguredAs, type SurveyedHost } from './survey.ts';
 
 export interface Chosen {
   readonly course: Course;
@@ -49,6 +49,11 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
     const [disk] = (await readDisks([this.host(host)], this.sources.runCase, this.sources.options)) as [HostDisk];
     this.disks.set(host, disk);
     return { evidence: disk.evidence, fault: disk.fault, hasOnlyDefaults: disk.hasOnlyDefaults };
+  }
+
+  async position({ host }: About<'position'>): Promise<AnswerTo<'position'>> {
+    const { view } = await askServer(this.host(host).server, this.sources.options);
+    return view && { commitIndex: view.list.commitIndex, term: view.list.term };
   }
 
   async laterWrites({ host }: About<'laterWrites'>): Promise<boolean> {

@@ -171,10 +171,10 @@ async function surveyHost(host: Host, options: RunOptions): Promise<SurveyedHost
   };
 }
 
-async function askServer(
+export async function askServer(
   server: HostServer,
   { access }: RunOptions,
-  timeoutMs: number,
+  timeoutMs = ASK_AGAIN_MS,
 ): Promise<Pick<HostFacts, 'state' | 'view'>> {
   const state = await access.ask(server, timeoutMs);
   if (state.state === 'denied')

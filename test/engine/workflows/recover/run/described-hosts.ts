@@ -38,7 +38,7 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
-   keep replace self-address override host stage from repeated old-voters recorded installer`.split(/\s+/),
+   keep replace self-address override host stage from repeated old-voters recorded installer now`.split(/\s+/),
 );
 
 export class Described {
@@ -215,6 +215,10 @@ export class Described {
     switch (kind) {
       case 'disk':
         return this.disk(about.host);
+      case 'position': {
+        const [term, commitIndex] = words['now']?.split(':').map(Number) ?? [];
+        return term === undefined ? null : { term, commitIndex };
+      }
       case 'unwritten':
         return 'unwritten' in words;
       case 'laterWrites':

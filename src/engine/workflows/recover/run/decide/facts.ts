@@ -127,6 +127,8 @@ export interface NetworkFacts {
 /** The facts that take time or bandwidth to get. The decision asks for those that it needs. */
 export interface Questions {
   disk: { about: { host: string }; answer: DiskFacts };
+  /** How far the cluster that serves on a host has got by now, or null if it does not say. */
+  position: { about: { host: string }; answer: Pick<MemberList, 'commitIndex' | 'term'> | null };
   ranking: { about: { hosts: readonly string[] }; answer: RankingFacts };
   /** Whether a disk of the old cluster may hold writes of clients that the rebuild did not keep. */
   laterWrites: { about: { host: string }; answer: boolean };

@@ -7,7 +7,7 @@ import { type Decision, type HostDecision, hostsWith, names, NO_CHANGE } from '.
 import type { Deliberation } from './deliberation.ts';
 import type { BackupFacts, HostFacts } from './facts.ts';
 import { isAhead, isForeign, judgeDisk } from './judge.ts';
-import { findMember, recordedMember, type ServingCluster } from './members.ts';
+import { findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
 
 /** A majority lives, so no write can be lost: the other hosts are started, or join as new members. */
 export function withCluster(notes: Deliberation, cluster: ServingCluster): Decision {
@@ -75,8 +75,26 @@ function judgeHost(
   }
   const disk = notes.disks.get(host);
   if (disk === undefined) return 'rejoin';
-  const judged = judgeDisk(disk, cluster);
+  const judged = judgeDisk(disk, asOfReading(notes, disk, cluster));
   return typeof judged !== 'string' && notes.kept !== null ? 'rejoin' : judged;
+}
+
+/**
+ * The disks are read after the survey, and a supervisor such as the kubelet may start a stopped member in between. So
+ * the cluster is asked again before such a disk counts as ahead of it.
+ */
+function asOfReading(
+  notes: Deliberation,
+  { host, evidence: { report } }: ReadDisk,
+  cluster: ServingCluster,
+): ServingCluster {
+  const {
+    list,
+    hosts: [asked],
+  } = cluster;
+  const seemsAhead = report.commitFloor > list.commitIndex || report.lastEntry.term > list.term;
+  if (asked === undefined || host.isRunning || !seemsAhead) return cluster;
+  return { ...cluster, list: { ...list, ...notes.inquiry.ask('position', { host: asked.name }) } };
 }
 
 /** The cluster's own list counts, because an address may have been updated while its member was stopped. */
