@@ -9,7 +9,12 @@ import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.t
 import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
 import { lastDirectory } from '../../engine/workflows/recover/apply/status.ts';
-import { caseDirectories, planFiles, readPlanText } from '../../engine/workflows/recover/case/case-files.ts';
+import {
+  caseDirectories,
+  planFiles,
+  readPlanText,
+  refuseSeveralCases,
+} from '../../engine/workflows/recover/case/case-files.ts';
 import {
   type CaseRecord,
   readCase,
@@ -118,9 +123,7 @@ function findRun(given: string | undefined): RunReport | null {
   const all = caseDirectories();
   const first = all.find(hasRun);
   if (first === undefined) return null;
-  const cases = all.filter((caseDir) => hasRun(caseDir) || planFiles(caseDir).length > 0);
-  if (cases.length > 1)
-    throw new UsageError(`there are several cases here: ${cases.join(', ')}`, `Choose one: --case ${first}`);
+  refuseSeveralCases(all.filter((caseDir) => hasRun(caseDir) || planFiles(caseDir).length > 0));
   return readRunRecord(first);
 }
 

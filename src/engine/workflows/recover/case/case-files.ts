@@ -87,9 +87,18 @@ export function findCase(given: string | undefined, workingDirectory = '.'): str
   );
   const [only] = cases;
   if (only === undefined) throw new UsageError('no plan given, and no ./case-* directory here holds one', MAKE_ONE);
-  if (cases.length > 1)
-    throw new UsageError(`there are several cases here: ${cases.join(', ')}`, `Choose one: --case ${only}`);
+  refuseSeveralCases(cases);
   return only;
+}
+
+/** @throws {UsageError} If there is more than one. The hint names the case that was changed last. */
+export function refuseSeveralCases(cases: readonly string[]): void {
+  if (cases.length <= 1) return;
+  const last = cases.toSorted((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs).at(-1);
+  throw new UsageError(
+    `there are several cases here: ${cases.join(', ')}`,
+    `Choose one. The last to change was --case ${last}`,
+  );
 }
 
 /** Every `case-*` below a directory. */
