@@ -2,16 +2,18 @@
 // Usage: npm run bench:latency -- [--runs 3] [--seconds 3] [--only snapshot|loads] [--products etcd,embedded]
 // The runs with and without a snapshot always take 10 s each.
 // It is bundled first, because tsx adds a call to every closure, which would slow the clients down.
+import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { showFigure } from '../../../src/cli/render/bench.ts';
 import { withScratch } from '../../../src/engine/live/servers/child-server.ts';
 import type { BenchCluster, StartBench } from '../../../src/engine/live/servers/driver.ts';
-import { type Figure, FIGURES, type Figures } from '../../../src/engine/model/bench-record.ts';
+import { type Figure, FIGURES } from '../../../src/engine/model/bench-record.ts';
 import { measureWrites, percentile } from '../../../src/engine/workflows/bench/measures.ts';
 import { openBench, summarize, thisMachine } from '../../../src/engine/workflows/bench/run-bench.ts';
-import { measure, measureAroundSnapshot, STEADY, VALUE_BYTES, writerTo } from './snapshot.ts';
+import { printLayers } from './layers.ts';
+import { measure, measureAroundSnapshot, type Run, STEADY, VALUE_BYTES, writerTo } from './snapshot.ts';
 import { standIn } from './stand-in.ts';
 
 const { values } = parseArgs({
@@ -25,7 +27,9 @@ const { values } = parseArgs({
 if (![undefined, 'snapshot', 'loads'].includes(values.only)) throw new RangeError('--only takes snapshot or loads');
 const [runs, durationMs] = [Number(values.runs), 1000 * Number(values.seconds)];
 const root = process.cwd();
-const tool = { program: [process.execPath, path.join(root, 'bin/run.js')], version: 'of this checkout' } as const;
+const recorder = path.join(root, 'test/bench/latency/record-collections.cjs');
+const program = [process.execPath, '--require', recorder, path.join(root, 'bin/run.js')] as const;
+const tool = { program, version: 'of this checkout' };
 
 const REAL: Record<string, StartBench> = {
   etcd: await openBench('etcd', tool),
@@ -46,7 +50,7 @@ const ROWS = {
   within: { title: '1,000 a second, with a snapshot', figures: ['p50Ms', 'p99Ms', 'maxMs'] },
 } satisfies Record<string, { title: string; figures: Figure[] }>;
 type Row = keyof typeof ROWS;
-type Round = Partial<Record<Row, Figures>>;
+type Round = Partial<Record<Row, Run>>;
 
 const settings = { kind: 'write', nodes: 3, sizeBytes: VALUE_BYTES, runs, clients: 1, rate: null, durationMs } as const;
 const names = values.products?.split(',') ?? Object.keys(values.only === 'snapshot' ? REAL : ALL);
@@ -61,6 +65,8 @@ async function takeTurns(
     for (const { name, start, rounds } of round % 2 === 0 ? columns : columns.toReversed()) {
       if (start === undefined) continue;
       await withScratch(os.tmpdir(), 'bench', async (directory) => {
+        process.env['BENCH_COLLECTIONS_FILE'] = path.join(directory, 'collections.jsonl');
+        fs.writeFileSync(process.env['BENCH_COLLECTIONS_FILE'], '');
         const cluster = await start(directory, settings);
         rounds.push(await run(cluster, directory, name).finally(() => cluster.close()));
       });
@@ -104,4 +110,6 @@ if (values.only !== 'loads') {
     return ratios.length === 0 ? '-' : `${percentile(ratios, 50).toFixed(2)} (rounds: ${each})`;
   });
   console.log(`|  | p99 with / without | ${cells.join(' | ')} |`);
+  const embedded = columns[names.indexOf('embedded')];
+  if (embedded !== undefined) printLayers(embedded.map(({ within }) => within?.writes ?? []));
 }

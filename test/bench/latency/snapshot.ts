@@ -7,6 +7,7 @@ import { type BenchCluster, CALL_MS, START_MS } from '../../../src/engine/live/s
 import type { Figures, Load } from '../../../src/engine/model/bench-record.ts';
 import { waitUntil } from '../../../src/engine/system/wait.ts';
 import { drive } from '../../../src/engine/workflows/bench/measures.ts';
+import { attribute, type Span, type TimedWrite } from './layers.ts';
 
 export const VALUE_BYTES = 256;
 export const STEADY = { clients: 64, rate: 1000 };
@@ -34,10 +35,12 @@ export async function measure(put: () => Promise<unknown>, load: Load): Promise<
   };
 }
 
+export type Run = Figures & { readonly writes?: readonly TimedWrite[] };
+
 export async function measureAroundSnapshot(
   cluster: BenchCluster,
   directory: string,
-): Promise<[without: Figures, within: Figures]> {
+): Promise<[without: Run, within: Run]> {
   const put = writerTo(cluster);
   const settle = async (): Promise<void> =>
     assert.notEqual(await waitUntil(() => cluster.settledLeader(), { timeoutMs: START_MS, intervalMs: 20 }), null);
@@ -51,12 +54,19 @@ export async function measureAroundSnapshot(
   };
   const snapshots = (): string[] =>
     fs.readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.snap'));
-  const run = async (membersWithSnapshot: number): Promise<Figures> => {
+  const run = async (membersWithSnapshot: number): Promise<Run> => {
     const before = snapshots();
-    const figures = await measure(put, { ...STEADY, durationMs: RUN_MS });
-    const members = new Set(snapshots().flatMap((name) => (before.includes(name) ? [] : path.dirname(name))));
+    const writes: Span[] = [];
+    const timedPut = async (): Promise<void> => {
+      const from = performance.timeOrigin + performance.now();
+      await put();
+      writes.push([from, performance.timeOrigin + performance.now()]);
+    };
+    const figures = await measure(timedPut, { ...STEADY, durationMs: RUN_MS });
+    const files = snapshots().flatMap((name) => (before.includes(name) ? [] : path.join(directory, name)));
+    const members = new Set(files.map((file) => path.dirname(file)));
     assert.equal(members.size, membersWithSnapshot, `${members.size} members of ${cluster.software} took a snapshot`);
-    return figures;
+    return { ...figures, writes: attribute(writes, files) };
   };
 
   await settle();

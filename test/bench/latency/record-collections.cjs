@@ -1,0 +1,14 @@
+// Loaded into each member. It appends the start and the end of each of V8's major collections to a file.
+const fs = require('node:fs');
+const { constants, PerformanceObserver } = require('node:perf_hooks');
+
+let markingSince = null;
+new PerformanceObserver((entries) => {
+  for (const { detail, startTime, duration } of entries.getEntries()) {
+    const from = performance.timeOrigin + startTime;
+    if (detail.kind === constants.NODE_PERFORMANCE_GC_INCREMENTAL) markingSince ??= from;
+    if (detail.kind !== constants.NODE_PERFORMANCE_GC_MAJOR) continue;
+    fs.appendFileSync(process.env.BENCH_COLLECTIONS_FILE, `[${markingSince ?? from},${from + duration}]\n`);
+    markingSince = null;
+  }
+}).observe({ entryTypes: ['gc'] });
