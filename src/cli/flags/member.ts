@@ -2,10 +2,12 @@ import { Args } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import { DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
+import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
+import type { NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { commandText } from '../../engine/model/command.ts';
 import { type LiveFlagValues, profileOf, namesHosts } from '../cluster/live-flags.ts';
-import { textFlag } from './common.ts';
+import { textFlag, type Values } from './common.ts';
 import { joinFlags } from './join.ts';
 
 export const memberIdArg = Args.string({ required: true, description: 'Member id; for etcd, the name works too' });
@@ -21,6 +23,7 @@ export const newMemberFlags = {
   name: textFlag('<name>', 'Name of the new member (default: its id)'),
   ...joinFlags,
 };
+type NewMemberFlagValues = Values<typeof newMemberFlags> & LiveFlagValues;
 
 /**
  * The word for a new member. Members of the embedded engine have ids of their own; elsewhere it is a name, and the
@@ -40,14 +43,6 @@ export function checkMemberId(id: string, kind: ClusterKind): string {
 }
 
 /**
- * The same before the cluster is asked what it is: only etcd names members by URL.
- * @throws {UsageError} When the id is not valid there.
- */
-export function checkNewMember(id: string, address: string | undefined): void {
-  checkMemberId(id, address === undefined || address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
-}
-
-/**
  * The address given, or the one a practice cluster knows. @throws {UsageError} When there is none, or it is not
  * host:port.
  */
@@ -63,17 +58,22 @@ export async function resolveAddress(id: string, given: string | undefined, lab:
   );
 }
 
-/** Like `resolveAddress`, but the address may be left to the settings on a host, which a profile may name too. */
-export async function optionalAddress(
-  id: string,
-  given: string | undefined,
-  flags: LiveFlagValues,
-): Promise<string | undefined> {
+/** Checks the member that is to join. Its address may be left to the settings on a host, which a profile may name too. */
+export async function readNewMember(id: string, given: string | undefined, flags: NewMemberFlagValues) {
   const hasHosts = given === undefined && (namesHosts(flags) || namesHosts(await profileOf(flags, process.env)));
-  return hasHosts ? undefined : resolveAddress(id, given, flags.lab);
+  const address = hasHosts ? undefined : await resolveAddress(id, given, flags.lab);
+  // The cluster has not been asked what it is yet, but only etcd names members by URL.
+  checkMemberId(id, address === undefined || address.includes('://') ? PREFERRED_KIND : DEFAULT_KIND);
+  if (flags.data !== undefined) refuseUsedDirectory(flags.data);
+  return { id, name: flags.name, address };
 }
 
-export function missingAddress(id: string): never {
+/** The new member as a request names it, once the kind of the cluster is known. */
+export function completeMember({ id, name = id, address }: NamedMember, kind: ClusterKind) {
+  return { id, name, address: checkPeerAddress(kind, address ?? missingAddress(id)) };
+}
+
+function missingAddress(id: string): never {
   throw new UsageError(`no address given for ${id}`, 'Add it after the id, as host:port: 10.0.0.14:7001');
 }
 

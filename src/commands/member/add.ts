@@ -1,14 +1,6 @@
 import { Flags } from '@oclif/core';
-import {
-  addressArg,
-  checkNewMember,
-  memberIdArg,
-  missingAddress,
-  newMemberFlags,
-  optionalAddress,
-} from '../../cli/flags/member.ts';
+import { addressArg, completeMember, memberIdArg, newMemberFlags, readNewMember } from '../../cli/flags/member.ts';
 import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
-import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -43,21 +35,11 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   protected async execute() {
     const { args, flags } = await this.parse(MemberAdd);
     const { id } = args;
-    const address = await optionalAddress(id, args.address, flags);
-    checkNewMember(id, address);
-    if (flags.data !== undefined) refuseUsedDirectory(flags.data);
+    const joining = await readNewMember(id, args.address, flags);
     return this.change(flags, {
-      request: (kind) => ({
-        kind: 'add',
-        id,
-        name: flags.name ?? id,
-        address: checkPeerAddress(kind, address ?? missingAddress(id)),
-      }),
-      joining: { id, name: flags.name, address },
-      command: command('member add', address === undefined ? [id] : [id, address], {
-        name: flags.name,
-        'ca-key': flags['ca-key'],
-      }),
+      request: (kind) => ({ kind: 'add', ...completeMember(joining, kind) }),
+      joining,
+      command: command('member add', [id, joining.address], { name: flags.name, 'ca-key': flags['ca-key'] }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: id,
     });

@@ -1,7 +1,6 @@
 import { Args } from '@oclif/core';
-import { addressArg, checkNewMember, missingAddress, newMemberFlags, optionalAddress } from '../../cli/flags/member.ts';
+import { addressArg, completeMember, newMemberFlags, readNewMember } from '../../cli/flags/member.ts';
 import { MembershipCommand, membershipFlags } from '../../cli/cluster/membership-command.ts';
-import { checkPeerAddress, refuseUsedDirectory } from '../../engine/workflows/membership/join-settings.ts';
 import { command } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
 
@@ -39,21 +38,12 @@ After an interruption (exit 8), run the same command again. It continues where i
 
   protected async execute() {
     const { args, flags } = await this.parse(MemberReplace);
-    const id = args.new;
-    const address = await optionalAddress(id, args.address, flags);
-    checkNewMember(id, address);
-    if (flags.data !== undefined) refuseUsedDirectory(flags.data);
+    const joining = await readNewMember(args.new, args.address, flags);
     return this.change(flags, {
-      request: (kind) => ({
-        kind: 'replace',
-        old: args.old,
-        id,
-        name: flags.name ?? id,
-        address: checkPeerAddress(kind, address ?? missingAddress(id)),
-      }),
+      request: (kind) => ({ kind: 'replace', old: args.old, ...completeMember(joining, kind) }),
       leaving: args.old,
-      joining: { id, name: flags.name, address },
-      command: command('member replace', address === undefined ? [args.old, id] : [args.old, id, address], {
+      joining,
+      command: command('member replace', [args.old, args.new, joining.address], {
         name: flags.name,
         'ca-key': flags['ca-key'],
         case: flags.case,
