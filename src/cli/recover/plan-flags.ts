@@ -1,4 +1,5 @@
 import { Flags, type Interfaces } from '@oclif/core';
+import { flagWords } from '../../engine/model/command.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -6,6 +7,7 @@ import { refuseCredentials } from '../cluster/client-environment.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
 import { addressOf } from '../../engine/system/route.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
+import { factFlags, type FactFlagValues } from './survey-pick.ts';
 
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
@@ -52,7 +54,9 @@ type Source = { from?: string | undefined };
 type PlanFlagValues = Interfaces.InferredFlags<typeof planFlags>;
 
 /** The flags as `makePlan` takes them, with what the server's own configuration says. */
-export async function readPlanChoices(flags: PlanFlagValues & Values<typeof connectionFlags> & Source) {
+export async function readPlanChoices(
+  flags: PlanFlagValues & FactFlagValues & Values<typeof connectionFlags> & Source,
+) {
   const addresses = [flags['self-address'] ?? [], splitCommas(flags.endpoint ?? [])].flat();
   for (const address of addresses) refuseCredentials(address);
   const server = await configured(flags);
@@ -67,6 +71,7 @@ export async function readPlanChoices(flags: PlanFlagValues & Values<typeof conn
     targetMembers: flags['target-members'],
     connection: mergeConnection(flags, server?.connection ?? null),
     quotaBytes: server?.quotaBytes ?? null,
+    factWords: flagWords(givenFlags(factFlags, flags)).map(String),
   };
 }
 

@@ -10,12 +10,19 @@ import { withBackups } from '../../engine/workflows/recover/pick/backups.ts';
 import { examine } from '../../engine/workflows/recover/pick/pick.ts';
 import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
 import { NoSourceError } from '../../engine/workflows/recover/plan/refusals.ts';
-import { openNamed, type PlaceFlagValues, refuseUnpermitted, refuseUnreached, wrongPlaces } from '../flags/places.ts';
+import {
+  openNamed,
+  placeFlags,
+  type PlaceFlagValues,
+  refuseUnpermitted,
+  refuseUnreached,
+  wrongPlaces,
+} from '../flags/places.ts';
 import { keysFrom } from '../flags/encryption.ts';
 import { hashKey, type Redaction } from '../frame/escape.ts';
 import type { LogPosition } from '../../engine/raft/core/types.ts';
 import { RefusedError, UsageError } from '../../engine/errors.ts';
-import { flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
 import {
   hasRestorableDb,
@@ -26,7 +33,7 @@ import { storeNamed } from '../../engine/products/index.ts';
 import { isFile } from '../../engine/system/file-source.ts';
 import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
 import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
-import { command, type Command, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { command, type Command, shellCommand } from '../../engine/model/command.ts';
 import { type Evidence } from '../../engine/model/evidence.ts';
 import { freeName } from '../../engine/system/new-file.ts';
 
@@ -55,6 +62,12 @@ export const factFlags = {
 };
 
 export type FactFlagValues = Values<typeof factFlags>;
+type PickFlagValues = FactFlagValues & PlaceFlagValues;
+
+/** The flags with which a suggested command arrives at the same source. */
+export function pickFlags(flags: PickFlagValues) {
+  return { ...givenFlags(placeFlags, flags), ...givenFlags(factFlags, flags) };
+}
 
 /**
  * The flags as facts.
@@ -114,7 +127,7 @@ export interface SurveyedPick {
  */
 export async function surveyAndPick(
   words: string[],
-  flags: FactFlagValues & PlaceFlagValues & { redact: Redaction },
+  flags: PickFlagValues & { redact: Redaction },
   {
     need,
     progress,
@@ -167,6 +180,11 @@ export async function surveyAndPick(
       );
   }
   return surveyed;
+}
+
+/** The part of a request for a plan that comes from the survey. */
+export function planBasis({ disks, outcome, facts }: SurveyedPick) {
+  return { disks, report: outcome.report, facts, dead: [...(facts.dead ?? [])] };
 }
 
 /** A server whose settings give it an id that the cluster does not know would not find itself in the result either. */
@@ -231,7 +249,7 @@ function restoreDatabase(member: MemberReport): Command[] {
 }
 
 /** @throws {NoSourceError} With the command that says why. */
-export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'recover pick'>): void {
+export function refuseWithoutSource(outcome: PickOutcome, places: string[], flags: PickFlagValues): void {
   const { report, refused, isMixed, clusters } = outcome;
   if (report.source !== null) return;
   // With a single disk, its own reason is short enough.
@@ -246,7 +264,7 @@ export function refuseWithoutSource(outcome: PickOutcome, pick: ToolCommand<'rec
     restore.length === 0
       ? ways.join('. ') || 'See the reason for each'
       : 'See the reason for each, or restore from what is left',
-    { next: [withFlags(pick, { explain: true }), ...restore] },
+    { next: [command('recover pick', places, { ...pickFlags(flags), explain: true }), ...restore] },
   );
 }
 

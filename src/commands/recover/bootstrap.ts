@@ -10,7 +10,7 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/recover/case-command.ts';
 import { askingWorld, othersFlags } from '../../cli/recover/asking-others.ts';
 import { changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
-import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
+import { factFlags, planBasis, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import { originals, placeFlags } from '../../cli/flags/places.ts';
 import { connectionFlags, readPlanChoices, planFlags } from '../../cli/recover/plan-flags.ts';
@@ -31,7 +31,7 @@ import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { command, flagWords } from '../../engine/model/command.ts';
+import { command } from '../../engine/model/command.ts';
 import { isOnHost } from '../../engine/workflows/recover/plan/source-place.ts';
 
 /** The answer of `recover bootstrap`. */
@@ -75,31 +75,19 @@ data.`;
     const lifted = this.checkOverrides(OVERRIDES['recover bootstrap']);
     const places = listPlaces(args.place, flags.from);
     const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
-    const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
-    const stated = givenFlags(factFlags, flags);
+    const surveyed = await surveyAndPick(places, flags, reading);
+    const { opened, disks, evidences, outcome } = surveyed;
     const caseDir = caseDirectory(flags.case, outcome.clusterId, outcome.report.source ?? 'unknown');
     this.keepIn(caseDir, originals(opened));
-    refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
+    refuseWithoutSource(outcome, places, flags);
     const only = requireDataDirectory(opened, args.place ?? `--from ${flags.from}`);
     refuseInsideData(this.readers, caseDir, [only.directory]);
     const onHost = only.isOriginal ? null : await import('../../cli/recover/on-host.ts');
     // The copy in the case stays the same between a preview and its run, as the directory itself would.
     const directory = (await onHost?.adoptSource(only, { ...flags, caseDir })) ?? only.directory;
-    const decided = {
-      ...(await readPlanChoices(flags)),
-      factWords: flagWords(stated).map(String),
-      overrides: [...lifted],
-      tool: this.config.version,
-    };
-    const made = await makePlan({
-      ...decided,
-      disks,
-      report: outcome.report,
-      facts,
-      dead: [...(facts.dead ?? [])],
-      randomHex: await repeatableHex(directory, decided),
-      progress: this.progress,
-    });
+    const decided = { ...(await readPlanChoices(flags)), overrides: [...lifted], tool: this.config.version };
+    const randomHex = await repeatableHex(directory, decided);
+    const made = await makePlan({ ...decided, ...planBasis(surveyed), randomHex, progress: this.progress });
     // A run that was cut off before it changed the data has written and begun this same plan.
     const begun = await planInCase(caseDir, made.planId);
     const plan = begun?.plan ?? made;

@@ -3,14 +3,15 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { escapeControl, showStoredKey } from '../../cli/frame/escape.ts';
 import {
-  type FactFlagValues,
   factFlags,
+  type FactFlagValues,
   movePeersFile,
+  pickFlags,
   restoreCommands,
   restoreInsteadOfPlan,
   surveyAndPick,
 } from '../../cli/recover/survey-pick.ts';
-import { givenFlags, placeArg } from '../../cli/flags/common.ts';
+import { placeArg } from '../../cli/flags/common.ts';
 import { originals, placeFlags, type PlaceFlagValues, wrongPlaces } from '../../cli/flags/places.ts';
 import { pickScreen } from '../../cli/render/pick.ts';
 import type { Style } from '../../cli/render/style.ts';
@@ -135,10 +136,7 @@ function nextAfter(
   const { report, clusters, isMixed, findings, unread, surveys, resort } = outcome;
   // Such a cluster is still running. It needs a replacement member, not a recovery.
   const isCorrupt = isAlarmed({ surveys });
-  const stated = (facts: FactFlagValues) => ({
-    ...givenFlags(placeFlags, flags),
-    ...givenFlags(factFlags, { ...flags, ...facts }),
-  });
+  const stated = (facts: FactFlagValues) => pickFlags({ ...flags, ...facts });
   const pick = (facts: FactFlagValues) => command('recover pick', places, stated(facts));
   const ids = clusters.flatMap((cluster) => cluster.clusterId ?? []);
   if (isMixed && ids.length > 0) return ids.map((id) => pick({ 'cluster-id': id }));

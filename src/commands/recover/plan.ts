@@ -3,7 +3,7 @@ import { resultFindings } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson } from '../../cli/frame/escape.ts';
-import { factFlags, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
+import { factFlags, planBasis, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, outputFlag, placeArg } from '../../cli/flags/common.ts';
 import { originals, placeFlags } from '../../cli/flags/places.ts';
 import { addressFindings, connectionFlags, readPlanChoices, planFlags } from '../../cli/recover/plan-flags.ts';
@@ -28,7 +28,7 @@ import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { encryptionFlags, type EncryptionFlagValues } from '../../cli/flags/encryption.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/recover/commands.ts';
-import { command, type Command, flagWords, formatCommand, withFlags } from '../../engine/model/command.ts';
+import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 import { sourceOnHost, sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
 
 export default class RecoverPlan extends CaseCommand<RecoveryPlan> {
@@ -66,21 +66,17 @@ source is not the best member) and quorum-present (a majority is intact), each w
     this.checkOverrides(OVERRIDES['recover plan']);
     this.checkOutput(flags.output);
     const reading = { need: 'records', progress: this.progress, tool: this.config.version } as const;
-    const { opened, disks, evidences, facts, outcome } = await surveyAndPick(places, flags, reading);
-    const stated = givenFlags(factFlags, flags);
+    const surveyed = await surveyAndPick(places, flags, reading);
+    const { opened, disks, evidences, outcome } = surveyed;
     const caseDir = caseDirectory(flags.case, outcome.clusterId, flags.source ?? outcome.report.source ?? 'unknown');
     const directories = originals(opened);
     this.keepIn(caseDir, directories);
-    refuseWithoutSource(outcome, command('recover pick', places, { ...givenFlags(placeFlags, flags), ...stated }));
+    refuseWithoutSource(outcome, places, flags);
     if (flags.output === undefined || flags.case !== undefined) refuseInsideData(this.readers, caseDir, directories);
     if (flags.output !== undefined && flags.output !== '-') refuseFileInsideData(flags.output, directories);
     const plan = await makePlan({
       ...(await readPlanChoices(flags)),
-      disks,
-      report: outcome.report,
-      facts,
-      factWords: flagWords(stated).map(String),
-      dead: [...(facts.dead ?? [])],
+      ...planBasis(surveyed),
       overrides: this.globals.override,
       tool: this.config.version,
       progress: this.progress,
