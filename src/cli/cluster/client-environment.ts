@@ -8,8 +8,7 @@ import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { orElse } from '../../engine/system/or-else.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
-import { escapeControl } from '../frame/escape.ts';
-import { writeError } from '../frame/output.ts';
+import { showWarning } from '../frame/output-options.ts';
 
 const MAX_BYTES = 1024 * 1024;
 
@@ -78,7 +77,7 @@ export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv)
       if (!(error instanceof InspectorError)) throw error;
       // After the first call, the last token is reused. A pipe can be read only once, and a file is empty while it is
       // rewritten.
-      if (isFirst) writeError(`WARNING  no token is sent: ${escapeControl(error.message)}\n`);
+      if (isFirst) showWarning(`no token is sent: ${error.message}`);
     }
     isFirst = false;
     return token;

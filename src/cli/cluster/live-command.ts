@@ -3,6 +3,7 @@ import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
+import { showWarning } from '../frame/output-options.ts';
 import { clientEnvironment, checkEndpoint, withPlainScheme } from './client-environment.ts';
 import {
   buildConnection,
@@ -23,8 +24,6 @@ import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { FoundServers } from '../../engine/workflows/hosts/usable-servers.ts';
 import type { OpenedHosts } from '../flags/hosts.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { escapeControl } from '../frame/escape.ts';
-import { writeError } from '../frame/output.ts';
 
 export { liveFlags, type LiveFlagValues };
 
@@ -121,9 +120,8 @@ async function findOnHosts(
 ): Promise<ClusterHosts> {
   const { findServers } = await import('../../engine/workflows/hosts/usable-servers.ts');
   const found = await findServers(opened.hosts, opened.hints, looks === true && !env['RAFT_INSPECTOR_SSH_TIMEOUT']);
-  if (showsHosts !== true)
-    for (const { error } of found.unusable) writeError(`WARNING  ${escapeControl(error.message)}\n`);
-  for (const { notice } of found.servers) if (notice !== undefined) writeError(`WARNING  ${escapeControl(notice)}\n`);
+  if (showsHosts !== true) for (const { error } of found.unusable) showWarning(error.message);
+  for (const { notice } of found.servers) if (notice !== undefined) showWarning(notice);
   return { ...opened, ...found };
 }
 

@@ -148,7 +148,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         clusterId: list.clusterId,
         isLab: opened.isLab,
         severe: plan.severe,
-        preview: (style) => preview.screen(style),
+        preview: preview.screen,
       });
       if (consent === 'preview') return preview;
       return onHosts === null

@@ -7,8 +7,7 @@ import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { ClusterAccess } from '../../engine/workflows/hosts/access.ts';
 import type { ServerHints } from '../../engine/workflows/hosts/find-server.ts';
 import { hostFlags, type LiveFlagValues, namesHosts, operatorCredentials, profileOf } from '../cluster/live-flags.ts';
-import { escapeControl } from '../frame/escape.ts';
-import { writeError } from '../frame/output.ts';
+import { showWarning } from '../frame/output-options.ts';
 import { splitCommas, type Values } from './common.ts';
 
 export { hostFlags };
@@ -22,10 +21,6 @@ export interface OpenedHosts {
   readonly access: ClusterAccess;
   /** Ends the connections to all hosts. */
   close(): Promise<void>;
-}
-
-export function warnOfKill(notice: string): void {
-  writeError(`WARNING  ${escapeControl(notice)}\n`);
 }
 
 /**
@@ -53,7 +48,7 @@ export async function openHosts(
       serviceStop: flags['service-stop'] ?? profile?.['service-stop'],
       serviceStart: flags['service-start'] ?? profile?.['service-start'],
       kind: kind === undefined ? undefined : productNamed(kind).name,
-      onKill: warnOfKill,
+      onKill: showWarning,
     },
     access: accessThroughHosts(operatorCredentials(flags, profile, env)),
     close: async () => {

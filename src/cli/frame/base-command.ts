@@ -27,7 +27,7 @@ import {
   showFailure,
 } from './failure.ts';
 import { type Format, globalFlags } from '../flags/common.ts';
-import { manner, type OutputOptions } from './output-options.ts';
+import { manner, type OutputOptions, showWarning } from './output-options.ts';
 import { showDuration } from '../flags/measure.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import { type Redaction, escapeControl, escapeLine } from './escape.ts';
@@ -52,7 +52,7 @@ export interface Answer<T> {
    * The lines of the screen, without newlines. It is called only if a screen is shown, and each line is written as it
    * is produced.
    */
-  screen(style: Style): Iterable<string>;
+  screen: (style: Style) => Iterable<string>;
   /** What a pipe or a file gets in place of the screen, byte for byte. */
   bytes?: Uint8Array;
   /** The answer as a Markdown document of its own; default is the screen in a code block. */
@@ -402,7 +402,7 @@ async function print<T>(
     default:
       if (answer.bytes !== undefined && !isTerminal(1)) {
         writeAll(1, answer.bytes);
-        for (const { message } of answer.findings ?? []) writeError(`WARNING  ${escapeControl(message)}\n`);
+        for (const { message } of answer.findings ?? []) showWarning(message);
       } else for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
   }
   return failure;

@@ -29,14 +29,14 @@ export interface ConsentRequest {
   readonly isLab: boolean;
   /** Why the change must be confirmed, or null if it need not be. */
   readonly severe: string | null;
-  /** The preview, which is shown before the question. */
-  readonly preview: (style: Style) => Iterable<string>;
+  /** The preview, which is shown before the question. Absent if it is on the screen already. */
+  readonly preview?: (style: Style) => Iterable<string>;
 }
 
 /** Asks the operator on a terminal. Tests supply their own. */
 export interface Prompter {
   readonly isInteractive: boolean;
-  show(preview: ConsentRequest['preview']): void;
+  show(preview: NonNullable<ConsentRequest['preview']>): void;
   ask(question: string): Promise<string>;
 }
 
@@ -57,7 +57,7 @@ export async function consentTo(request: ConsentRequest, prompter: Prompter = TE
       `this needs your confirmation: ${severe}`,
       `To continue, add the id of the cluster: --confirm ${shortId(clusterId)}`,
     );
-  prompter.show(request.preview);
+  if (request.preview !== undefined) prompter.show(request.preview);
   const part = clusterId.length > CONFIRM_CHARS ? ` (at least ${CONFIRM_CHARS} characters)` : '';
   const typed = (await prompter.ask(`Type the cluster id${part} to continue:`)).trim();
   if (typed.length >= Math.min(CONFIRM_CHARS, clusterId.length) && clusterId.startsWith(typed)) return 'go';
@@ -74,7 +74,7 @@ export function executeFlags(clusterId: string, needsConfirmation: boolean) {
   return { execute: true, confirm: needsConfirmation ? shortId(clusterId) : undefined };
 }
 
-function checkConfirmation(confirm: string, clusterId: string): void {
+export function checkConfirmation(confirm: string, clusterId: string): void {
   if (confirm.length < Math.min(CONFIRM_CHARS, clusterId.length))
     throw new UsageError(
       `--confirm ${confirm} is too short`,
@@ -98,20 +98,20 @@ export async function promptFor<T>(
   return (await prompt([{ ...question, name: 'answer' }]))['answer'] as T;
 }
 
+/** Like `promptFor`, for a line of text. @throws {DeclinedError} With the message `declined`, after Ctrl-C. */
+export function askText(message: string, declined: string): Promise<string> {
+  return promptFor<string>({ type: 'input', message }).catch((cause: unknown) => {
+    throw new DeclinedError(declined, '', { cause });
+  });
+}
+
+/** Without a terminal, the prompt library waits forever on a closed stdin, and takes a piped answer as typed. */
+export const CAN_ASK = isTerminal(0) && isTerminal(2);
+
 const TERMINAL: Prompter = {
-  // The prompt library waits forever on a closed stdin and accepts a piped answer as if it were typed, so it is used
-  // only on a terminal.
-  get isInteractive() {
-    return isTerminal(0) && isTerminal(2);
-  },
+  isInteractive: CAN_ASK,
   show: showOnStderr,
-  async ask(question) {
-    try {
-      return await promptFor<string>({ type: 'input', message: question });
-    } catch (cause) {
-      throw new DeclinedError('not confirmed; nothing was changed', '', { cause });
-    }
-  },
+  ask: (question) => askText(question, 'not confirmed; nothing was changed'),
 };
 
 /** A run that was interrupted after its first change. */

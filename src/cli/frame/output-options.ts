@@ -2,7 +2,7 @@ import { valueIn, wordsBeforeData } from './command-line.ts';
 import { FORMATS, type Format } from '../flags/common.ts';
 import { isTerminal, terminalWidth, writeError } from './output.ts';
 import { createStyle, type Style, wantsColour } from '../render/style.ts';
-import { escapeLine } from './escape.ts';
+import { escapeControl, escapeLine } from './escape.ts';
 
 /** The output format and styles of this run. */
 export interface OutputOptions {
@@ -44,4 +44,8 @@ export function manner(
 export function showOnStderr(screen: (style: Style) => Iterable<string>): void {
   const { errorStyle, errorColour } = manner();
   for (const line of screen(errorStyle)) writeError(`${escapeLine(line, errorColour)}\n`);
+}
+
+export function showWarning(text: string): void {
+  writeError(`WARNING  ${escapeControl(text)}\n`);
 }

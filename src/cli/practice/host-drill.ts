@@ -22,7 +22,7 @@ import { newSeed } from '../../engine/workflows/drill/traffic.ts';
 import { describeStopped } from '../../engine/workflows/steps/stopped-servers.ts';
 import { withPartialResult } from '../frame/failure.ts';
 import type { Answer } from '../frame/base-command.ts';
-import { consentTo, executeFlags, PartlyDoneError } from '../frame/change-command.ts';
+import { checkConfirmation, consentTo, executeFlags, PartlyDoneError } from '../frame/change-command.ts';
 import { showOnStderr } from '../frame/output-options.ts';
 import { hostDrillScreen, storedValueLines } from '../render/drill.ts';
 import { head, paragraphs } from '../render/screen.ts';
@@ -80,14 +80,7 @@ export async function previewHostDrill(
     if (!isQuiet) showOnStderr((style) => hostDrillScreen(plan, true, style));
     throw withPartialResult(obstacle, { data: plan, next: obstacle.next });
   }
-  await consentTo({
-    execute: false,
-    confirm,
-    clusterId: plan.clusterId,
-    isLab: false,
-    severe: null,
-    preview: () => [],
-  });
+  if (confirm !== undefined) checkConfirmation(confirm, plan.clusterId);
   return {
     data: plan,
     // The seed makes the drill choose the hosts that were shown.
@@ -159,7 +152,7 @@ async function planAndRun<T>(
   if (!isQuiet) showOnStderr((style) => hostDrillScreen(plan, false, style));
   if (obstacle !== null) throw withPartialResult(obstacle, { data: plan, next: obstacle.next });
   const severe = `the drill ${plan.isRecovery ? 'takes this cluster down and rebuilds it' : 'stops members of this cluster'}`;
-  await consentTo({ execute: true, confirm, clusterId, isLab: false, severe, preview: () => [] });
+  await consentTo({ execute: true, confirm, clusterId, isLab: false, severe });
   const routes: LiveCluster[] = [];
   try {
     journal.add({ event: 'begin', runId, hosts: plan.hosts.map(({ host }) => host) });

@@ -103,7 +103,7 @@ async function planAndRun<T>(
   const [obstacle] = found.obstacles;
   if (obstacle !== undefined) throw withPartialResult(obstacle, { data: { forecast }, next: obstacle.next });
   const severe = 'the drill stops members of this cluster';
-  await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe, preview: () => [] });
+  await consentTo({ execute: true, confirm: request.flags.confirm, clusterId, isLab, severe });
   const routes: Staging['cluster'][] = [];
   try {
     await claimForDrill(cluster, journal, { kind: cluster.kind, clusterId, runId, prefix: hasKeys ? plan.prefix : '' });

@@ -3,22 +3,14 @@ import { commandText } from '../../engine/model/command.ts';
 import { asSentence } from '../../engine/model/measure-words.ts';
 import type { LiveFlagValues } from '../cluster/live-flags.ts';
 import type { HostFlagValues } from '../flags/hosts.ts';
-import { promptFor } from '../frame/change-command.ts';
+import { askText } from '../frame/change-command.ts';
 import { escapeControl } from '../frame/escape.ts';
-import { isTerminal, writeError } from '../frame/output.ts';
+import { writeError } from '../frame/output.ts';
 
 // The questions of `recover run` on a terminal.
 
-export function isGuidable(): boolean {
-  return isTerminal(0) && isTerminal(2);
-}
-
 async function ask(message: string): Promise<string> {
-  try {
-    return (await promptFor<string>({ type: 'input', message })).trim();
-  } catch (cause) {
-    throw new DeclinedError('interrupted; nothing was changed', '', { cause });
-  }
+  return (await askText(message, 'interrupted; nothing was changed')).trim();
 }
 
 /** @throws {DeclinedError} If the operator gives no answer. */

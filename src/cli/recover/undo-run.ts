@@ -15,8 +15,8 @@ import {
   undoRun,
 } from '../../engine/workflows/recover/run/undo.ts';
 import type { Answer } from '../frame/base-command.ts';
-import { warnOfKill } from '../flags/hosts.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
+import { showWarning } from '../frame/output-options.ts';
 import { runUndoLines } from '../render/run.ts';
 
 /**
@@ -103,7 +103,7 @@ export async function undoRunAnswer(
   const { hosts } = await openNamedHosts({ ...names, host: targets });
   try {
     const survey = command('recover run', [], hostFlagsOfRun(journal, targets));
-    return answer(await undoRun({ caseDir, hosts, hints: { ...hints, onKill: warnOfKill } }), [survey]);
+    return answer(await undoRun({ caseDir, hosts, hints: { ...hints, onKill: showWarning } }), [survey]);
   } finally {
     await Promise.allSettled(hosts.map((host) => host.close()));
   }

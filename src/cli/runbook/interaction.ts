@@ -5,11 +5,11 @@ import type { FileStep, RunbookFile } from '../../engine/workflows/runbook/runbo
 import type { RunbookRun } from '../../engine/workflows/runbook/run-runbook.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { showOnStderr } from '../frame/output-options.ts';
-import { isTerminal, writeError } from '../frame/output.ts';
+import { writeError } from '../frame/output.ts';
 import { stepHead } from '../render/runbook.ts';
 import { PROGRAM } from '../../engine/model/command.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
-import { promptFor } from '../frame/change-command.ts';
+import { CAN_ASK, promptFor } from '../frame/change-command.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function createRunbookReporter(
@@ -68,7 +68,7 @@ export function checkSteps(flag: string, ids: readonly string[], steps: readonly
 
 /** Asks on a terminal; null when there is none, or when nothing was typed. */
 export async function askOperator(question: string): Promise<string | null> {
-  if (!isTerminal(0) || !isTerminal(2)) return null;
+  if (!CAN_ASK) return null;
   // Ctrl-C at the question counts as no answer.
   return promptFor<string>({ type: 'input', message: escapeControl(question) }).catch(() => null);
 }

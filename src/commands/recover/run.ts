@@ -8,12 +8,12 @@ import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
 import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
 import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { changeFlags, consentTo, executeFlags, PartlyDoneError } from '../../cli/frame/change-command.ts';
+import { CAN_ASK, changeFlags, consentTo, executeFlags, PartlyDoneError } from '../../cli/frame/change-command.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
-import { askForHosts, askForService, isGuidable, offerProfile } from '../../cli/recover/guide.ts';
+import { askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
@@ -94,7 +94,7 @@ and 9 if there is no data to recover from.`;
       throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
     const named = await openHosts({ ...flags, lab: undefined });
     if (named !== null) return this.runOn(named, flags, false);
-    if (this.globals.json || !isGuidable())
+    if (this.globals.json || !CAN_ASK)
       throw new UsageError(
         'no hosts given',
         'Name the machines of the cluster: --host <name>,<name>,<name>, or --statefulset <namespace>/<name>. For containers on this machine, use --container',

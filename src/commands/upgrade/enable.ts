@@ -55,13 +55,7 @@ old-member if a member does not support the new features.`;
       const { clusterId } = await cluster.memberList({ timeoutMs });
       const severe = 'no member can go back to an older version afterwards';
       const preview = answer('preview', change);
-      const consent = await consentTo({
-        ...flags,
-        clusterId,
-        isLab,
-        severe,
-        preview: (style) => preview.screen(style),
-      });
+      const consent = await consentTo({ ...flags, clusterId, isLab, severe, preview: preview.screen });
       const again = command('upgrade enable', [], connection);
       if (consent === 'preview') return { ...preview, next: [withFlags(again, executeFlags(clusterId, !isLab))] };
       this.changing(again);

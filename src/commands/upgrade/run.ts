@@ -1,7 +1,7 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
+import { CAN_ASK, ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { unsealFlags } from '../../cli/flags/join.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
@@ -272,7 +272,7 @@ with the cluster id.`;
 
   /** Asked on a terminal only: a script that says --execute has read the plan. */
   private async passNoReturn(name: string, { from }: UpgradePlan): Promise<boolean> {
-    if (this.globals.yes || !isTerminal(0) || !isTerminal(2)) return true;
+    if (this.globals.yes || !CAN_ASK) return true;
     this.clearProgress();
 
     const message = `Upgrade ${escapeControl(name)}, the last member? After that, you need a snapshot to go back to ${from}`;
