@@ -79,29 +79,18 @@ export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): 
 export function withProfile(flags: LiveFlagValues, profile: Profile | null, env: NodeJS.ProcessEnv): LiveFlagValues {
   if (profile === null) return flags;
   const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
-  const usable = kind === undefined ? profile : withoutClientValues(profile, clientEnvironment(kind, env));
+  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  const unlessSet = (variable: string | null | undefined, value?: string) => (variable == null ? value : undefined);
   return {
     ...flags,
     'cluster-kind': kind,
     endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
-    region: flags.region ?? usable.region,
-    cacert: flags.cacert ?? usable.cacert,
-    cert: flags.cert ?? usable.cert,
-    key: flags.key ?? usable.key,
-    'tls-server-name': flags['tls-server-name'] ?? usable['tls-server-name'],
-    'token-file': flags['token-file'] ?? usable['token-file'],
-  };
-}
-
-/** The values of a profile that the variables of the product's own client do not set. */
-function withoutClientValues(profile: Profile, client: ReturnType<typeof clientEnvironment>) {
-  return {
-    region: client.scope.region == null ? profile.region : undefined,
-    cacert: (client.cacert ?? client.caText) == null ? profile.cacert : undefined,
-    cert: client.cert == null ? profile.cert : undefined,
-    key: client.key == null ? profile.key : undefined,
-    'tls-server-name': client.serverName == null ? profile['tls-server-name'] : undefined,
-    'token-file': (client.token ?? client.tokenFile) == null ? profile['token-file'] : undefined,
+    region: flags.region ?? unlessSet(client?.scope.region, profile.region),
+    cacert: flags.cacert ?? unlessSet(client?.cacert ?? client?.caText, profile.cacert),
+    cert: flags.cert ?? unlessSet(client?.cert, profile.cert),
+    key: flags.key ?? unlessSet(client?.key, profile.key),
+    'tls-server-name': flags['tls-server-name'] ?? unlessSet(client?.serverName, profile['tls-server-name']),
+    'token-file': flags['token-file'] ?? unlessSet(client?.token ?? client?.tokenFile, profile['token-file']),
   };
 }
 
@@ -113,7 +102,7 @@ export function renewing(
   env: NodeJS.ProcessEnv,
 ): Pick<Connection, 'currentToken'> {
   const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? given : completed)['token-file'], env);
-  return productNamed(kind).client.token === 'renewable' && currentToken !== undefined ? { currentToken } : {};
+  return productNamed(kind).client.token === 'renewable' ? { currentToken } : {};
 }
 
 /** What the operator gives for servers whose endpoints, and perhaps certificates, come from their settings. */

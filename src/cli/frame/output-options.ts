@@ -22,18 +22,15 @@ export interface OutputOptions {
  * errors
  * must be printed in the right format too.
  */
-export function manner(
-  argv: readonly string[] = process.argv.slice(2),
-  env: NodeJS.ProcessEnv = process.env,
-): OutputOptions {
+export function manner(argv: readonly string[] = process.argv.slice(2)): OutputOptions {
   const words = wordsBeforeData(argv);
   const asked = FORMATS.find((format) => format === valueIn(words, '--format')) ?? 'table';
   const format = words.includes('--json') ? 'json' : asked;
   const [verbose, noColour] = [words.includes('--verbose'), words.includes('--no-color')];
   const look = (fd: 1 | 2): Pick<OutputOptions, 'style' | 'colour'> => {
     const terminal = isTerminal(fd);
-    const colour = (fd === 2 || format === 'table') && wantsColour(env, { noColour, terminal });
-    const style = createStyle({ width: terminalWidth(env), terminal, verbose, colour });
+    const colour = (fd === 2 || format === 'table') && wantsColour(process.env, { noColour, terminal });
+    const style = createStyle({ width: terminalWidth(), terminal, verbose, colour });
     return { style, colour: colour ? 'coloured' : 'plain' };
   };
   const [out, err] = [look(1), look(2)];

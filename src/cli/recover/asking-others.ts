@@ -34,23 +34,22 @@ export const othersFlags = {
 interface Asking {
   /** Where the data is, if not where the plan says. */
   dataDir?: string | undefined;
-  given?: Values<typeof othersFlags>;
-  env?: NodeJS.ProcessEnv;
+  given: Values<typeof othersFlags>;
 }
 
 /**
  * The real world for an apply, in which the other members of the cluster are asked before anything is changed. Flags
  * count first, then the plan, then the variables of the product's own client.
  */
-export async function askingWorld(
-  plan: RecoveryPlan,
-  { dataDir, given = {}, env = process.env }: Asking,
-): Promise<ApplyWorld> {
+export async function askingWorld(plan: RecoveryPlan, { dataDir, given }: Asking): Promise<ApplyWorld> {
   const kind = findProduct(plan)?.name;
-  const client = kind === undefined ? null : clientEnvironment(kind, env);
+  const client = kind === undefined ? null : clientEnvironment(kind, process.env);
   const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
   const tls = readTls(given, known, client);
-  const endpoints = listEndpoints(plan, splitCommas(given.endpoint ?? []), kind, client);
+  const typed = splitCommas(given.endpoint ?? []);
+  for (const endpoint of typed) checkEndpoint(endpoint, kind);
+  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])];
+  const endpoints = [...new Set([...typed, ...others.map(withoutCredentials)])];
   const hasTls = Object.values(tls).some((found) => found !== null);
   const mayBePlain = hasTls && (given.cacert ?? given.cert ?? known?.cacert) == null;
   const tokenFile = given['token-file'];
@@ -83,17 +82,6 @@ function readTls(
       ? (optional(readAuthority, known?.cacert) ?? optional(authorityOf, client))
       : readAuthority(given.cacert);
   return { ca, certificate: pem('cert'), key: pem('key') };
-}
-
-function listEndpoints(
-  plan: RecoveryPlan,
-  typed: readonly string[],
-  kind: ClusterKind | undefined,
-  client: Client,
-): string[] {
-  for (const endpoint of typed) checkEndpoint(endpoint, kind);
-  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])];
-  return [...new Set([...typed, ...others.map(withoutCredentials)])];
 }
 
 /** @param mayBePlain Whether certificates were only found, so that the servers may not use TLS at all. */

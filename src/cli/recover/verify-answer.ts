@@ -1,3 +1,4 @@
+import { namesHosts } from '../cluster/live-flags.ts';
 import { hasEndpoints, kubernetesLines, productFindings } from './after-apply.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { isNamedIn } from '../cluster/client-environment.ts';
@@ -32,7 +33,7 @@ export async function verifyAnswer(
 ): Promise<Answer<VerifyReport>> {
   const own = { checks: flags.check, checkTimeoutMs: flags['check-timeout'] };
   // If the cluster cannot be queried, or its address is unknown, the operator's own checks are enough.
-  const isAsked = canBeAsked(plan) && (isNamed(plan, flags) || ownApi(plan) === null);
+  const isAsked = canBeAsked(plan) && (isNamed(plan, flags) || hasEndpoints(plan) || ownApi(plan) === null);
   if (!isAsked && plan.checks.length + (flags.check ?? []).length > 0) {
     const report = await verifyByChecks(plan, { ...own, endpoints: flags.endpoint ?? [] });
     keepResult(await loadReaders(), caseDir, VERIFICATION_FILE, report);
@@ -91,7 +92,7 @@ function liveFlagsFor(plan: RecoveryPlan, flags: LiveFlagValues): LiveFlagValues
     );
   const { lab, cacert, cert, key } = flags;
   const kind = flags['cluster-kind'] ?? product.name;
-  if (isNamed(plan, flags, false)) return lab === undefined ? { ...flags, 'cluster-kind': kind } : flags;
+  if (isNamed(plan, flags)) return lab === undefined ? { ...flags, 'cluster-kind': kind } : flags;
   const { connection } = plan;
   if (connection === null || connection.endpoints.length === 0)
     throw new UsageError(
@@ -108,17 +109,10 @@ function liveFlagsFor(plan: RecoveryPlan, flags: LiveFlagValues): LiveFlagValues
   };
 }
 
-/** Whether the command line or the environment gives the cluster's address. With `inPlan`, the plan counts too. */
-function isNamed(
-  plan: RecoveryPlan,
-  { endpoint, lab, host, container, statefulset, from }: LiveFlagValues,
-  inPlan = true,
-): boolean {
-  return (
-    (endpoint ?? lab ?? host ?? container ?? statefulset ?? from) !== undefined ||
-    isNamedIn(process.env, findProduct(plan)?.name ?? null) ||
-    (inPlan && hasEndpoints(plan))
-  );
+/** Whether the command line or the environment gives the cluster's address. */
+function isNamed(plan: RecoveryPlan, flags: LiveFlagValues): boolean {
+  const isTyped = namesHosts(flags) || (flags.endpoint ?? flags.lab ?? flags.from) !== undefined;
+  return isTyped || isNamedIn(process.env, findProduct(plan)?.name ?? null);
 }
 
 /** Members are added one at a time: an existing learner is promoted before the next member is added. */

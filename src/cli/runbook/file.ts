@@ -29,7 +29,7 @@ export interface OpenedRunbook {
 }
 
 /** @throws {UsageError} When the file is not a valid runbook: names the line, the field and what is wrong. */
-export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process.env): Promise<OpenedRunbook> {
+export async function openRunbook(word: string): Promise<OpenedRunbook> {
   if (/\.(?:md|sh)$/i.test(word))
     throw new UsageError(
       `${word} is a runbook ${word.endsWith('sh') ? 'for a shell' : 'for people'}; this command takes YAML`,
@@ -67,6 +67,7 @@ export async function openRunbook(word: string, env: NodeJS.ProcessEnv = process
       'is not a directory here',
       `Correct "directory" in ${word}: commands run there`,
     );
+  const { env } = process;
   const values = Object.fromEntries(
     Object.entries(runbook.values).map(([name, value]) => [name, isPlaceholder(value) ? env[name] || value : value]),
   );
