@@ -18,10 +18,7 @@ export const joinFlags = {
 };
 
 /** @throws {UsageError} When `--ca-key` is not a private key. */
-export function joinOptions(flags: Values<typeof joinFlags>): {
-  unsealCommand: string | undefined;
-  authorityKey: string | undefined;
-} {
+export function joinOptions(flags: Values<typeof joinFlags>) {
   const file = flags['ca-key'];
   return { unsealCommand: flags['unseal-command'], authorityKey: file === undefined ? undefined : readKey(file) };
 }

@@ -26,11 +26,11 @@ import {
   formatNext,
   showFailure,
 } from './failure.ts';
-import { type Format, globalFlags } from '../flags/common.ts';
+import { globalFlags } from '../flags/common.ts';
 import { manner, type OutputOptions, showWarning } from './output-options.ts';
 import { showDuration } from '../flags/measure.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
-import { type Redaction, escapeControl, escapeLine } from './escape.ts';
+import { escapeControl, escapeLine } from './escape.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Style } from '../render/style.ts';
 import { type Command, PROGRAM } from '../../engine/model/command.ts';
@@ -97,17 +97,7 @@ function openRunLog(file: string): RunLog {
 }
 
 /** The global flags as parsed. */
-export interface Globals {
-  json: boolean;
-  format: Format | undefined;
-  quiet: boolean;
-  verbose: boolean;
-  yes: boolean;
-  override: string[];
-  'no-wait': boolean;
-  timeout: number | undefined;
-  redact: Redaction;
-}
+type Globals = Omit<Interfaces.InferredFlags<typeof globalFlags>, 'no-color' | 'log-file'> & { override: string[] };
 
 /** How long a whole command may take, and the flag that says so. */
 interface TimeLimit {

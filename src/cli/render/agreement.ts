@@ -97,7 +97,7 @@ export function* compareScreen(
   { pairs, invariants }: CompareReport,
   labels: readonly string[],
   style: Style,
-  { incomplete = [], findings = [], notChecked = [] }: Partial<CompareDoubts> = {},
+  { incomplete, findings, notChecked }: CompareDoubts,
 ): Lines {
   const broken = invariants.filter((rule) => rule.holds === false).map((rule) => rule.name);
   const parted = pairs.filter((pair) => pair.divergesAt !== null).length;

@@ -12,13 +12,7 @@ export function finding(
   rule: string,
   severity: Severity,
   message: string,
-  where: {
-    file?: string | null;
-    byteOffset?: number | null;
-    member?: string | null;
-    fix?: string;
-    namesPlace?: boolean;
-  } = {},
+  where: Partial<Pick<Finding, 'file' | 'byteOffset' | 'member' | 'fix'>> & { namesPlace?: boolean } = {},
 ): Finding {
   return {
     rule,

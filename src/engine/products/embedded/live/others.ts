@@ -1,16 +1,11 @@
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
-import type { OthersAccess } from '../../../live/client-conventions.ts';
+import type { AskVoters, OthersAccess } from '../../../live/client-conventions.ts';
 import { isPortOpen } from '../../../live/probes.ts';
 import { readStatus, securityWith } from './ask-endpoint.ts';
 
 /** Asks each voter of the embedded engine for its status, which names its cluster and its member id. */
-export function askNativeVoters(
-  question: OthersQuestion,
-  access: OthersAccess,
-  signal: AbortSignal,
-): Promise<VoterAnswer[]> {
-  return Promise.all(question.voters.map((voter) => askVoter(voter, question, access, signal)));
-}
+export const askNativeVoters: AskVoters = (question, access, signal) =>
+  Promise.all(question.voters.map((voter) => askVoter(voter, question, access, signal)));
 
 async function askVoter(
   voter: OtherVoter,

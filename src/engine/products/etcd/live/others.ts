@@ -3,7 +3,7 @@ import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/oth
 import { EtcdClient } from './etcd-client.ts';
 import { type EtcdMember, toEtcdMember } from './merge-members.ts';
 import { METHODS, toHexId } from './methods.ts';
-import type { OthersAccess } from '../../../live/client-conventions.ts';
+import type { AskVoters, OthersAccess } from '../../../live/client-conventions.ts';
 import { type HttpProbe, probeHttp, isPortOpen } from '../../../live/probes.ts';
 import { orElse } from '../../../system/or-else.ts';
 
@@ -29,11 +29,7 @@ const MEMBERS = z.array(
  * Asks each voter twice: its peer port for the member list, whose header names the cluster, and its client port for its
  * status. If one port wants a certificate that is not at hand, the other may still answer.
  */
-export function askEtcdVoters(
-  question: OthersQuestion,
-  access: OthersAccess,
-  signal: AbortSignal,
-): Promise<VoterAnswer[]> {
+export const askEtcdVoters: AskVoters = (question, access, signal) => {
   const isUrl = (text: string): boolean => /^https?:\/\/[^/]+\/?$/.test(text);
   const ask = async (voter: OtherVoter): Promise<VoterAnswer> => {
     const answers = await Promise.all([
@@ -55,7 +51,7 @@ export function askEtcdVoters(
     );
   };
   return Promise.all(question.voters.map(ask));
-}
+};
 
 /**
  * The address comes from a disk and may belong to another machine by now. So the first attempt is anonymous, and the

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { z } from 'zod';
-import { counter, insidePath, plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
+import { insidePath, plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { InspectorError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { FileChange } from '../../../model/plan.ts';
@@ -19,7 +19,6 @@ export const serverSchema = z.strictObject({
   address: z.string().min(1),
   suffrage: z.literal(0),
 });
-export const positionSchema = z.strictObject({ term: counter, index: counter });
 
 /** The paths of the log and the stable store. A file that is `Lost` is missing or unreadable, and is created again. */
 const storeFilesSchema = z.strictObject({

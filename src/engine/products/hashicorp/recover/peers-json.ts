@@ -6,6 +6,7 @@ import { checkLine, counter, insidePath, plannedWrite, readText, writeText } fro
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { position } from '../../../model/evidence-schema.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
@@ -16,7 +17,7 @@ import type { RaftServer } from '../disk/configuration.ts';
 import { inDirectory, type RaftLayout } from '../disk/layout.ts';
 import { baseSnapshot, hashKeptLog, keptLogSchema, keptPart, type KeptPart, lostTailNotes } from './kept-log.ts';
 import { findSourceLayout, notStartableError, refuseObstacles, requireLayout, sideChanges } from './layout-rules.ts';
-import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
+import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, serverSchema } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
 import { detectRaftProtocol, ownServer, nodeIdSchema, buildNodeId } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
@@ -27,7 +28,7 @@ const MAX_PEERS_BYTES = 1 << 16;
 
 const peersJsonSchema = z.strictObject({
   server: serverSchema,
-  kept: positionSchema,
+  kept: position,
   keptLog: keptLogSchema,
   file: insidePath,
   /** `peers.info`, if the program requires it. */

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { counter } from '../../../disk/target-kit.ts';
+import { position } from '../../../model/evidence-schema.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import { LOG_TYPE } from '../disk/raft-log.ts';
@@ -13,7 +14,6 @@ import {
   type LogEdit,
   logEditSchema,
   planLogEdit,
-  positionSchema,
   storedTimeForm,
   serverSchema,
 } from './log-edit.ts';
@@ -33,7 +33,7 @@ import {
 const raftAppendSchema = z.strictObject({
   server: serverSchema,
   /** The last entry that is kept. */
-  kept: positionSchema,
+  kept: position,
   keptLog: keptLogSchema,
   coveredTo: counter,
   /** The term of the new configuration entry, which also becomes the current term. */

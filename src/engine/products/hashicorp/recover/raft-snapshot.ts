@@ -4,6 +4,7 @@ import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../
 import { checkLine, compareLine, counter, insidePath, plannedWrite, readText } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import { position } from '../../../model/evidence-schema.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
@@ -15,7 +16,7 @@ import { snapshotId, writeSnapshot } from '../write/snapshot-files.ts';
 import { hasOwnCodec, readWalList } from '../write/wal-store.ts';
 import { baseSnapshot, type KeptPart, refuseLeftBehind, readKeptPart } from './kept-log.ts';
 import { findSourceLayout, lastSeenRemoval, requireLayout } from './layout-rules.ts';
-import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, positionSchema, serverSchema } from './log-edit.ts';
+import { buildLogEdit, fileChanges, logEditSchema, planLogEdit, serverSchema } from './log-edit.ts';
 import { clusterOfOne } from './outcome.ts';
 import { ownServer } from './own-server.ts';
 import { draftAddresses } from './raft-addresses.ts';
@@ -24,7 +25,7 @@ import { checkResult, configurationLine, lastEntryLine, pageLines } from './resu
 const raftSnapshotSchema = z.strictObject({
   server: serverSchema,
   /** The last entry that the new snapshot covers. */
-  kept: positionSchema,
+  kept: position,
   /** The directory of the snapshot whose state is copied. */
   from: insidePath,
   /** The directory of the new snapshot. */
