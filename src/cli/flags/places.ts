@@ -12,6 +12,7 @@ import {
 } from '../../engine/errors.ts';
 import { HostError } from '../../engine/hosts/host.ts';
 import type { Finding } from '../../engine/model/finding.ts';
+import { showList } from '../../engine/model/measure-words.ts';
 import type { MemberReading, Progress } from '../../engine/model/reading.ts';
 import { type OpenedMember, type OpenOptions, openPlaces } from '../../engine/places/open.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
@@ -52,24 +53,16 @@ async function suggestRightPlaces(
 }
 
 function isSnapshot(place: string, id: 'inspect member' | 'recover pick'): InspectorError {
-  if (id === 'recover pick')
-    return new UnknownStoreError(
-      `${place} is a snapshot, not the data of a member`,
-      'A snapshot is restored with snapshot restore, and needs no plan',
-      { next: [command('recover pick', [place])] },
-    );
-  return new UnknownStoreError(`${place} is a snapshot, not the data of a member`, 'Inspect it as a snapshot', {
-    next: [command('snapshot inspect', [place])],
-  });
+  const isPick = id === 'recover pick';
+  const hint = isPick ? 'A snapshot is restored with snapshot restore, and needs no plan' : 'Inspect it as a snapshot';
+  const next = [command(isPick ? id : 'snapshot inspect', [place])];
+  return new UnknownStoreError(`${place} is a snapshot, not the data of a member`, hint, { next });
 }
 
 function areBelow(place: string, members: readonly string[], next: Command[]): InspectorError {
   const names = members.map((member) => path.basename(member));
-  const [list, hint] =
-    names.length === 1
-      ? [`${names[0]} in it does`, 'Name that directory']
-      : [`${names.slice(0, -1).join(', ')} and ${names.at(-1)} in it do`, 'Name those directories'];
-  return new UnknownStoreError(`${place} holds no Raft data, but ${list}`, hint, { next });
+  const [verb, hint] = names.length === 1 ? ['does', 'Name that directory'] : ['do', 'Name those directories'];
+  return new UnknownStoreError(`${place} holds no Raft data, but ${showList(names)} in it ${verb}`, hint, { next });
 }
 
 /** The members' directories directly below a directory. */
@@ -155,19 +148,20 @@ async function placeFromHost(
  * @throws {HostError} Also if no host could be reached and nothing else was read.
  */
 export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
-  for (const member of opened)
-    if (member.kind === 'unreadable' && member.error instanceof PermissionError) throw member.error;
-  const errors = hostErrors(opened);
-  const answered = errors.find((error) => !error.mayBeLost);
+  for (const error of placeErrors(opened)) if (error instanceof PermissionError) throw error;
+  const answered = hostErrors(opened).find((error) => !error.mayBeLost);
   if (answered !== undefined) throw answered;
   if (nothingRead(opened) !== null) refuseUnreached(opened);
 }
 
+/** Why places could not be read. */
+export function placeErrors(opened: readonly OpenedMember[]): InspectorError[] {
+  return opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error] : []));
+}
+
 /** Why hosts could not be used. Nothing is known about the data on them. */
 export function hostErrors(opened: readonly OpenedMember[]): HostError[] {
-  return opened.flatMap((member) =>
-    member.kind === 'unreadable' && member.error instanceof HostError ? [member.error] : [],
-  );
+  return placeErrors(opened).filter((error) => error instanceof HostError);
 }
 
 /** @throws {UnreachableError} Naming each host that could not be used, if there is one. */
@@ -180,7 +174,7 @@ export function refuseUnreached(opened: readonly OpenedMember[]): void {
 
 /** The errors, if no place could be read. Otherwise null. */
 export function nothingRead(opened: readonly OpenedMember[]): InspectorError[] | null {
-  const errors = opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error] : []));
+  const errors = placeErrors(opened);
   return errors.length === opened.length ? errors : null;
 }
 

@@ -4,10 +4,11 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, textFlag, retiredFlag } from '../../cli/flags/common.ts';
 import {
   lockedExits,
+  nothingRead,
   openNamed,
+  placeErrors,
   placeFindings,
   placeFlags,
-  nothingRead,
   refuseUnreached,
 } from '../../cli/flags/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
@@ -67,7 +68,7 @@ finding names its rule, file and byte offset. Exits 3 if there is an error, or a
       next: [command('inspect member', places, givenFlags(placeFlags, flags))],
       exits: [
         ...incomplete,
-        ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
+        ...placeErrors(opened).map((error) => error.exitCode),
         ...(report.members.some((member) => member.fault !== null) ? [3 as const] : []),
         ...(flags['fail-on'] === 'warn' && all.some((finding) => finding.severity === 'warn') ? [3 as const] : []),
       ],

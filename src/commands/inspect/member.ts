@@ -5,6 +5,7 @@ import {
   lockedExits,
   nothingRead,
   openNamed,
+  placeErrors,
   placeFindings,
   placeFlags,
   type PlaceFlagValues,
@@ -58,7 +59,7 @@ if anything is damaged.`;
       next: nextAfter(opened, places, givenFlags(placeFlags, flags), isDamaged),
       exits: [
         ...lockedExits(opened),
-        ...opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
+        ...placeErrors(opened).map((error) => error.exitCode),
         ...(isDamaged ? [3 as const] : []),
       ],
       screen: (style) => memberLines(members, findings, style, usedBy),

@@ -1,7 +1,14 @@
 import { compareOpened, findingsToShow } from '../../cli/recover/agreement.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
-import { openNamed, placeFindings, placeFlags, nothingRead, refuseUnreached } from '../../cli/flags/places.ts';
+import {
+  nothingRead,
+  openNamed,
+  placeErrors,
+  placeFindings,
+  placeFlags,
+  refuseUnreached,
+} from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { timelineLines } from '../../cli/render/timeline.ts';
@@ -39,7 +46,7 @@ logs diverge. Membership changes and damage are marked too.`;
           ? command('recover pick', places, { ...givenFlags(placeFlags, flags), explain: true })
           : command('inspect member', places, givenFlags(placeFlags, flags)),
       ],
-      exits: opened.flatMap((member) => (member.kind === 'unreadable' ? [member.error.exitCode] : [])),
+      exits: placeErrors(opened).map((error) => error.exitCode),
       *screen(style) {
         yield* timelineLines(data, describeCluster(sources.map((source) => source.report)), style);
         yield* findingLines(

@@ -6,7 +6,7 @@ import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
 import { outputFlag, placeArg, retiredFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../cli/flags/measure.ts';
-import { hostErrors, openNamed, originals, placeFlags } from '../../cli/flags/places.ts';
+import { hostErrors, openNamed, originals, placeErrors, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { type Evidence, evidenceText } from '../../engine/model/evidence.ts';
@@ -46,8 +46,8 @@ doubt (may or may not be committed). It is not written next to the data unless y
     const { argv, flags } = await this.parse(RecoverCollect);
     const places = argv as string[];
     const opened = await openNamed(places, flags, { progress: this.progress });
-    const readable = opened.filter((member) => member.kind !== 'unreadable');
-    for (const member of opened) if (member.kind === 'unreadable' && readable.length === 0) throw member.error;
+    const errors = placeErrors(opened);
+    if (errors[0] !== undefined && errors.length === opened.length) throw errors[0];
     const disks = await surveyDisks(opened, {
       tool: this.config.version,
       ...(this.globals.redact === 'all' ? { showKey: hashKey } : {}),
@@ -83,7 +83,7 @@ doubt (may or may not be committed). It is not written next to the data unless y
       findings: disks.flatMap((disk) => disk.evidence.findings),
       exits: hostErrors(opened).map((error) => error.exitCode),
       next: [
-        ...opened.flatMap((member) => (member.kind === 'unreadable' ? member.error.next : [])),
+        ...errors.flatMap((error) => error.next),
         command(
           'recover pick',
           data.files.map((file) => file.path),
@@ -94,9 +94,7 @@ doubt (may or may not be committed). It is not written next to the data unless y
         yield `${style.strong('COLLECTED')}  ${data.files.length} of ${opened.length} members`;
         for (const file of data.files)
           yield `  ${file.label}  ${file.path}  ${showSize(file.bytes)}  sha256 ${file.digest.slice(0, 12)}`;
-        for (const member of opened)
-          if (member.kind === 'unreadable')
-            yield* hang(style, `  ${style.bad('ERROR')}  `, `${member.error.message}. ${member.error.hint}`);
+        for (const { message, hint } of errors) yield* hang(style, `  ${style.bad('ERROR')}  `, `${message}. ${hint}`);
       },
     };
   }
