@@ -1,5 +1,6 @@
 import { createPrivateKey } from 'node:crypto';
 import { UsageError } from '../../engine/errors.ts';
+import { placeholder } from '../../engine/model/command.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { engineFlag, flagsIn, type Values } from './common.ts';
 
@@ -21,6 +22,11 @@ export const joinFlags = {
 export function joinOptions(flags: Values<typeof joinFlags>) {
   const file = flags['ca-key'];
   return { unsealCommand: flags['unseal-command'], authorityKey: file === undefined ? undefined : readKey(file) };
+}
+
+/** Stands in a suggested command for one of the operator's that may hold keys. */
+export function hiddenCommand(given: string | undefined) {
+  return given === undefined ? undefined : placeholder('command');
 }
 
 /** Several people may have to be fetched to unseal a server. */

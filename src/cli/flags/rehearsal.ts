@@ -25,20 +25,27 @@ export function rehearsalOptions(
 ): RehearsalServerOptions & { readonly scratch: string | undefined } {
   const given = readToken(flags['token-file'], null);
   return {
-    program: toolProgram(run.root),
+    ...serverOptions(flags, run.root),
     scratch: flags.scratch,
-    binary: flags.binary,
-    machineModule: flags['machine-module'],
-    encryption: parseKeySource(flags),
     startMs: run.timeoutMs,
-    user: clientEnvironment('etcd', process.env).user,
     token: (kind) => given ?? readToken(undefined, clientEnvironment(kind, process.env)),
-    unsealCommand: flags['unseal-command'],
     askToUnseal: !flags['unseal-by-hand']
       ? undefined
       : (step) => {
           run.clearProgress();
           showInstruction(step);
         },
+  };
+}
+
+/** The options that the rehearsal within `recover run` takes too. */
+export function serverOptions(flags: Values<typeof rehearsalFlags>, root: string) {
+  return {
+    program: toolProgram(root),
+    binary: flags.binary,
+    machineModule: flags['machine-module'],
+    encryption: parseKeySource(flags),
+    user: clientEnvironment('etcd', process.env).user,
+    unsealCommand: flags['unseal-command'],
   };
 }

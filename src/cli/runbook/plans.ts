@@ -5,7 +5,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { checkPeerAddress, startCommand } from '../../engine/workflows/membership/join-settings.ts';
-import { type LiveMember, memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
+import { listMembers, type LiveMember, type MemberList, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../../engine/workflows/membership/plan.ts';
 import { canBeAsked, ownApi } from '../../engine/workflows/recover/plan-product.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
@@ -182,11 +182,7 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
     const { kind } = opened.cluster;
     const list = await opened.cluster.memberList({ timeoutMs });
     const old = memberNamed(list, flags.replace);
-    if (old === undefined)
-      throw new UsageError(
-        `${flags.replace} is not a member of this cluster`,
-        `The members are ${list.members.map(({ id }) => nameOf(list, id)).join(', ')}`,
-      );
+    if (old === undefined) throw new UsageError(`${flags.replace} is not a member of this cluster`, listMembers(list));
     const name = checkMemberId(flags.by ?? sameName(old, list, productNamed(kind).membership.assignsIds), kind);
     const isInPlace = name === nameOf(list, old.id);
     const given = flags.address ?? (isInPlace ? old.addresses[0] : undefined);

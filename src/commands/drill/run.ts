@@ -8,7 +8,7 @@ import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
 import { type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
-import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
+import { hiddenCommand, joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { writeError } from '../../cli/frame/output.ts';
 import type { HostDrillRequest, InterruptedDrill } from '../../cli/practice/host-drill.ts';
@@ -17,7 +17,7 @@ import { PREFERRED_KIND } from '../../engine/products/index.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
 import { ENGINES } from '../../engine/workflows/drill/engines.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { command, helpCommand, placeholder } from '../../engine/model/command.ts';
+import { command, helpCommand } from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 
 const { text } = flagsIn('HOOKS');
@@ -110,10 +110,11 @@ RTO was missed, and 11 if the drill could not run.`;
     const { quiet: isQuiet, timeout: timeoutMs } = this.globals;
     const request = { scenario, flags, isStaging, tool: this.config, isQuiet, timeoutMs };
     const given = { ...withJoinedLists(flags), execute: false, confirm: undefined };
-    const shown = command('drill run', [args.scenario], { ...givenFlags(DrillRun.flags, given), ...unsealFlag(flags) });
+    const unseal = { 'unseal-command': hiddenCommand(flags['unseal-command']) };
+    const shown = command('drill run', [args.scenario], { ...givenFlags(DrillRun.flags, given), ...unseal });
     const again = command('drill run', [args.scenario], {
       ...givenFlags(DrillRun.flags, { ...given, output: undefined, execute: flags.execute }),
-      ...unsealFlag(flags),
+      ...unseal,
     });
     if (opened === null) return this.session.run({ ...request, again, hosts: null });
     try {
@@ -123,7 +124,7 @@ RTO was missed, and 11 if the drill could not run.`;
         history: flags.history,
         confirm: flags.confirm,
         command: shown,
-        recoverCommand: command('recover run', [], { ...givenFlags(known, given), ...unsealFlag(flags) }),
+        recoverCommand: command('recover run', [], { ...givenFlags(known, given), ...unseal }),
         isQuiet,
       };
       if (flags.execute) return await this.session.run({ ...request, again, hosts });
@@ -156,11 +157,6 @@ RTO was missed, and 11 if the drill could not run.`;
   protected override answerInterrupts(): () => void {
     return this.session.handleInterrupts();
   }
-}
-
-/** The command that unseals may hold keys, so it is never repeated. */
-function unsealFlag(flags: DrillFlags) {
-  return { 'unseal-command': flags['unseal-command'] === undefined ? undefined : placeholder('command') };
 }
 
 /**

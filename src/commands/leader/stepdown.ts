@@ -6,9 +6,9 @@ import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
-import { chooseTarget, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
+import { chooseTarget, requireLeader, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { command, commandText, withFlags } from '../../engine/model/command.ts';
+import { command, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { listAfterElection } from '../../engine/live/election.ts';
@@ -67,13 +67,7 @@ transfer-target if it is down or not a voter, and no-leader.`;
       const asked = flags.to === undefined ? null : (memberNamed(list, flags.to)?.id ?? flags.to);
       const chosen = chooseTarget(list, asked, flags['max-lag'], overrides);
       const { target } = chosen;
-      if (list.leader === null)
-        throw new RefusedError(
-          'no-leader',
-          'there is no leader to step down',
-          `See which members answer: ${commandText('member list')}`,
-        );
-      const before = { leader: list.leader, term: list.term };
+      const before = { leader: requireLeader(list), term: list.term };
       const again = command('leader stepdown', [], {
         ...connection,
         to: cluster.choosesLeader === false ? undefined : nameOf(list, target),

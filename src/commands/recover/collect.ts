@@ -4,7 +4,7 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
 import { outputFlag, placeArg, retiredFlag } from '../../cli/flags/common.ts';
-import { writeOutput } from '../../cli/flags/output-file.ts';
+import { refuseExisting, writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../cli/flags/measure.ts';
 import { hostErrors, openNamed, originals, placeErrors, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
@@ -66,12 +66,7 @@ doubt (may or may not be committed). It is not written next to the data unless y
       evidence,
       file: outputPath(flags.output, home, evidence.report.label, written.length),
     }));
-    const taken = files.find(({ file }) => fs.existsSync(file));
-    if (taken)
-      throw new UsageError(
-        `${taken.file} exists already`,
-        'Name another with -o, or move the old one away: nothing is overwritten',
-      );
+    for (const { file } of files) refuseExisting(file);
     const data: CollectReport = { files: [] };
     for (const { evidence, file } of files) {
       const text = evidenceText(evidence);

@@ -1,3 +1,4 @@
+import { readOptions } from '../../cli/data/flags.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag, retiredFlag } from '../../cli/flags/common.ts';
 import { hostErrors, placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
@@ -9,7 +10,7 @@ import { isStateDamaged } from '../../engine/workflows/inspect/verdict.ts';
 import { checkAgreement, withAgreement } from '../../engine/workflows/recover/pick/agreement.ts';
 import { compareMembers, type CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
-import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
+import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class RecoverCompare extends BaseCommand<CompareReport> {
@@ -31,11 +32,7 @@ one is violated.`;
     const { argv, flags } = await this.parse(RecoverCompare);
     const places = argv as string[];
     if (places.length < 2) throw new UsageError('one member cannot be compared', 'Name at least two');
-    const opened = await openPlaces(places, {
-      progress: this.progress,
-      ...keysFrom(flags),
-      ...(flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] }),
-    });
+    const opened = await openPlaces(places, readOptions(flags, this.progress));
     refuseUnpermitted(opened);
     const disks = await surveyDisks(opened, { tool: this.config.version });
     const evidences = disks.map((disk) => disk.evidence);

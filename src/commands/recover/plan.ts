@@ -1,4 +1,4 @@
-import fs from 'node:fs';
+import { refuseExisting } from '../../cli/flags/output-file.ts';
 import { resultFindings } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, caseFlags } from '../../cli/recover/case-command.ts';
@@ -113,11 +113,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
   }
 
   private checkOutput(output: string | undefined): void {
-    if (output !== undefined && output !== '-' && fs.existsSync(output))
-      throw new UsageError(
-        `${output} exists already`,
-        'Name another with -o, or move the old one away: nothing is overwritten',
-      );
+    if (output !== undefined && output !== '-') refuseExisting(output);
     if (output === '-' && (this.globals.json || this.globals.format !== undefined))
       throw new UsageError('-o - prints the plan itself, which is JSON already', 'Leave --json and --format out');
   }

@@ -1,17 +1,15 @@
 import fs from 'node:fs';
-import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
 import { repoRestoreFlags } from '../../cli/data/flags.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag, withJoinedLists } from '../../cli/flags/common.ts';
-import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
-import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
+import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
+import { rehearsalFlags, serverOptions } from '../../cli/flags/rehearsal.ts';
 import { hostFlags, type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
-import { joinFlags, joinOptions } from '../../cli/flags/join.ts';
+import { hiddenCommand, joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CAN_ASK, changeFlags, consentTo, executeFlags, PartlyDoneError } from '../../cli/frame/change-command.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
-import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
@@ -20,7 +18,7 @@ import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
 import { EXIT, InspectorError, UsageError } from '../../engine/errors.ts';
 import { UnknownServiceError } from '../../engine/hosts/command-service.ts';
-import { command, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { RunReport } from '../../engine/model/run-report.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
@@ -134,14 +132,7 @@ and 9 if there is no data to recover from.`;
 
   private prepare(opened: OpenedHosts, flags: RunFlags): Promise<PreparedRun> {
     const { quiet, override } = this.globals;
-    const rehearsal = {
-      program: toolProgram(this.config.root),
-      binary: flags.binary,
-      machineModule: flags['machine-module'],
-      encryption: parseKeySource(flags),
-      user: clientEnvironment('etcd', process.env).user,
-      unsealCommand: flags['unseal-command'],
-    };
+    const rehearsal = serverOptions(flags, this.config.root);
     return prepareRun({
       ...opened,
       ...joinOptions(flags),
@@ -250,7 +241,7 @@ and 9 if there is no data to recover from.`;
     return command('recover run', [], {
       ...givenFlags(RecoverRun.flags, given),
       override: this.globals.override,
-      ...(flags['unseal-command'] !== undefined && { 'unseal-command': placeholder('command') }),
+      'unseal-command': hiddenCommand(flags['unseal-command']),
     });
   }
 }

@@ -2,6 +2,7 @@ import path from 'node:path';
 import { Args } from '@oclif/core';
 import { givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
+import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
 import { type Answer, BaseCommand, type EarlyEnd } from '../../cli/frame/base-command.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
@@ -9,7 +10,7 @@ import { describeRegression } from '../../cli/render/drill.ts';
 import { snapshotRehearsalLines } from '../../cli/render/rehearsal.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
-import { command, commandText, formatCommand, placeholder } from '../../engine/model/command.ts';
+import { command, commandText, formatCommand } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
@@ -89,11 +90,10 @@ because the server program is not installed or Vault stayed sealed.`;
     if (this.endedBy !== null) throw this.endedBy;
     const report = isLocal || given === undefined ? found : { ...found, snapshot: { ...found.snapshot, path: given } };
 
-    const hidden = (text: string | undefined) => (text === undefined ? undefined : placeholder('command'));
     const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], {
       ...givenFlags(SnapshotRehearse.flags, flags),
-      'unseal-command': hidden(flags['unseal-command']),
-      'encryption-key-command': hidden(flags['encryption-key-command']),
+      'unseal-command': hiddenCommand(flags['unseal-command']),
+      'encryption-key-command': hiddenCommand(flags['encryption-key-command']),
       override: overrides,
     });
     const stored = { label, command: formatCommand(again), tool: this.config.version };

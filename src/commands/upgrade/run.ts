@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CAN_ASK, ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
-import { unsealFlags } from '../../cli/flags/join.ts';
+import { hiddenCommand, unsealFlags } from '../../cli/flags/join.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
 import { type ClusterHosts, type OpenedCluster, withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { withClusterNamed } from '../../cli/cluster/name-cluster.ts';
@@ -37,7 +37,7 @@ import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrad
 import type { ServiceRestarts, UpgradeRun as Run } from '../../engine/workflows/upgrade/upgrade-run.ts';
 import type { HostLock } from '../../engine/hosts/lock.ts';
 import { watchPresence } from '../../engine/workflows/upgrade/watch-presence.ts';
-import { command, type Command, commandText, placeholder, withFlags } from '../../engine/model/command.ts';
+import { command, type Command, commandText, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { type Style } from '../../cli/render/style.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
@@ -114,8 +114,7 @@ with the cluster id.`;
       step: flags.step,
       'restart-timeout': flags['restart-timeout'] === undefined ? undefined : `${flags['restart-timeout'] / 1000}s`,
       ...typedConnection(flags),
-      // The command that unseals may hold keys, so it is never repeated.
-      'unseal-command': flags['unseal-command'] === undefined ? undefined : placeholder('command'),
+      'unseal-command': hiddenCommand(flags['unseal-command']),
     });
     const again = withFlags(onward, { members: flags.members });
     return withCluster(await planConnection(plan, flags), async (opened) => {

@@ -25,6 +25,11 @@ const AROUND_MS = 60;
 /** The pause before a failed handover is requested again. */
 const ASK_AGAIN_MS = 300;
 
+export function requireLeader({ leader }: MemberList): MemberId {
+  if (leader === null) throw new RefusedError('no-leader', 'there is no leader to step down', SEE_MEMBERS);
+  return leader;
+}
+
 /**
  * Chooses the next leader: the requested voter, or else the most up-to-date healthy one.
  * @throws {RefusedError} `no-leader`, `unknown-member`, `transfer-target`, or `target-lagging` when it is further
@@ -36,7 +41,7 @@ export function chooseTarget(
   maxLag: number,
   overrides: ReadonlySet<string>,
 ): { target: MemberId; lag: number | null } {
-  if (list.leader === null) throw new RefusedError('no-leader', 'there is no leader to step down', SEE_MEMBERS);
+  requireLeader(list);
   const candidates = list.members
     .filter((member) => member.role === 'voter' && !member.isLeader && member.healthy)
     .sort((a, b) => (a.lag ?? Number.MAX_SAFE_INTEGER) - (b.lag ?? Number.MAX_SAFE_INTEGER) || (a.id < b.id ? -1 : 1));
