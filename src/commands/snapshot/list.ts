@@ -4,6 +4,7 @@ import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
 import { hostErrors } from '../../cli/flags/places.ts';
 import { HostError } from '../../engine/hosts/host.ts';
+import type { ReadOptions } from '../../engine/model/reading.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 import { fetchCopy, withNames } from '../../engine/places/ssh.ts';
 import { listScreen, unreadLines } from '../../cli/render/snapshots.ts';
@@ -18,11 +19,10 @@ import { cadenceFindings, snapshotRows, type SnapshotRow } from '../../engine/wo
 import { UNREACHED } from '../../engine/workflows/snapshot/verify-all.ts';
 import { ageFindings, withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
-import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
-import type { VerifyOptions } from '../../engine/disk/snapshots/reader.ts';
+import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 import { warnOfRepositories } from '../../engine/workflows/replay/repository-as-source.ts';
-import { repoFlag, requireFileOrRepo } from '../../cli/data/flags.ts';
+import { readOptions, repoFlag, requireFileOrRepo } from '../../cli/data/flags.ts';
 import type { RepositoryData } from '../../cli/data/repository.ts';
 
 export interface SnapshotListData {
@@ -43,17 +43,15 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
   static override strict = false;
   static override args = { place: placeArg() };
   static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...recordedAgeFlags, ...encryptionFlags };
-  private keys: Pick<VerifyOptions, 'keys'> = {};
 
   protected async execute(): Promise<Answer<SnapshotListData | RepositoryData>> {
     const { argv, flags } = await this.parse(SnapshotList);
     requireFileOrRepo(argv.length > 0, flags);
     if (flags.repo !== undefined) return (await import('../../cli/data/repository.ts')).listRepository(flags.repo);
-    const walDir = flags['wal-dir'] === undefined ? {} : { walDir: flags['wal-dir'] };
-    this.keys = keysFrom(flags);
+    const options = readOptions(flags, this.progress);
     const nowMs = Date.now();
     const { words, names, errors } = await copyRemote(argv as string[], flags['wal-dir'] !== undefined);
-    const { rows, findings, count, isUnreached } = await withNames(names, () => this.list(words, nowMs, walDir));
+    const { rows, findings, count, isUnreached } = await withNames(names, () => listPlaces(words, nowMs, options));
     for (const error of errors)
       findings.push(
         finding(error instanceof HostError ? UNREACHED : 'member-unreadable', 'error', error.message, {
@@ -78,32 +76,28 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
       screen: (style) => [...unreadLines(findings, style), ...listScreen(rows, count, warnings, style)],
     };
   }
+}
 
-  private async list(words: readonly string[], nowMs: number, walDir: { walDir?: string }) {
-    const rows: SnapshotRow[] = [];
-    const findings: Finding[] = [];
-    const backups: string[] = [];
-    for (const word of words) if (await isBackupFile(argumentPath(word))) backups.push(word);
-    const others = words.filter((word) => !backups.includes(word));
-    const members = await openPlaces(others, { depth: 'log', progress: this.progress, ...walDir, ...this.keys });
-    let count = 0;
-    for (const member of members) {
-      const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
-      if ((isStranger || isPackedBackup(member)) && (await this.addBackups(member.path, nowMs, rows, findings)))
-        continue;
-      count++;
-      await collect(member, nowMs, rows, findings, this.keys);
-    }
-    for (const word of backups) await this.addBackups(argumentPath(word), nowMs, rows, findings);
-    return { rows, findings, count, isUnreached: hostErrors(members).length > 0 };
-  }
+type Listed = { rows: SnapshotRow[]; findings: Finding[] };
 
-  private async addBackups(target: string, nowMs: number, rows: SnapshotRow[], findings: Finding[]): Promise<boolean> {
-    const found = await listBackups(target, nowMs, { progress: this.progress, makeRoom: scratchRoom, ...this.keys });
-    rows.push(...(found?.rows ?? []));
-    findings.push(...(found?.findings ?? []));
-    return found !== null;
+async function listPlaces(words: readonly string[], nowMs: number, options: Omit<ReadOptions, 'depth'>) {
+  const backupsAt = (place: string) => listBackups(place, nowMs, { ...options, makeRoom: scratchRoom });
+  const backups: string[] = [];
+  for (const word of words) if (await isBackupFile(parsePlace(word).path)) backups.push(word);
+  const others = words.filter((word) => !backups.includes(word));
+  const members = await openPlaces(others, { depth: 'log', ...options });
+  const listed: (Listed | null)[] = [];
+  let count = 0;
+  for (const member of members) {
+    const isStranger = member.kind === 'unreadable' && member.error instanceof UnknownStoreError;
+    const found = isStranger || isPackedBackup(member) ? await backupsAt(member.path) : null;
+    if (found === null) count++;
+    listed.push(found ?? (await listMember(member, nowMs, options)));
   }
+  for (const word of backups) listed.push(await backupsAt(parsePlace(word).path));
+  const rows = listed.flatMap((each) => each?.rows ?? []);
+  const findings = listed.flatMap((each) => each?.findings ?? []);
+  return { rows, findings, count, isUnreached: hostErrors(members).length > 0 };
 }
 
 /**
@@ -138,38 +132,22 @@ async function copyRemote(given: readonly string[], hasWalDir: boolean) {
   return { words, names: new Map([...names, ...labels]), errors };
 }
 
-async function collect(
-  member: OpenedMember,
-  nowMs: number,
-  rows: SnapshotRow[],
-  findings: Finding[],
-  options: VerifyOptions,
-): Promise<void> {
+async function listMember(member: OpenedMember, nowMs: number, { keys }: ReadOptions): Promise<Listed> {
   if (member.kind === 'unreadable') {
-    findings.push(
-      finding('member-unreadable', 'error', member.error.message, { member: member.label, fix: member.error.hint }),
-    );
-    return;
+    const { message, hint: fix } = member.error;
+    return { rows: [], findings: [finding('member-unreadable', 'error', message, { member: member.label, fix })] };
   }
   if (member.kind !== 'reading') {
-    findings.push(
-      finding('snapshot-evidence', 'info', `${member.path} is evidence: its snapshots are listed there, not here`, {
-        member: member.label,
-      }),
-    );
-    return;
+    const message = `${member.path} is evidence: its snapshots are listed there, not here`;
+    return { rows: [], findings: [finding('snapshot-evidence', 'info', message, { member: member.label })] };
   }
   const { report } = member.reading;
   const root = fs.statSync(member.path, { throwIfNoEntry: false })?.isDirectory() ? member.path : null;
   const listed = snapshotRows(report, root, nowMs);
   // Inside an archive a snapshot has no path of its own to verify: the reader's verdict is used.
-  const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed, options);
-  rows.push(...own.rows);
-  findings.push(
-    ...member.reading.findings.filter((finding) => finding.rule.startsWith('snap') || finding.rule === 'encrypted'),
-    ...own.findings,
-    ...cadenceFindings(report, own.rows),
-  );
+  const own = root === null ? { rows: listed, findings: [] } : await judgeRows(report, listed, keys ? { keys } : {});
+  const read = member.reading.findings.filter(({ rule }) => rule.startsWith('snap') || rule === 'encrypted');
+  return { rows: own.rows, findings: [...read, ...own.findings, ...cadenceFindings(report, own.rows)] };
 }
 
 /** Returns true for a local archive in which the only Raft data is a database without a log, which is a backup. */
@@ -183,9 +161,4 @@ function isPackedBackup(member: OpenedMember): boolean {
 function pathToVerify({ member, path: place, file }: SnapshotRow): string {
   const isInside = member !== null && !place.endsWith(file) && isFile(place);
   return isInside ? path.join(place, file) : place;
-}
-
-/** The path in an argument, without its label. */
-function argumentPath(word: string): string {
-  return parsePlace(word).path;
 }
