@@ -1,3 +1,4 @@
+import { possibleVoters } from '../../engine/live/election.ts';
 import type { StepdownReport } from '../../engine/live/leader-gap.ts';
 import {
   certificateWarning,
@@ -141,8 +142,7 @@ function marginWords(list: MemberList): string {
   const unknown = members.filter(({ isUnknown }) => isUnknown === true).length;
   const down = members.filter((member) => !member.healthy).length - unknown;
   const voters = counted(members.filter((member) => member.role === 'voter').length, 'voter');
-  const isQuorumLost =
-    members.filter(({ role, healthy, isUnknown }) => role === 'voter' && (healthy || isUnknown)).length < quorum;
+  const isQuorumLost = possibleVoters(list).length < quorum;
   const tolerance = isQuorumLost
     ? 'quorum lost'
     : unknown > 0

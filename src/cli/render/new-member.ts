@@ -42,7 +42,7 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
   if (leaving === undefined) return;
   const when = leaving.healthy ? ', once it is removed' : '';
   const text = `${retireWords(product.recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
-  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [{ text }], style);
+  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [text], style);
 }
 
 /** What the command does on each host, or has done there. */
@@ -56,11 +56,7 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
       ...(unblockedOn.length === 0 ? [] : [`Its block as an old voter was lifted on ${showList(unblockedOn)}.`]),
       ...changedFiles.map((file) => `${file} was changed, and the host keeps a copy.`),
     ];
-    return yield* manualLines(
-      `On ${host.name}:`,
-      done.map((text) => ({ text })),
-      style,
-    );
+    return yield* manualLines(`On ${host.name}:`, done, style);
   }
   const steps = [
     change.isRunning && !change.isUnderWay && `Stop ${product.title} (${service.title}).`,
@@ -70,21 +66,13 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
       ({ file, settings }) => `Change the settings in ${file} (${settings.join(', ')}), and keep a copy.`,
     ),
     `Start ${product.title}, and wait until ${change.member.name} is a healthy voter.`,
-  ];
-  yield* manualLines(
-    `On ${host.name}, this command will:`,
-    steps.flatMap((text) => (text ? [{ text }] : [])),
-    style,
-  );
+  ].filter((step) => step !== false);
+  yield* manualLines(`On ${host.name}, this command will:`, steps, style);
   if (leaving !== null)
     yield* manualLines(
       `On ${leaving.host.name}, it will:`,
-      [{ text: `Stop ${product.title}, and leave its data in place.` }],
+      [`Stop ${product.title}, and leave its data in place.`],
       style,
     );
-  yield* manualLines(
-    'Before you continue:',
-    forecast.warnings.map((text) => ({ text })),
-    style,
-  );
+  yield* manualLines('Before you continue:', forecast.warnings, style);
 }

@@ -67,12 +67,8 @@ function* remainingSteps(report: RestoreReport, style: Style): Lines {
   const afterwards = [
     ...(report.kubernetes === undefined ? [] : kubernetesSteps(report.kubernetes)),
     `Add the other members one at a time, with "member add"${report.host === undefined ? ' on this host' : ''}. ${guesses}; with TLS, add --cacert, --cert and --key`,
-  ];
-  yield* manualLines(
-    'After you have started it:',
-    [...(report.afterStart ?? []), ...afterwards.map((text) => ({ text: `${text}.` }))],
-    style,
-  );
+  ].map((text) => `${text}.`);
+  yield* manualLines('After you have started it:', [...(report.afterStart ?? []), ...afterwards], style);
   // The command gets its own line and is never wrapped, so that it can be copied.
   if (report.state !== 'preview')
     yield* [

@@ -3,7 +3,7 @@ import { counted, showDuration, showList } from '../../engine/model/measure-word
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
 import { isBlockCommand } from '../../engine/workflows/recover/run/returning-voters.ts';
 import type { RunUndoReport, UndoneHost } from '../../engine/workflows/recover/run/undo.ts';
-import { capitals, hang, head, paragraphs, table, unwrapped } from './screen.ts';
+import { capitals, hang, head, type Paragraph, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
 const ACTIONS: Readonly<Record<HostAction, string>> = {
@@ -17,6 +17,7 @@ const ACTIONS: Readonly<Record<HostAction, string>> = {
 };
 
 const LABEL_WIDTH = 8;
+const labelled = (style: Style, ...row: Paragraph): string[] => paragraphs(style, [row], LABEL_WIDTH);
 
 /** @param decision With a conflict, what the operator can do about it. */
 export function runLines(report: RunReport, style: Style, decision?: string): Lines {
@@ -37,26 +38,15 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     { header: 'FOUND', cell: ({ found }) => found },
     { header: 'WHAT HAPPENS', cell: ({ action }) => ACTIONS[action], when: !isIdle },
   ]);
+  const edits = (report.edits ?? []).map(({ host, file, settings }) => `${host}:${file} (${settings.join(', ')})`);
   const lines = [
-    ...paragraphs(
-      style,
-      [
-        ['Source', source],
-        ['Loss', isIdle ? null : lossLines(report), report.loss.verdict === 'none' ? undefined : style.caution],
-        ['Edits', (report.edits ?? []).map(({ host, file, settings }) => `${host}:${file} (${settings.join(', ')})`)],
-      ],
-      LABEL_WIDTH,
-    ),
+    ...labelled(style, 'Source', source),
+    ...(isIdle ? [] : lossLines(report, style)),
+    ...labelled(style, 'Edits', edits),
     ...noteLines(report.risks, style),
     ...storedValueLines(report, style),
-    ...paragraphs(
-      style,
-      [
-        ['Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad],
-        ['Blocked', isLeftToOperator ? null : obstacleLines(obstacles), style.bad],
-      ],
-      LABEL_WIDTH,
-    ),
+    ...labelled(style, 'Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad),
+    ...labelled(style, 'Blocked', isLeftToOperator ? null : obstacleLines(obstacles), style.bad),
   ];
   if (lines.length > 0) yield* ['', ...lines];
   yield* installerLines(report, style);
@@ -83,19 +73,15 @@ function obstacleLines(obstacles: NonNullable<RunReport['obstacles']>): string[]
 /** Commands are not wrapped, so that they can be copied. */
 function noteLines(notes: readonly string[], style: Style): string[] {
   return notes.flatMap((note, at) =>
-    paragraphs(
-      isBlockCommand(note) ? unwrapped(style) : style,
-      [[at === 0 ? 'Note' : '', note, style.caution]],
-      LABEL_WIDTH,
-    ),
+    labelled(isBlockCommand(note) ? unwrapped(style) : style, at === 0 ? 'Note' : '', note, style.caution),
   );
 }
 
 export function storedValueLines({ storedValues }: Pick<RunReport, 'storedValues'>, style: Style): string[] {
   if (storedValues == null) return [];
   return [
-    ...paragraphs(style, [['Copy', `${storedValues.sentence} This removes them:`, style.caution]], LABEL_WIDTH),
-    ...paragraphs(unwrapped(style), [['', storedValues.removeCommand]], LABEL_WIDTH),
+    ...labelled(style, 'Copy', `${storedValues.sentence} This removes them:`, style.caution),
+    ...labelled(unwrapped(style), '', storedValues.removeCommand),
   ];
 }
 
@@ -114,16 +100,12 @@ export function* standingLines(report: RunReport, style: Style): Lines {
     unknown && `It is not known whether the server runs on ${unknown}.`,
   ].filter((sentence) => sentence !== null);
   if (sentences.length > 0)
-    yield* [
-      '',
-      ...paragraphs(style, [['Now', sentences.join(' '), style.caution]], LABEL_WIDTH),
-      ...storedValueLines(report, style),
-      '',
-    ];
+    yield* ['', ...labelled(style, 'Now', sentences.join(' '), style.caution), ...storedValueLines(report, style), ''];
 }
 
-function lossLines({ loss }: RunReport): readonly string[] {
-  return loss.lines.length > 0 ? loss.lines : ['None: the majority holds every acknowledged write.'];
+function lossLines({ loss }: RunReport, style: Style): string[] {
+  const lines = loss.lines.length > 0 ? loss.lines : ['None: the majority holds every acknowledged write.'];
+  return labelled(style, 'Loss', lines, loss.verdict === 'none' ? undefined : style.caution);
 }
 
 function* resultLines(report: RunReport, style: Style): Lines {
@@ -138,17 +120,11 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* head(style, state === 'done' ? 'DONE' : 'PARTLY DONE', strength, times.join(', '));
   const isShort = state !== 'done' && report.hosts.every(({ action }) => action !== 'missing');
   const shortage = 'Name a host for each missing voter with --host, or give a smaller number with --target-members.';
-  yield* paragraphs(
-    style,
-    [
-      ['Source', source],
-      ['Loss', lossLines(report), report.loss.verdict === 'none' ? undefined : style.caution],
-    ],
-    LABEL_WIDTH,
-  );
+  yield* labelled(style, 'Source', source);
+  yield* lossLines(report, style);
   yield* noteLines([...report.risks, ...(isShort ? [shortage] : [])], style);
   yield* storedValueLines(report, style);
-  yield* paragraphs(style, [['Report', path.join(caseDir, 'report.html')]], LABEL_WIDTH);
+  yield* labelled(style, 'Report', path.join(caseDir, 'report.html'));
 }
 
 export function* runUndoLines(report: RunUndoReport, style: Style): Lines {

@@ -146,10 +146,11 @@ export function steps(style: Style, list: readonly ShownStep[]): string[] {
 }
 
 /** Steps to do by hand under a heading that says where. A command is never wrapped, because it is copied. */
-export function* manualLines(heading: string, steps: readonly ManualStep[], style: Style): Lines {
+export function* manualLines(heading: string, steps: readonly (ManualStep | string)[], style: Style): Lines {
   if (steps.length === 0) return;
   yield* hang(style, '  ', heading);
-  for (const { text, command } of steps) {
+  for (const step of steps) {
+    const { text, command }: ManualStep = typeof step === 'string' ? { text: step } : step;
     yield* hang(style, '    - ', text);
     for (const line of command?.split('\n') ?? []) yield `      ${line}`;
   }
