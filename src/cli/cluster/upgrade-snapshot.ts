@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { InspectorError, RefusedError } from '../../engine/errors.ts';
+import { RefusedError } from '../../engine/errors.ts';
+import { unlessFailed } from '../../engine/live/failures.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { ageFindings, requireRecordedAge, withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
@@ -9,7 +10,7 @@ import { type Sameness, type SnapshotOrigin } from '../../engine/disk/snapshots/
 import type { LiveCluster } from '../../engine/live/cluster.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
-import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
+import { serversOf, type SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeRules } from '../../engine/workflows/upgrade/version-rules.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
@@ -75,7 +76,7 @@ async function checkOrigin(
 ): Promise<Omit<CheckLine, 'name'>> {
   const { list } = upgraded;
   const other = (detail: string) => ({ ok: false, detail });
-  const ids = [...(report.confState?.voters ?? []), ...(report.confState?.learners ?? [])];
+  const ids = serversOf(report);
   const shared = list.members.filter(({ id }) => ids.includes(id));
   if (origin.clusterId !== undefined && origin.clusterId !== list.clusterId)
     return other(`it is of cluster ${origin.clusterId}, not of ${list.clusterId}`);
@@ -87,10 +88,8 @@ async function checkOrigin(
   const isIndexExact = (origin.chainHash ?? origin.compactRevision) !== undefined;
   if (isIndexExact && (report.index ?? 0) > list.commitIndex)
     return other(`it ends at entry ${report.index}, and this cluster has only ${list.commitIndex}`);
-  const sameness = await compareContent(report, origin, upgraded).catch((error: unknown) => {
-    if (!(error instanceof InspectorError)) throw error;
-    return null; // compacted since, or not permitted
-  });
+  // The history may have been compacted since, or the call may not be permitted.
+  const sameness = await unlessFailed(compareContent(report, origin, upgraded));
   if (sameness === 'other') return other('member ids match, but its content is that of another cluster');
   if (sameness === 'same') return { ok: true, detail: 'its members and its content are those of this cluster' };
   if (origin.contentProof === undefined) return { ok: true, detail: 'its members are those of this cluster' };

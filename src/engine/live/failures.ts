@@ -23,21 +23,18 @@ export function mayPass(error: unknown): boolean {
   return error instanceof UnreachableError || error instanceof OutcomeUnknownError;
 }
 
-/** Resolves to null if the cluster is unreachable, and passes on every other error. */
-export function unlessUnreachable<T>(call: Promise<T>): Promise<T | null> {
+/** Resolves to null if the call fails with an error of this class, and passes on every other error. */
+export function unlessRejected<T>(kind: abstract new (...args: never[]) => Error, call: Promise<T>): Promise<T | null> {
   return call.catch((error: unknown) => {
-    if (error instanceof UnreachableError) return null;
+    if (error instanceof kind) return null;
     throw error;
   });
 }
 
+export const unlessUnreachable = <T>(call: Promise<T>) => unlessRejected(UnreachableError, call);
+
 /** Resolves to null if the call fails with an expected error. A bug is passed on. */
-export function unlessFailed<T>(call: Promise<T>): Promise<T | null> {
-  return call.catch((error: unknown) => {
-    if (error instanceof InspectorError) return null;
-    throw error;
-  });
-}
+export const unlessFailed = <T>(call: Promise<T>) => unlessRejected(InspectorError, call);
 
 /** The advice for each rule under which a cluster refuses a request. */
 const HINTS: Readonly<Partial<Record<RuleId, string>>> = {

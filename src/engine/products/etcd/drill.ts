@@ -1,3 +1,4 @@
+import { unlessRejected } from '../../live/failures.ts';
 import type { DrillDriver, DrillMember, DrillStart } from '../../live/servers/driver.ts';
 import { EtcdCallError, EtcdClient } from './live/etcd-client.ts';
 import { toEtcdFailure } from './live/etcd-failures.ts';
@@ -41,10 +42,7 @@ export async function openDrill(): Promise<DrillDriver | null> {
     readPlanName: ({ name }) => name,
 
     async status(endpoint) {
-      const response = await client.call(endpoint, METHODS.status, {}, STATUS_MS).catch((error: unknown) => {
-        if (error instanceof EtcdCallError) return null;
-        throw error;
-      });
+      const response = await unlessRejected(EtcdCallError, client.call(endpoint, METHODS.status, {}, STATUS_MS));
       if (response === null) return null;
       const { memberId: self, leader, term, commitIndex, appliedIndex } = toEtcdStatus(response, endpoint);
       const role = leader === self ? 'leader' : 'follower';

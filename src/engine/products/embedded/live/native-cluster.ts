@@ -18,7 +18,13 @@ import type {
   StateHash,
 } from '../../../live/cluster.ts';
 import { CONFIRM_MS } from '../../../live/cluster.ts';
-import { mayPass, toCommandError, SAFE_TO_REPEAT, unusableCertificates } from '../../../live/failures.ts';
+import {
+  mayPass,
+  SAFE_TO_REPEAT,
+  toCommandError,
+  unlessRejected,
+  unusableCertificates,
+} from '../../../live/failures.ts';
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
@@ -162,12 +168,7 @@ class NativeCluster implements LiveCluster {
   }
 
   async registryCounts(options: CallOptions): Promise<RegistryCounts | null> {
-    try {
-      return await this.client.registryCounts(options);
-    } catch (error) {
-      if (error instanceof CallError) return null;
-      throw error;
-    }
+    return unlessRejected(CallError, this.client.registryCounts(options));
   }
 
   async uptimeMs({ id }: LiveMember, { timeoutMs }: CallOptions): Promise<number | null> {
@@ -237,13 +238,8 @@ class NativeCluster implements LiveCluster {
     const hasReason = waitedMs >= DOWN_AFTER_MS / 2 || unread.length > 0;
     if (!isInDoubt || !hasReason || leftMs < STATUS_MS) return statuses;
     await sleep(askAtMs - waitedMs);
-    try {
-      const newer = await this.client.status({ timeoutMs: STATUS_MS / 2 });
-      return statuses.map((status) => (status.memberId === newer.memberId ? newer : status));
-    } catch (error) {
-      if (error instanceof CallError) return statuses;
-      throw error;
-    }
+    const newer = await unlessRejected(CallError, this.client.status({ timeoutMs: STATUS_MS / 2 }));
+    return statuses.map((status) => (status.memberId === newer?.memberId ? newer : status));
   }
 
   private async survey(timeoutMs: number): Promise<Survey> {

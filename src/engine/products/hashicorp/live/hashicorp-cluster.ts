@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
 import type {
@@ -23,7 +23,7 @@ import {
   nameOf,
   toleranceOf,
 } from '../../../live/member-list.ts';
-import { isDenied, refusalHint, unlessFailed } from '../../../live/failures.ts';
+import { isDenied, refusalHint, unlessFailed, unlessRejected } from '../../../live/failures.ts';
 import { Patience } from '../../../live/patience.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
@@ -252,11 +252,8 @@ export class HashicorpCluster implements LiveCluster {
     const { product } = this;
     if (product.mayHandOver === null) return;
     const { path, read, ...call } = product.mayHandOver;
-    const answer = await this.askAny('rights', path, { ...call, ...options }, 'none').catch((error: unknown) => {
-      // A cluster without access control rejects the question.
-      if (error instanceof RefusedError) return null;
-      throw error;
-    });
+    // A cluster without access control rejects the question.
+    const answer = await unlessRejected(RefusedError, this.askAny('rights', path, { ...call, ...options }, 'none'));
     if (answer === null || read(parseAnswer(answer.body)) !== false) return;
     const { members } = await this.memberList(options);
     const canHandOver = members.some(({ version }) => compareVersions(version ?? '0.0', product.handsOverSince) >= 0);
@@ -447,12 +444,9 @@ export class HashicorpCluster implements LiveCluster {
   private async firstFact<T>(what: string, questions: readonly Question<T>[], options: CallOptions): Promise<T | null> {
     const left = startTimeout(options.timeoutMs);
     for (const { path, read } of questions) {
-      try {
-        const fact = read(parseAnswer((await this.askAny(what, path, left(), 'none', NODE_STATES)).body));
-        if (fact !== null) return fact;
-      } catch (error) {
-        if (!(error instanceof InspectorError)) throw error;
-      }
+      const answer = await unlessFailed(this.askAny(what, path, left(), 'none', NODE_STATES));
+      const fact = answer && read(parseAnswer(answer.body));
+      if (fact !== null) return fact;
     }
     return null;
   }
