@@ -23,10 +23,9 @@ export const checkCredentials: CredentialCheck = async (facts) => {
 
 /** etcd checks the root role before the revision, and a revision in the future costs it no work. */
 async function askServer(connection: Connection): Promise<string | null> {
-  const { endpoints, tls, user = null, requiresTls = false, route, serverName } = connection;
-  const client = new EtcdClient({ tls, user, requiresTls, route, serverName });
+  const client = new EtcdClient(connection);
   try {
-    await client.call(endpoints[0] ?? '', METHODS.hashKv, { revision: Number.MAX_SAFE_INTEGER }, ASK_MS);
+    await client.call(connection.endpoints[0] ?? '', METHODS.hashKv, { revision: Number.MAX_SAFE_INTEGER }, ASK_MS);
     return null;
   } catch (error) {
     if (!(error instanceof EtcdCallError)) throw error;

@@ -7,19 +7,18 @@ import {
   type StatusReader,
 } from '../../../live/endpoint-state.ts';
 import { probeHttp } from '../../../live/probes.ts';
-import { EtcdCallError, EtcdClient, parseEtcdEndpoint } from './etcd-client.ts';
+import { EtcdCallError, EtcdClient, toUrl } from './etcd-client.ts';
 import { denialCause } from './etcd-failures.ts';
 import { toEtcdMember, toEtcdStatus } from './merge-members.ts';
 import { METHODS } from './methods.ts';
 
 export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn) => {
-  const { endpoints, tls, user = null, requiresTls = false, route, serverName } = connection;
-  const endpoint = endpoints[0] ?? '';
+  const endpoint = connection.endpoints[0] ?? '';
   const endsAt = performance.now() + timeoutMs;
   const leftMs = (): number => Math.max(1, Math.ceil(endsAt - performance.now()));
-  const client = new EtcdClient({ tls, user, requiresTls, route, serverName });
+  const client = new EtcdClient(connection);
   // Until a member notices that its leader is gone, it holds a login. Its metrics still answer.
-  const statusMs = user === null ? timeoutMs : timeoutMs * 0.75;
+  const statusMs = connection.user == null ? timeoutMs : timeoutMs * 0.75;
   try {
     const status = await readStatus(client, endpoint, statusMs);
     learn(status);
@@ -60,14 +59,8 @@ async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: numbe
 }
 
 /** Keeps its connections open, because each login costs the server a password hash and a log entry. */
-export function openStatusReader({
-  tls,
-  user = null,
-  requiresTls = false,
-  route,
-  serverName,
-}: Connection): StatusReader {
-  const client = new EtcdClient({ tls, user, requiresTls, route, serverName });
+export function openStatusReader(connection: Connection): StatusReader {
+  const client = new EtcdClient(connection);
   return {
     async ask(endpoint, timeoutMs) {
       try {
@@ -83,9 +76,7 @@ export function openStatusReader({
 
 /** The metrics need neither a user nor a leader. They hold most of the status, but not the cluster id. */
 async function readMetrics({ tls, route }: Connection, endpoint: string, ms: number): Promise<EndpointFacts | null> {
-  const { authority, isSecure } = parseEtcdEndpoint(endpoint);
-  const url = `${(isSecure ?? tls !== null) ? 'https' : 'http'}://${authority}/metrics`;
-  const page = await probeHttp(url, { tls, route, signal: AbortSignal.timeout(ms) });
+  const page = await probeHttp(`${toUrl(endpoint, tls)}/metrics`, { tls, route, signal: AbortSignal.timeout(ms) });
   if (page.kind !== 'answer') return null;
   const find = (pattern: string): string | null => new RegExp(`^etcd_${pattern}`, 'm').exec(page.body)?.[1] ?? null;
   const number = (name: string): number | null => {

@@ -12,7 +12,7 @@ import {
 import { toPlain, asBuffer } from '../../../raft/native/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
-import type { PemTexts } from '../../../live/connection.ts';
+import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { routedChannel } from '../../../live/grpc-route.ts';
 import type { Route } from '../../../system/route.ts';
 import { isPortOpen } from '../../../live/probes.ts';
@@ -46,6 +46,12 @@ export function parseEtcdEndpoint(text: string): EtcdEndpoint {
   return { text, authority: rest, isSecure: scheme === null ? null : scheme.toLowerCase() === 'https' };
 }
 
+/** The URL of the HTTP pages that a member serves at this endpoint. */
+export function toUrl(endpoint: string, tls: PemTexts | null): string {
+  const { authority, isSecure } = parseEtcdEndpoint(endpoint);
+  return `${(isSecure ?? tls !== null) ? 'https' : 'http'}://${authority}`;
+}
+
 export function hasScheme(text: string): boolean {
   return SCHEME.test(text);
 }
@@ -71,17 +77,10 @@ export class EtcdCallError extends Error {
   }
 }
 
-interface EtcdClientOptions {
-  /** If null, endpoints without a scheme use plain connections. */
-  readonly tls: PemTexts | null;
-  readonly user: { readonly name: string; readonly password: string } | null;
-  /** If set, the user is not sent over plain connections. */
-  readonly requiresTls?: boolean;
+/** Without `tls`, endpoints that have no scheme use plain connections. */
+interface EtcdClientOptions extends Pick<Connection, 'tls' | 'user' | 'requiresTls' | 'route' | 'serverName'> {
   /** For detection only. Accepts a certificate for any host name, and therefore never sends the user. */
   readonly anyHostName?: boolean;
-  readonly route?: Route | undefined;
-  /** The name in the members' certificates, if it is not the host of the endpoint. */
-  readonly serverName?: string | null | undefined;
 }
 
 /** The largest response that is accepted: a member list, one key, or one chunk of a snapshot. */
@@ -140,11 +139,11 @@ export class EtcdClient {
       return await this.unary(endpoint, method, request, timeoutMs, await this.token(endpoint, timeoutMs));
     } catch (error) {
       // Authentication needs a majority. Without one, older releases still answer these calls anonymously.
-      if (String(error).endsWith('no leader') && this.options.user !== null && worksWithoutLeader(method.path))
+      if (String(error).endsWith('no leader') && this.options.user != null && worksWithoutLeader(method.path))
         return this.unary(endpoint, method, request, Math.max(1, endsAt - performance.now()), null).catch(() => {
           throw error;
         });
-      if (!(error instanceof EtcdCallError) || !STALE_TOKEN.test(error.message) || this.options.user === null)
+      if (!(error instanceof EtcdCallError) || !STALE_TOKEN.test(error.message) || this.options.user == null)
         throw error;
       this.tokens.delete(endpoint);
       const leftMs = Math.max(1, endsAt - performance.now());
@@ -221,7 +220,7 @@ export class EtcdClient {
 
   private async token(endpoint: string, timeoutMs: number): Promise<string | null> {
     const { user, requiresTls, anyHostName } = this.options;
-    if (user === null || anyHostName === true) return null;
+    if (user == null || anyHostName === true) return null;
     if (requiresTls === true && !this.isSecure(parseEtcdEndpoint(endpoint))) return null;
     const known = this.tokens.get(endpoint);
     if (known !== undefined) return known;

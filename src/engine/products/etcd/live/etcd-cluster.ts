@@ -89,8 +89,7 @@ class EtcdCluster implements LiveCluster {
   private listed: readonly EtcdStatus[] = [];
 
   constructor(private readonly connection: Connection) {
-    const { tls, user = null, requiresTls = false, route, serverName } = connection;
-    this.client = new EtcdClient({ tls, user, requiresTls, route, serverName });
+    this.client = new EtcdClient(connection);
     this.patience = new Patience(connection.memberMs ?? STATUS_MS);
   }
 

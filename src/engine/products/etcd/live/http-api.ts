@@ -3,7 +3,7 @@ import type { FeatureLevel, ServerSetup } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { HttpClient } from '../../../system/http.ts';
-import { parseEtcdEndpoint } from './etcd-client.ts';
+import { toUrl } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
 import { probeHttp } from '../../../live/probes.ts';
@@ -17,27 +17,23 @@ const VERSIONS = z.object({ etcdcluster: z.string(), storage: z.string().optiona
  */
 export async function readFeatureLevels(
   statuses: readonly EtcdStatus[],
-  { tls, route, serverName = null }: Connection,
+  connection: Connection,
   timeoutMs: number,
 ): Promise<FeatureLevel[]> {
-  const client = new HttpClient({ tls, route, serverName });
   const levels = await Promise.all(
     statuses.map(async ({ endpoint, memberId }): Promise<FeatureLevel[]> => {
-      try {
-        const { body } = await client.ask(`${toUrl(endpoint, tls)}/version`, { timeoutMs });
-        const { etcdcluster, storage } = VERSIONS.parse(JSON.parse(body));
-        return [{ member: memberId, versions: [etcdcluster, ...(storage === undefined ? [] : [storage])] }];
-      } catch {
-        return [];
-      }
+      const page = await readPage(VERSIONS, `${toUrl(endpoint, connection.tls)}/version`, connection, timeoutMs);
+      return page === null ? [] : [{ member: memberId, versions: [page.etcdcluster, page.storage ?? []].flat() }];
     }),
   );
   return levels.flat();
 }
 
-function toUrl(endpoint: string, tls: Connection['tls']): string {
-  const { authority, isSecure } = parseEtcdEndpoint(endpoint);
-  return `${(isSecure ?? tls !== null) ? 'https' : 'http'}://${authority}`;
+/** Returns null if there is no answer, or it does not fit the schema. */
+async function readPage<T>(schema: z.ZodType<T>, url: string, connection: Connection, timeoutMs: number) {
+  const { tls, route, serverName = null } = connection;
+  const answer = await new HttpClient({ tls, route, serverName }).ask(url, { timeoutMs }).catch(() => null);
+  return schema.safeParse(tryParseJson(answer?.body ?? '')).data ?? null;
 }
 
 /** `GET /debug/vars` has the command line of the process. */
@@ -53,20 +49,15 @@ const V2_KEYS = z.union([
 /** Reads how each member was started. Only the names of flags are kept, because their values may be secret. */
 export function readSetups(
   statuses: readonly EtcdStatus[],
-  { tls, route, serverName = null }: Connection,
+  connection: Connection,
   timeoutMs: number,
 ): Promise<ServerSetup[]> {
-  const client = new HttpClient({ tls, route, serverName });
-  const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> => {
-    const answer = await client.ask(url, { timeoutMs }).catch(() => null);
-    return schema.safeParse(tryParseJson(answer?.body ?? '')).data ?? null;
-  };
   return Promise.all(
     statuses.map(async ({ endpoint, memberId }) => {
-      const url = toUrl(endpoint, tls);
+      const url = toUrl(endpoint, connection.tls);
       const [variables, legacyKeys] = await Promise.all([
-        read(`${url}/debug/vars`, VARIABLES),
-        read<string[]>(`${url}/v2/keys/`, V2_KEYS),
+        readPage(VARIABLES, `${url}/debug/vars`, connection, timeoutMs),
+        readPage<string[]>(V2_KEYS, `${url}/v2/keys/`, connection, timeoutMs),
       ]);
       const flags = variables?.cmdline.flatMap((word) => /^--?([a-z][a-z\d-]*)(?:=|$)/.exec(word)?.[1] ?? []);
       return { member: memberId, flags: flags ?? null, legacyKeys };

@@ -61,7 +61,7 @@ async function askClientPort(
   voter: OtherVoter,
   url: string,
   { clusterId, timeoutMs }: OthersQuestion,
-  { tls, user, route, serverName }: OthersAccess,
+  { tls, user, route, serverName = null }: OthersAccess,
   signal: AbortSignal,
 ): Promise<VoterAnswer> {
   const endsAt = performance.now() + timeoutMs;
