@@ -6,7 +6,7 @@ import {
   isOn,
 } from '../../live/host-checks.ts';
 import { firstSetting } from '../../model/host-rules.ts';
-import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
+import { addressOf, hostOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { repeatedBlocks } from './listener.ts';
 import type { HashicorpKind } from './live/api.ts';
 
@@ -21,10 +21,6 @@ function listenerAt(bound: string, port: number): ConfiguredListener[] {
   if (!(port > 0) || /^unix:\S+$/.test(bound)) return [];
   const host = bound.replace(/^\[(.*)\]$/, '$1');
   return [{ address: joinAddress(/^[\w.:-]+$/.test(host) ? host : '0.0.0.0', port) }];
-}
-
-function hostOf(url: string | null | undefined): string {
-  return splitAddress(addressOf(url ?? '')).host;
 }
 
 const consul: NetworkSettings = {
@@ -96,7 +92,8 @@ const vault: NetworkSettings = {
       if (certificate === null || isOn(block.get('tls_disable'))) return [];
       const [bound, { host, port }] = [splitAddress(block.get('address') ?? ''), splitAddress(api)];
       // The address for clients may be that of a load balancer, which has a certificate of its own.
-      const isOwn = host === bound.host || (isWildcard(bound.host) && host === hostOf(settings.get('cluster-addr')));
+      const isOwn =
+        host === bound.host || (isWildcard(bound.host) && host === hostOf(settings.get('cluster-addr') ?? ''));
       const isAdvertised = isOwn && port === bound.port && /^[\w.:-]+$/.test(host);
       const names = isAdvertised && serverNames.length === 0 ? [host] : [];
       // Every node usually has the same retry_join blocks, so the others expect the same name from this one.

@@ -16,7 +16,7 @@ import { firstSetting, joinItems, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
 import { joinAddress, splitAddress } from '../../system/route.ts';
-import { type HashicorpKind, openApi, parseAnswer } from './live/api.ts';
+import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
 const ASK_MS = 3000;
@@ -34,10 +34,6 @@ async function ask(
     if (answer !== null) return answer;
   }
   return null;
-}
-
-async function read<T>(schema: z.ZodType<T>, answer: Promise<HttpAnswer | null>): Promise<T | null> {
-  return schema.safeParse(parseAnswer((await answer)?.body ?? '')).data ?? null;
 }
 
 function hostOf(address: string): string {
@@ -77,7 +73,8 @@ interface Gossip {
 function gossipRules(gossip: Gossip): JoinRules {
   /** The healthy members as gossip knows them. A token may lack the right to list them, so the usual port is the fallback. */
   const findMembers = async ({ list, connection }: KnownCluster): Promise<GossipMember[]> => {
-    const known = (connection && (await read(GOSSIP_MEMBERS, ask(gossip.kind, connection, '/v1/agent/members')))) ?? [];
+    const known =
+      (connection && parseAs(GOSSIP_MEMBERS, await ask(gossip.kind, connection, '/v1/agent/members'))) ?? [];
     return list.members
       .filter(({ healthy, isLeader }) => healthy || isLeader)
       .map(({ name, addresses: [address = ''] }) => {
@@ -171,7 +168,7 @@ const ERRORS = z.object({ errors: z.array(z.string()) });
 
 const seal: SealRules = {
   async missingKeys(own) {
-    const status = await read(SEAL_STATUS, ask('vault', { ...own, token: null }, '/v1/sys/seal-status'));
+    const status = parseAs(SEAL_STATUS, await ask('vault', { ...own, token: null }, '/v1/sys/seal-status'));
     return status === null || !status.sealed || status.recoveryseal
       ? null
       : { given: status.progress, needed: status.t };
@@ -203,7 +200,7 @@ async function joinVault(
   own: Connection,
   { connection }: JoinedCluster,
 ): Promise<string | null> {
-  const leader = await read(LEADER, ask('vault', connection, '/v1/sys/leader'));
+  const leader = parseAs(LEADER, await ask('vault', connection, '/v1/sys/leader'));
   if (leader === null) return 'the cluster names no active node';
   const join = async (extra: Record<string, string | null>): Promise<string | null> => {
     const body = JSON.stringify({
@@ -215,7 +212,7 @@ async function joinVault(
     const answer = await ask('vault', { ...own, token: null }, '/v1/sys/storage/raft/join', request);
     if (answer === null) return 'it does not answer the request to join';
     if (answer.status === 200) return null;
-    const reason = ERRORS.safeParse(parseAnswer(answer.body)).data?.errors.join('; ') ?? `HTTP ${answer.status}`;
+    const reason = parseAs(ERRORS, answer)?.errors.join('; ') ?? `HTTP ${answer.status}`;
     return `it cannot join ${leader.leaderaddress}: ${reason}`;
   };
   const problem = await join({});

@@ -3,7 +3,7 @@ import { isOn } from '../../live/host-checks.ts';
 import { type ConfigurationDocument, firstSetting, type Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { separateBlocks } from '../../model/merged-blocks.ts';
-import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
+import { addressOf, hostOf, joinAddress, splitAddress } from '../../system/route.ts';
 import type { HashicorpKind } from './live/api.ts';
 
 type ReadListener = (settings: ReadonlyMap<string, string>) => ClientListener | null;
@@ -137,7 +137,7 @@ const vault: ReadListener = (settings) => {
   const host = bound === '' ? '' : firstHost(bound);
   // The address for clients is often that of a load balancer. The one for other members never is.
   const api = splitAddress(addressOf(setting('api-addr') ?? ''));
-  const ownHost = firstHost(splitAddress(addressOf(setting('cluster-addr') ?? '')).host);
+  const ownHost = firstHost(hostOf(setting('cluster-addr') ?? ''));
   const advertised = joinAddress(api.host, api.port);
   const cert = setting('listener.tls_cert_file');
   const pairs = [

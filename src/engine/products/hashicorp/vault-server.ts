@@ -10,7 +10,7 @@ import {
 } from '../../live/servers/child-server.ts';
 import type { DrillMember } from '../../live/servers/driver.ts';
 import { HttpClient } from '../../system/http.ts';
-import { parseAnswer } from './live/api.ts';
+import { parseAs } from './live/api.ts';
 
 const READY_MS = 60_000;
 const STATUS_MS = 2000;
@@ -94,6 +94,5 @@ export async function startVault(options: VaultOptions): Promise<StartedServer> 
 
 /** Needs no token. Returns null if the server does not answer. */
 export async function readSealStatus(url: string, timeoutMs = STATUS_MS): Promise<SealStatus | null> {
-  const answer = await new HttpClient().ask(`${url}/v1/sys/seal-status`, { timeoutMs }).catch(() => null);
-  return SEAL_STATUS.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
+  return parseAs(SEAL_STATUS, await new HttpClient().ask(`${url}/v1/sys/seal-status`, { timeoutMs }).catch(() => null));
 }

@@ -56,6 +56,10 @@ const operator = '/v1/operator';
 const byId = (path: string, id: MemberId): string => `${path}?id=${encodeURIComponent(id)}`;
 
 const STATUS_LEADER: Question<string> = { path: '/v1/status/leader?stale', read: (address) => stringAt(address) };
+const LICENSE: Question<boolean> = {
+  path: `${operator}/license`,
+  read: (answer) => stringAt(answer, 'license', 'licenseid') !== null || null,
+};
 const ALLOWED = z.tuple([z.object({ allow: z.boolean() })]);
 /** A server with a recovery seal unseals itself. */
 const VAULT_SEAL = z.object({ recoveryseal: z.boolean(), t: z.number() });
@@ -109,7 +113,7 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
             ...['config', 'debugconfig'].map((part) => stringAt(self, part, 'versionmetadata')),
           ].some((text) => /\bent\b/.test(text ?? '')) || null,
       },
-      { path: `${operator}/license`, read: (answer) => stringAt(answer, 'license', 'licenseid') !== null || null },
+      LICENSE,
     ],
     autopilot: `${operator}/autopilot/configuration`,
     mayHandOver: {
@@ -135,9 +139,7 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
     probe: `${operator}/raft/configuration`,
     identity: [{ path: '/v1/agent/members', read: (members) => stringAt(members, 'serverregion') }],
     leader: STATUS_LEADER,
-    edition: [
-      { path: `${operator}/license`, read: (answer) => stringAt(answer, 'license', 'licenseid') !== null || null },
-    ],
+    edition: [LICENSE],
     autopilot: `${operator}/autopilot/configuration`,
     mayHandOver: null,
     anonymous: { path: '/v1/status/peers?stale', tells: 'peers' },
@@ -209,6 +211,11 @@ export function normalizeKeys(value: unknown, depth = 0): unknown {
 /** Parses an answer and normalizes its keys. Returns null if it is not JSON. */
 export function parseAnswer(body: string): unknown {
   return normalizeKeys(tryParseJson(body) ?? null);
+}
+
+/** Returns null if there is no answer, or it does not fit the schema. */
+export function parseAs<T>(schema: z.ZodType<T>, answer: { readonly body: string } | null): T | null {
+  return schema.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
 }
 
 const count = z.number().nonnegative();

@@ -3,7 +3,7 @@ import type { Connection } from '../../../live/connection.ts';
 import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import { APIS, CONFIGURATION, type HashicorpKind, HEALTH, openApi, parseAnswer, raftAddressOf } from './api.ts';
+import { APIS, CONFIGURATION, type HashicorpKind, HEALTH, openApi, parseAs, raftAddressOf } from './api.ts';
 import { isLeaderless } from './failures.ts';
 import { hasLostMajority } from './lost-majority.ts';
 
@@ -28,10 +28,6 @@ export async function askHashicorpEndpoint(
       return null;
     });
   await (kind === 'vault' ? askVault(get, learn) : askAgent(kind, get, learn));
-}
-
-function parse<T>(schema: z.ZodType<T>, answer: HttpAnswer | null): T | null {
-  return schema.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
 }
 
 function unexpected(kind: HashicorpKind, { status, body }: HttpAnswer): EndpointFacts {
@@ -62,7 +58,7 @@ async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<vo
   const [leader, peers, own] = await Promise.all(
     ['/v1/status/leader?stale', '/v1/status/peers?stale', '/v1/agent/self'].map(get),
   );
-  const self = parse(SELF, own ?? null);
+  const self = parseAs(SELF, own ?? null);
   const raft = self?.stats.raft;
   if (self !== null && raft !== undefined) {
     const { name = null, tags } = self.member;
@@ -79,10 +75,10 @@ async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<vo
     });
   }
   if (leader == null) return;
-  const address = parse(z.string(), leader);
+  const address = parseAs(z.string(), leader);
   if (address === null && leader.status < 500 && !isLeaderless(leader)) return learn(unexpected(kind, leader));
   if (address !== null && address !== '') return learn({ state: 'serving', problem: null });
-  const servers = parse(
+  const servers = parseAs(
     z
       .array(z.string())
       .nullable()
@@ -111,14 +107,14 @@ const VAULT_SEAL = z.object({ initialized: z.boolean() });
 async function askVault(get: Get, learn: Learn): Promise<void> {
   const answer = await get('/v1/sys/health');
   if (answer === null) return;
-  const health = parse(VAULT_HEALTH, answer);
+  const health = parseAs(VAULT_HEALTH, answer);
   if (health === null) return learn(unexpected('vault', answer));
   learn({ version: health.version ?? null, clusterId: health.clusterid ?? null });
   if (health.removedfromcluster === true)
     return learn({ state: 'removed', problem: 'it was removed from its cluster' });
   if (health.sealed) {
     // A node that has asked to join has no data yet, but its seal status shows that it takes keys.
-    const hasSeal = health.initialized || parse(VAULT_SEAL, await get('/v1/sys/seal-status'))?.initialized === true;
+    const hasSeal = health.initialized || parseAs(VAULT_SEAL, await get('/v1/sys/seal-status'))?.initialized === true;
     return learn(
       hasSeal ? { state: 'sealed', problem: 'it is sealed' } : { state: 'empty', problem: 'it is not initialised' },
     );
@@ -126,11 +122,11 @@ async function askVault(get: Get, learn: Learn): Promise<void> {
   learn(health.standby ? NO_LEADER : { state: 'serving', isLeader: true });
   // A standby keeps naming the last active node for ever. Only a request that it passes on shows that there is one.
   const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
-  learn({ index: parse(VAULT_LEADER, leader)?.raftappliedindex ?? null });
+  learn({ index: parseAs(VAULT_LEADER, leader)?.raftappliedindex ?? null });
   if (passedOn?.status === 200 || passedOn?.status === 403) learn({ state: 'serving', problem: null });
-  const servers = parse(CONFIGURATION, passedOn)?.servers ?? [];
+  const servers = parseAs(CONFIGURATION, passedOn)?.servers ?? [];
   const active = health.standby ? undefined : servers.find((server) => server.leader);
   if (active !== undefined) learn({ memberId: active.id, name: active.name });
-  if (servers.length > 1 && hasLostMajority(servers, parse(HEALTH, await get(APIS.vault.health))?.servers ?? []))
+  if (servers.length > 1 && hasLostMajority(servers, parseAs(HEALTH, await get(APIS.vault.health))?.servers ?? []))
     learn({ ...NO_LEADER, isLeader: false });
 }

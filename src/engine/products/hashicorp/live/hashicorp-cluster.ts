@@ -42,15 +42,16 @@ import {
 import { downloadSnapshot } from './snapshot-download.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import {
-  openApi,
-  parseAnswer,
+  APIS,
   CONFIGURATION,
   GOSSIP,
+  type HashicorpApi,
   type HashicorpKind,
   HEALTH,
-  type HashicorpApi,
-  APIS,
   MIGRATES,
+  openApi,
+  parseAnswer,
+  parseAs,
   PROBED,
   type Question,
   type ServerHealth,
@@ -406,31 +407,21 @@ export class HashicorpCluster implements LiveCluster {
   /** What gossip says about the agents. It needs no leader, but lags behind by up to a minute. */
   private async gossip({ timeoutMs }: CallOptions): Promise<z.output<typeof GOSSIP>> {
     const limit = { timeoutMs: this.patience.limit(timeoutMs) };
-    const answer = await this.askAny('gossip', '/v1/agent/members', limit, 'none').catch(() => null);
-    return GOSSIP.safeParse(parseAnswer(answer?.body ?? '')).data ?? [];
+    return parseAs(GOSSIP, await this.askAny('gossip', '/v1/agent/members', limit, 'none').catch(() => null)) ?? [];
   }
 
   private async healths({ timeoutMs }: CallOptions): Promise<Map<string, ServerHealth>> {
+    const what = 'health of the servers';
     const readReport = async (leftMs: number): Promise<ServerHealth[] | null> => {
       // An unhealthy cluster returns its report with status 429.
-      const answer = await this.askAny(
-        'health of the servers',
-        this.product.health,
-        { timeoutMs: leftMs },
-        'none',
-        [429],
-      );
+      const answer = await this.askAny(what, this.product.health, { timeoutMs: leftMs }, 'none', [429]);
       // So does a rate limit, but without a report.
-      if (answer.status === 429 && !HEALTH.safeParse(parseAnswer(answer.body)).success)
-        throw toHttpFailure(answer, 'health of the servers', this.product);
+      if (answer.status === 429 && parseAs(HEALTH, answer) === null) throw toHttpFailure(answer, what, this.product);
       return this.read(HEALTH, answer).servers;
     };
     const servers = await waitUntil(readReport, { timeoutMs, intervalMs: HEALTH_POLL_MS, endsEarly: true });
     if (servers !== null) return new Map(servers.map((server) => [server.id, server]));
-    throw new UnreachableError(
-      'health of the servers: the leader is new and does not know yet',
-      'Run it again in a few seconds',
-    );
+    throw new UnreachableError(`${what}: the leader is new and does not know yet`, 'Run it again in a few seconds');
   }
 
   /** The name that `--confirm` takes: the datacenter, the region, or the cluster id. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { OthersQuestion, OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
-import { openApi, parseAnswer, type HashicorpKind, APIS } from './api.ts';
+import { APIS, type HashicorpKind, openApi, parseAs } from './api.ts';
 import type { OthersAccess } from '../../../live/client-conventions.ts';
 import { probeRaftPort } from '../../../live/probes.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
@@ -76,11 +76,9 @@ async function readViews(
   signal: AbortSignal,
 ): Promise<View[]> {
   const { client, urls } = openApi(kind, access, stoppableLookup(signal));
-  const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> => {
-    // Without a valid answer, the voters stay unidentified.
-    const answer = await client.ask(url, { timeoutMs }).catch(() => null);
-    return schema.safeParse(parseAnswer(answer?.body ?? '')).data ?? null;
-  };
+  // Without a valid answer, the voters stay unidentified.
+  const read = async <T>(url: string, schema: z.ZodType<T>): Promise<T | null> =>
+    parseAs(schema, await client.ask(url, { timeoutMs }).catch(() => null));
   const views = urls.map(async (url): Promise<View> => {
     const [health, self] = await Promise.all([
       read(`${url}${APIS[kind].health}`, HEALTH),
