@@ -15,9 +15,10 @@ const STATUS_MS = 1000;
 /** A drill reads all of its keys in one response. Node cannot hold a much longer string. */
 const MAX_ANSWER_BYTES = 500 * 1024 * 1024;
 
-interface ConsulOptions extends FoundProgram, DrillMember {
+/** How a server of Consul or Nomad is started. */
+export interface AgentOptions extends FoundProgram, DrillMember {
   /** Additional command-line arguments. */
-  readonly extra: readonly string[];
+  readonly extra?: readonly string[] | undefined;
   /** False for the servers of a new cluster, which have no leader until a majority of them runs. */
   readonly awaitLeader: boolean;
   readonly readyMs?: number | undefined;
@@ -40,8 +41,8 @@ export function findConsul(binary?: string, env = process.env): Promise<FoundPro
  * Starts a Consul server that is bound to 127.0.0.1, so that its gossip cannot leave this machine.
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
-export async function startConsul(options: ConsulOptions): Promise<StartedServer> {
-  const { ports, launch = ChildServer.launch } = options;
+export async function startConsul(options: AgentOptions): Promise<StartedServer> {
+  const { ports, extra = [], launch = ChildServer.launch } = options;
   const [major = 0, minor = 0] = options.version.split('.').map(Number);
   const flags = {
     '-data-dir': options.dataDir,
@@ -61,7 +62,7 @@ export async function startConsul(options: ConsulOptions): Promise<StartedServer
     'consul',
     options.binary,
     // Without this setting, Consul asks HashiCorp whether there is a newer version.
-    ['agent', '-server', '-hcl=disable_update_check = true', ...Object.entries(flags).flat(), ...options.extra],
+    ['agent', '-server', '-hcl=disable_update_check = true', ...Object.entries(flags).flat(), ...extra],
     // An Enterprise server needs its licence.
     { env: withoutVariables(/^CONSUL_(?!LICENSE)/), ports: [ports.client] },
   );

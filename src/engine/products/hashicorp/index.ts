@@ -1,7 +1,7 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
 import { client } from './client.ts';
 import { membership } from './membership.ts';
-import { drill, server } from './server-driver.ts';
+import { drill, serverDriver } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
 import { healthRules } from './health.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
@@ -29,7 +29,7 @@ function product(name: HashicorpKind, title: string): Product {
     loadJoinRules: async () => (await import('./join.ts')).joinRules[name],
     upgrade: upgrade[name],
     health: healthRules(name, title),
-    server: server[name],
+    server: serverDriver(name),
     drill: drill[name],
     recovery: productRecovery(name),
     data: {

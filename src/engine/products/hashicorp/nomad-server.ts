@@ -3,25 +3,18 @@ import {
   ChildServer,
   findProgram,
   type FoundProgram,
-  type Launch,
   type StartedServer,
   withoutVariables,
 } from '../../live/servers/child-server.ts';
-import type { DrillMember } from '../../live/servers/driver.ts';
 import { HttpClient } from '../../system/http.ts';
+import type { AgentOptions } from './consul-server.ts';
 
 const READY_MS = 60_000;
 const STATUS_MS = 2000;
 
-export interface NomadOptions extends Pick<FoundProgram, 'binary'>, DrillMember {
-  /** Additional command-line arguments. */
-  readonly extra?: readonly string[] | undefined;
+export interface NomadOptions extends Omit<AgentOptions, 'version'> {
   /** Additional lines of the `server` block. */
   readonly serverSettings?: readonly string[] | undefined;
-  /** False for the servers of a new cluster, which have no leader until a majority of them runs. */
-  readonly awaitLeader: boolean;
-  readonly readyMs?: number | undefined;
-  readonly launch?: Launch | undefined;
 }
 
 /** Looks for `binary`, then for `NOMAD_BINARY`, then on PATH. */

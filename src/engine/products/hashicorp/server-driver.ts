@@ -1,31 +1,22 @@
 import type { DrillProfile, ServerDriver } from '../../live/servers/driver.ts';
 
-const consulServer: ServerDriver = {
-  binaryVariable: 'CONSUL_BINARY',
-  prepareRehearsal: async (copy) => (await import('./rehearsal/consul.ts')).prepareRehearsal(copy),
-  loadBackupRules: async () => (await import('./rehearsal/consul.ts')).backupRules,
-  openDrill: async () => (await import('./consul-drill.ts')).openDrill(),
-  openBench: null,
+const MODULES = {
+  consul: { rehearsal: () => import('./rehearsal/consul.ts'), drill: () => import('./consul-drill.ts') },
+  nomad: { rehearsal: () => import('./rehearsal/nomad.ts'), drill: () => import('./nomad-drill.ts') },
+  vault: { rehearsal: () => import('./rehearsal/vault.ts'), drill: () => import('./vault-drill.ts') },
 };
 
-const nomadServer: ServerDriver = {
-  binaryVariable: 'NOMAD_BINARY',
-  prepareRehearsal: async (copy) => (await import('./rehearsal/nomad.ts')).prepareRehearsal(copy),
-  loadBackupRules: async () => (await import('./rehearsal/nomad.ts')).backupRules,
-  openDrill: async () => (await import('./nomad-drill.ts')).openDrill(),
-  openBench: null,
-};
-
-const vaultServer: ServerDriver = {
-  binaryVariable: 'VAULT_BINARY',
-  startsSealed: true,
-  prepareRehearsal: async (copy) => (await import('./rehearsal/vault.ts')).prepareRehearsal(copy),
-  loadBackupRules: async () => (await import('./rehearsal/vault.ts')).backupRules,
-  openDrill: async () => (await import('./vault-drill.ts')).openDrill(),
-  openBench: null,
-};
-
-export const server = { consul: consulServer, nomad: nomadServer, vault: vaultServer } as const;
+export function serverDriver(kind: keyof typeof MODULES): ServerDriver {
+  const load = MODULES[kind];
+  return {
+    binaryVariable: { consul: 'CONSUL_BINARY', nomad: 'NOMAD_BINARY', vault: 'VAULT_BINARY' }[kind],
+    startsSealed: kind === 'vault',
+    prepareRehearsal: async (copy) => (await load.rehearsal()).prepareRehearsal(copy),
+    loadBackupRules: async () => (await load.rehearsal()).backupRules,
+    openDrill: async () => (await load.drill()).openDrill(),
+    openBench: null,
+  };
+}
 
 /**
  * Consul takes 2 to 3 s with the timing that it recommends for production, and up to 17 s with its default timing.
@@ -33,7 +24,7 @@ export const server = { consul: consulServer, nomad: nomadServer, vault: vaultSe
  */
 const electionMs = { fast: 5000, calm: 20_000 };
 
-export const drill: Readonly<Record<keyof typeof server, DrillProfile>> = {
+export const drill: Readonly<Record<keyof typeof MODULES, DrillProfile>> = {
   consul: { electionMs, writesKeys: true, numbersWrites: true },
   // Stopping the operator's Nomad or Vault servers needs no right to write.
   nomad: { electionMs, writesKeys: false, numbersWrites: true },
