@@ -1,4 +1,4 @@
-import type { FileSource } from '../../system/file-source.ts';
+import { FileSource } from '../../system/file-source.ts';
 import { BoltBucket, bucketRoot } from './bucket.ts';
 import { checkPages, MAX_PROBLEMS, type BoltProblem, type ContentVisitor, type PageProblem } from './check.ts';
 import { type BoltMeta, readMetas } from './meta.ts';
@@ -104,4 +104,10 @@ export class BoltFile {
       return true; // The meta pages are half written, so a server is writing.
     }
   }
+}
+
+/** Opens a bbolt file for the length of one call. @param name The file's name in errors. */
+export function readBolt<T>(file: string, name: string, read: (bolt: BoltFile) => T): T {
+  using source = FileSource.open(file, name);
+  return read(BoltFile.open(source));
 }

@@ -4,9 +4,7 @@ import { editBolt } from '../../formats/bbolt/write/edit.ts';
 import { type BackupRules, UNUSED_ADDRESS } from '../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { counted, showSize } from '../../model/measure-words.ts';
-import { FileSource } from '../../system/file-source.ts';
-import { readEtcdDb } from './disk/db/index.ts';
-import { holdsKubernetesKeys } from './disk/kubernetes.ts';
+import { readImage } from './recover/restore.ts';
 import { DEFAULT_QUOTA_BYTES } from './rehearsal.ts';
 
 export const backupRules: BackupRules = {
@@ -14,7 +12,7 @@ export const backupRules: BackupRules = {
 
   async prepare({ directory, snapshot, user }) {
     const file = path.join(directory, 'member/snap/db');
-    const { authEnabled, alarms, isKubernetes, bytes } = readDatabase(file);
+    const { authEnabled, alarms, isKubernetes, bytes } = readImage(file);
     const limits: string[] = [];
     if (authEnabled && user == null) {
       editBolt(file, [{ bucket: 'auth', kind: 'set', items: [['authEnabled', Buffer.of(0)]] }]);
@@ -61,9 +59,3 @@ export const backupRules: BackupRules = {
     return [{ name: 'state', ok: null, detail, ...(served === null && { isUnread: true }) }, ...checks];
   },
 };
-
-function readDatabase(file: string) {
-  using source = FileSource.open(file);
-  const { bolt, authEnabled, alarms } = readEtcdDb(source, { depth: 'log' });
-  return { authEnabled, alarms, isKubernetes: holdsKubernetesKeys(bolt), bytes: source.size };
-}

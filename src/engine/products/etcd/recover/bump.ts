@@ -1,11 +1,11 @@
 import path from 'node:path';
 import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
 import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import type { KubernetesFacts } from '../../../model/kubernetes.ts';
 import { copyFile } from '../../../system/copy.ts';
-import { FileSource } from '../../../system/file-source.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
 import { RevisionShift } from '../write/revision-shift.ts';
 import type { BumpParameters } from './parameters.ts';
@@ -36,13 +36,8 @@ export function kubernetesFacts(
 function isKubernetes({ dataDir, reading }: SourceDirectory, { db, applied, keepTo }: KeptData): boolean {
   if (writesKubernetesKeys(reading, applied + 1, keepTo)) return true;
   if (db === null) return false;
-  try {
-    using file = FileSource.open(path.join(dataDir, db), db);
-    return holdsKubernetesKeys(BoltFile.open(file));
-  } catch (error) {
-    if (error instanceof CorruptDataError) return false; // such a db is not kept
-    throw error;
-  }
+  // A damaged db is not kept.
+  return unlessThrown(CorruptDataError, () => readBolt(path.join(dataDir, db), db, holdsKubernetesKeys), false);
 }
 
 /**

@@ -1,11 +1,10 @@
 import path from 'node:path';
 import { checkLine } from '../../../disk/target-kit.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PlannedOutcome } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
-import { FileSource } from '../../../system/file-source.ts';
 import { etcdReader } from '../disk/reader.ts';
 import type { BumpParameters } from './parameters.ts';
 
@@ -101,8 +100,7 @@ function dbLines(
   db: string | null,
 ): CheckLine[] {
   if (db === null) return [];
-  using source = FileSource.open(path.join(directory, db), db);
-  const problems = BoltFile.open(source).check();
+  const problems = readBolt(path.join(directory, db), db, (bolt) => bolt.check());
   const lines = [
     checkLine('db', problems.length === 0, problems[0]?.problem ?? 'every page of the database is sound and used once'),
   ];

@@ -2,9 +2,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { BIND_MOUNT_DATA_AND_WAL, type RecoveredEndpoint } from '../../../disk/recovery-description.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { FileSource, isDirectory } from '../../../system/file-source.ts';
+import { isDirectory } from '../../../system/file-source.ts';
 import { type DataDir, findDataDir } from '../disk/data-dir.ts';
 import { holdsOnlyKubernetesDefaults } from '../disk/kubernetes.ts';
 import { followMembership, membershipSources } from '../disk/membership.ts';
@@ -58,9 +58,7 @@ export function readClientAddresses(dataDir: string): ReadonlyMap<string, readon
 export function holdsOnlyDefaults(dataDir: string): boolean {
   try {
     const snapDir = findDataDir(dataDir)?.snapDir;
-    if (snapDir == null) return false;
-    using file = FileSource.open(path.join(snapDir, 'db'), 'db');
-    return holdsOnlyKubernetesDefaults(BoltFile.open(file));
+    return snapDir != null && readBolt(path.join(snapDir, 'db'), 'db', holdsOnlyKubernetesDefaults);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     return false;

@@ -13,7 +13,7 @@ import type { SnapFile } from '../disk/snap-file.ts';
 import { holdsV2Keys } from '../write/v2-store.ts';
 import { filesIn } from './data-directory.ts';
 import type { PageFault } from '../../../formats/bbolt/check.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
 import { EntryHeader, SERVER_MAX_RECORD_BYTES } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 
@@ -47,10 +47,8 @@ export function dbFault(source: SourceDirectory, parts: MemberParts, use: 'kept'
 /** Checks only the pages of a db below the data directory. */
 function findPageDamage(dataDir: string, name: string, use: 'kept' | 'rebuilt'): string | null {
   try {
-    using source = FileSource.open(path.join(dataDir, name), name);
-    const bad = BoltFile.open(source)
-      .checkPages()
-      .find(({ fault }) => !HARMLESS[use].has(fault));
+    const problems = readBolt(path.join(dataDir, name), name, (bolt) => bolt.checkPages());
+    const bad = problems.find(({ fault }) => !HARMLESS[use].has(fault));
     return bad === undefined ? null : `its db is damaged (${bad.problem})`;
   } catch (error) {
     if (error instanceof CorruptDataError) return `its db is damaged (${error.problem})`;

@@ -97,10 +97,10 @@ export function etcdRecipe(
   };
 }
 
-function readImage(file: string) {
+export function readImage(file: string) {
   using source = FileSource.open(file);
-  const { bolt, members, alarms } = readEtcdDb(source, { depth: 'log' });
-  return { members, alarms, isKubernetes: holdsKubernetesKeys(bolt) };
+  const { bolt, members, alarms, authEnabled } = readEtcdDb(source, { depth: 'log' });
+  return { members, alarms, authEnabled, isKubernetes: holdsKubernetesKeys(bolt), bytes: source.size };
 }
 
 /** Without a match by name or address, any of the old members may have been on this host, so none is proposed. */

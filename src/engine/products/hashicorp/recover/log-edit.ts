@@ -2,10 +2,11 @@ import path from 'node:path';
 import { z } from 'zod';
 import { insidePath, plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { InspectorError } from '../../../errors.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { BoltFile, readBolt } from '../../../formats/bbolt/file.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { inDirectory, type RaftLayout } from '../disk/layout.ts';
 import type { NewLog } from '../disk/raft-log.ts';
 import { rewriteBoltStore } from '../write/bolt-store.ts';
@@ -62,13 +63,9 @@ export function planLogEdit(
   return { store: 'raft-wal', directory: layout.log, meta: layout.stable, change };
 }
 
+/** A file that is damaged or missing is created again. */
 function isReadableBoltFile(root: string, name: string): boolean {
-  try {
-    using source = FileSource.open(path.join(root, name), name);
-    return BoltFile.open(source).bucketNames().length > 0;
-  } catch {
-    return false; // damaged or missing: then it begins anew
-  }
+  return orElse(() => readBolt(path.join(root, name), name, (bolt) => bolt.bucketNames().length > 0), false);
 }
 
 /** The lines that describe the changes to the log and to the term in the plan. */

@@ -4,14 +4,15 @@ import { z } from 'zod';
 import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
 import { checkLine, counter, insidePath, plannedWrite, readText, writeText } from '../../../disk/target-kit.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { position } from '../../../model/evidence-schema.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
-import { FileSource, isFile } from '../../../system/file-source.ts';
+import { isFile } from '../../../system/file-source.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { chunkOf } from '../disk/raft-log.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { inDirectory, type RaftLayout } from '../disk/layout.ts';
@@ -229,13 +230,7 @@ function recoversItself({ dataDir, reading }: SourceDirectory, layout: RaftLayou
 }
 
 function isIntactBoltFile(file: string, name: string): boolean {
-  try {
-    using source = FileSource.open(file, name);
-    return BoltFile.open(source).check().length === 0;
-  } catch (error) {
-    if (error instanceof InspectorError) return false;
-    throw error;
-  }
+  return unlessThrown(InspectorError, () => readBolt(file, name, (bolt) => bolt.check().length === 0), false);
 }
 
 function hasChunksAfter(reading: MemberReading, base: LogIndex): boolean {
