@@ -104,12 +104,8 @@ export function supervise(words: string[], root: URL, entry = new URL('./thread.
  * run ends. Undefined where nothing can be created: most commands need none.
  */
 function scratchRoot(): string | undefined {
-  let directory: string;
-  try {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-run-'));
-  } catch {
-    return undefined;
-  }
+  const directory = orElse(() => fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-run-')), undefined);
+  if (directory === undefined) return undefined;
   const remove = (): void => fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
   process.once('exit', remove);
   for (const signal of ['SIGTERM', 'SIGHUP'] as const) {

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { createHash, randomInt } from 'node:crypto';
 import { spellCharacter, UNSAFE_CHARACTERS } from '../../engine/model/control-characters.ts';
 
@@ -50,8 +51,7 @@ export function hasRawMarks(text: string): boolean {
 /** Bytes as readable text: valid UTF-8 with its controls spelled out; anything else as ASCII and `\xNN`. */
 export function escapeBytes(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const text = buffer.toString('utf8');
-  if (Buffer.from(text, 'utf8').equals(buffer)) return escapeControl(text);
+  if (isUtf8(buffer)) return escapeControl(buffer.toString('utf8'));
   return Array.from(buffer, (byte) =>
     byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`,
   ).join('');

@@ -157,13 +157,9 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
  */
 export function stablePlanName({ plan, file, name }: OpenedPlan): PlanName {
   const id = shortPlanId(plan);
-  try {
-    if (fs.realpathSync(planOfId(id, name.case)) !== fs.realpathSync(file)) return name;
-  } catch (error) {
-    if (error instanceof UsageError) return name; // It is in no case directory here, or in several.
-    throw error;
-  }
-  return { ...name, plan: id };
+  const isThisFile = (): boolean => fs.realpathSync(planOfId(id, name.case)) === fs.realpathSync(file);
+  // The plan may be in no case directory here, or in several.
+  return unlessThrown(UsageError, isThisFile, false) ? { ...name, plan: id } : name;
 }
 
 /** The plan with this id, if the case has a readable one. */

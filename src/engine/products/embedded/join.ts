@@ -9,6 +9,7 @@ import { formatIdentityUri } from '../../raft/adapters/grpc/credentials.ts';
 import type { MemberId } from '../../raft/core/types.ts';
 import { type NodeConfig, parseNodeConfig } from '../../raft/node/config.ts';
 import { recoveredId } from '../../raft/storage/bootstrap.ts';
+import { orElse } from '../../system/or-else.ts';
 import { joinChanges } from './membership.ts';
 
 export const joinRules: JoinRules = {
@@ -135,11 +136,8 @@ async function certificateSettings(
 }
 
 function namesMember(pem: string | null | undefined, uri: string): pem is string {
-  try {
-    return new X509Certificate(pem ?? '').subjectAltName?.split(', ').includes(`URI:${uri}`) === true;
-  } catch {
-    return false;
-  }
+  const names = orElse(() => new X509Certificate(pem ?? '').subjectAltName, undefined);
+  return names?.split(', ').includes(`URI:${uri}`) === true;
 }
 
 function publicKeyOf(pem: string): X509Certificate['publicKey'] {

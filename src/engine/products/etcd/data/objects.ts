@@ -27,7 +27,7 @@ export function describeObject(key: Key, value: Uint8Array): StoredObject | null
   if (!OBJECT_KEY.test(key)) return null;
   const head = asBuffer(value).toString('latin1', 0, ENCRYPTED_MARK.length);
   if (head === ENCRYPTED_MARK) return { ...UNKNOWN, isEncrypted: true };
-  if (head.startsWith(PROTOBUF_MARK)) return unlessMalformed(() => decodeBuiltIn(value));
+  if (head.startsWith(PROTOBUF_MARK)) return unlessThrown(ProtobufError, () => decodeBuiltIn(value), null);
   return head.startsWith('{') ? parseCustomResource(asBuffer(value).toString('utf8')) : null;
 }
 
@@ -84,9 +84,5 @@ export function readRenewTime(entry: ReplicatedEntry): number | null {
   if (condition != null && 'revision' in condition && condition.revision === 0) return null;
   const { value } = put;
   if (asBuffer(value).toString('latin1', 0, PROTOBUF_MARK.length) !== PROTOBUF_MARK) return null;
-  return unlessMalformed(() => decodeTime(descend(value, 2, 2, 4)));
-}
-
-function unlessMalformed<T>(decode: () => T): T | null {
-  return unlessThrown(ProtobufError, decode, null);
+  return unlessThrown(ProtobufError, () => decodeTime(descend(value, 2, 2, 4)), null);
 }

@@ -5,6 +5,7 @@ import { InspectorError, RefusedError } from '../../../errors.ts';
 import { readBolt } from '../../../formats/bbolt/file.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { isDirectory } from '../../../system/file-source.ts';
+import { parentOf } from '../../../system/scope.ts';
 import { type DataDir, findDataDir } from '../disk/data-dir.ts';
 import { holdsOnlyKubernetesDefaults } from '../disk/kubernetes.ts';
 import { followMembership, membershipSources } from '../disk/membership.ts';
@@ -108,9 +109,9 @@ export function requireLayout(directory: DataDir, hasLog: boolean): EtcdLayout {
     );
   }
   const snaps = snapPrefix.replace(/\/$/, '');
-  const member = snaps.includes('/') ? snaps.slice(0, snaps.lastIndexOf('/')) : '';
+  const member = parentOf(snaps);
   const first = segments[0]?.name;
-  const wal = first === undefined ? joinPath(member, 'wal') : first.slice(0, Math.max(0, first.lastIndexOf('/')));
+  const wal = first === undefined ? joinPath(member, 'wal') : parentOf(first);
   const common = wal === joinPath(member, 'wal') ? member : '';
   return { walDir: wal, snapDir: snaps, db: joinPath(snaps, 'db'), common };
 }

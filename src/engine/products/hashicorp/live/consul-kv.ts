@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { UnreachableError, UsageError } from '../../../errors.ts';
 import type { KvRead, KvSwapped, KvWritten } from '../../../raft/client/kv-client.ts';
@@ -177,10 +178,8 @@ function parseRows(body: string): unknown {
 
 /** @throws {UsageError} For a key that is not text, which Consul does not support. */
 function keyAsText(key: Uint8Array): string {
-  const name = Buffer.from(key).toString('utf8');
-  if (!Buffer.from(name, 'utf8').equals(key))
-    throw new UsageError('Consul keys must be UTF-8 text', 'Name another key');
-  return name;
+  if (!isUtf8(key)) throw new UsageError('Consul keys must be UTF-8 text', 'Name another key');
+  return Buffer.from(key).toString('utf8');
 }
 
 function base64(value: Uint8Array): string {

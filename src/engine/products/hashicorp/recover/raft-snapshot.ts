@@ -9,6 +9,7 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import type { FileChange } from '../../../model/plan.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import { listDirectory } from '../../../system/file-source.ts';
+import { orElse } from '../../../system/or-else.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 import { snapshotMetaSchema, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
@@ -76,11 +77,8 @@ export const raftSnapshotTarget: RecoveryTarget = {
 };
 
 function keepsOwnCodec(layout: RaftLayout): boolean {
-  try {
-    return hasOwnCodec(readWalList(path.join(layout.root, layout.stable), layout.stable));
-  } catch {
-    return false; // no list: nothing here can be served at all
-  }
+  // Without a list, nothing here can be served at all.
+  return orElse(() => hasOwnCodec(readWalList(path.join(layout.root, layout.stable), layout.stable)), false);
 }
 
 function draftSnapshot(source: SourceDirectory, decision: Decision): TargetDraft {

@@ -2,6 +2,7 @@ import { decode } from '@msgpack/msgpack';
 import { isRecord } from '../../../model/is-record.ts';
 import { counted } from '../../../model/measure-words.ts';
 import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** The records that describe a root key: before Nomad 1.9, and since. */
 export const KEY_RECORDS: ReadonlySet<string> = new Set(['RootKeyMeta', 'WrappedRootKeys']);
@@ -17,12 +18,8 @@ export class NomadKeys {
   private readonly keys = new Map<string, string[]>();
 
   read(body: Uint8Array): void {
-    let record: unknown;
-    try {
-      record = decode(body, { useBigInt64: true });
-    } catch {
-      return; // a trial restore reports it
-    }
+    // A trial restore reports a record that cannot be decoded.
+    const record = orElse(() => decode(body, { useBigInt64: true }), null);
     if (!isRecord(record) || typeof record['KeyID'] !== 'string' || this.keys.size >= MAX_KEYS) return;
     const wrapped: unknown[] = Array.isArray(record['WrappedKeys']) ? record['WrappedKeys'] : [];
     const providers = wrapped.filter(isRecord).flatMap(({ Provider, KeyEncryptionKey }) => {
