@@ -1,5 +1,6 @@
 import zlib from 'node:zlib';
 import type { FileSource } from '../../system/file-source.ts';
+import { orElse } from '../../system/or-else.ts';
 import type { Packing } from './unpack.ts';
 
 export type Signature = 'bolt' | 'gzip' | 'zip' | 'tar' | 'empty' | 'unknown';
@@ -69,9 +70,7 @@ export function detectPacking(source: FileSource, format: Signature): Packed | n
 
 /** Decompresses the start of a gzip stream. The result is empty if it is damaged. */
 function peek(packed: Buffer): Buffer {
-  try {
-    return zlib.gunzipSync(packed, { finishFlush: zlib.constants.Z_SYNC_FLUSH, maxOutputLength: MAX_PEEKED_BYTES });
-  } catch {
-    return Buffer.alloc(0); // Reading the whole file reports what is wrong, and where.
-  }
+  const options = { finishFlush: zlib.constants.Z_SYNC_FLUSH, maxOutputLength: MAX_PEEKED_BYTES };
+  // Reading the whole file reports what is wrong, and where.
+  return orElse(() => zlib.gunzipSync(packed, options), Buffer.alloc(0));
 }

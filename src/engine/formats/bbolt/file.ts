@@ -1,4 +1,5 @@
 import { FileSource } from '../../system/file-source.ts';
+import { orElse } from '../../system/or-else.ts';
 import { BoltBucket, bucketRoot } from './bucket.ts';
 import { checkPages, MAX_PROBLEMS, type BoltProblem, type ContentVisitor, type PageProblem } from './check.ts';
 import { type BoltMeta, readMetas } from './meta.ts';
@@ -98,11 +99,8 @@ export class BoltFile {
 
   /** Returns true if a running server has committed a transaction since the file was opened. */
   movedOn(): boolean {
-    try {
-      return readMetas(this.source).current.txid !== this.txid;
-    } catch {
-      return true; // The meta pages are half written, so a server is writing.
-    }
+    // If the meta pages are half written, a server is writing.
+    return orElse(() => readMetas(this.source).current.txid !== this.txid, true);
   }
 }
 

@@ -6,6 +6,7 @@ import { CHAIN_BYTES, chainBytes, EMPTY_CHAIN } from '../../../raft/native/chain
 import { expectedChain } from '../../../raft/native/entry-record.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { type LogReading, storedEntries } from './log-reading.ts';
 import { isInWal } from './log-view.ts';
 import type { WalkedEntry } from './log-walk.ts';
@@ -139,12 +140,8 @@ function follow(way: Way, { entry, chainHash }: WalkedEntry): void {
 }
 
 function configurationIn({ index, payload }: WalkedEntry['entry']): PlacedConfiguration | null {
-  try {
-    return { index, configuration: decodeConfiguration(Uint8Array.from(payload)) };
-  } catch (error) {
-    if (error instanceof RangeError) return null;
-    throw error;
-  }
+  const configuration = unlessThrown(RangeError, () => decodeConfiguration(Uint8Array.from(payload)), null);
+  return configuration && { index, configuration };
 }
 
 function startAt(base: ChainPosition): Pick<Way, 'base' | 'last' | 'isEnded'> {

@@ -1,5 +1,6 @@
 import zlib from 'node:zlib';
 import { CorruptDataError } from '../../../errors.ts';
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
@@ -125,8 +126,7 @@ function digestPair(message: ProtobufReader, valueField: 2 | 5): Halves | null {
 }
 
 function readRows(bolt: BoltFile, firstRevision: number): Row[] {
-  const from = Buffer.alloc(8);
-  from.writeBigUInt64BE(BigInt(firstRevision));
+  const from = boltCounter(firstRevision);
   const rows: Row[] = [];
   for (const { key, value, byteOffset } of bolt.bucket('key')?.items({ from }) ?? []) {
     const revision = decodeRevision(key);

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { LogIndex, Term } from '../../../raft/core/types.ts';
 import type { MemberInfo } from '../../../model/member-report.ts';
 import type { StoredConfiguration } from '../../../disk/configurations.ts';
+import { orElse } from '../../../system/or-else.ts';
 
 /** `raft.ServerSuffrage`: 0 Voter, 1 Nonvoter, 2 Staging (deprecated, never votes). */
 export type Suffrage = 0 | 1 | 2;
@@ -49,12 +50,7 @@ export const jsonConfigurationSchema = z.object({
  */
 export function decodeServers(data: Uint8Array): RaftServer[] | null {
   if (data.length === 0 || data.length > MAX_BYTES) return null;
-  let value: unknown;
-  try {
-    value = decode(data, { rawStrings: true, useBigInt64: false });
-  } catch {
-    return null; // broken msgpack: the caller reports the entry
-  }
+  const value = orElse(() => decode(data, { rawStrings: true, useBigInt64: false }), null);
   if (Array.isArray(value)) {
     const peers = peersSchema.safeParse(value);
     return peers.success ? peers.data.map((address) => ({ id: address, address, suffrage: 0 })) : null;

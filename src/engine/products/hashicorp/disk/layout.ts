@@ -1,6 +1,7 @@
 import path from 'node:path';
-import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { readBolt } from '../../../formats/bbolt/file.ts';
+import { isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
 import { isRqlite, isVault, markedProgram, rqliteSnapshots, holdsVaultLog, type Program } from './program.ts';
@@ -218,11 +219,6 @@ function isWalDirectory(directory: string): boolean {
 }
 
 function holdsRaftBuckets(file: string): boolean {
-  try {
-    using source = FileSource.open(file);
-    const names = BoltFile.open(source).bucketNames();
-    return names.includes('logs') && names.includes('conf');
-  } catch {
-    return false; // not a Bolt file, or not readable: then it is not recognised by content
-  }
+  const names = orElse(() => readBolt(file, file, (bolt) => bolt.bucketNames()), null);
+  return names !== null && names.includes('logs') && names.includes('conf');
 }

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
-import { FileSource, isDirectory, isFile, listDirectory } from '../../../system/file-source.ts';
+import { FileSource, isDirectory, isFile, listDirectory, readFileStart } from '../../../system/file-source.ts';
 import type { SnapshotMeta } from '../disk/snapshot-meta.ts';
 import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -168,8 +168,7 @@ function checkSum(list: CheckList, from: string, name: string): void {
 /** `{"crc":"1a2b3c4d","type":"castagnoli"}` (rqlite snapshot/sidecar, v10); null for none, or for another kind. */
 function sumIn(sidecar: string): number | null {
   try {
-    using source = FileSource.open(sidecar);
-    const text = source.read(0, MAX_SIDECAR_BYTES).toString('utf8');
+    const text = readFileStart(sidecar, MAX_SIDECAR_BYTES).toString('utf8');
     const { crc, type } = JSON.parse(text) as { crc?: unknown; type?: unknown };
     return type === 'castagnoli' && typeof crc === 'string' && /^[0-9a-f]{8}$/.test(crc)
       ? Number.parseInt(crc, 16)

@@ -34,16 +34,9 @@ export function metaFields(
 }
 
 function confStateInMeta(meta: SnapshotMeta): SnapshotFileReport['confState'] {
-  try {
-    const servers = meta.Configuration
-      ? toServers(meta.Configuration.Servers)
-      : meta.Peers
-        ? decodeServers(Buffer.from(meta.Peers, 'base64'))
-        : null;
-    return servers && idsBySuffrage(servers);
-  } catch {
-    return null;
-  }
+  if (meta.Configuration) return idsBySuffrage(toServers(meta.Configuration.Servers));
+  const servers = meta.Peers ? decodeServers(Buffer.from(meta.Peers, 'base64')) : null;
+  return servers && idsBySuffrage(servers);
 }
 
 /** Checks that the content is intact, and that its version and its index fit the snapshot. */
