@@ -8,7 +8,7 @@ import { isDirectory, isFile, listDirectory, readFileStart } from '../../../syst
 import { orElse } from '../../../system/or-else.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
-import { PROGRAM_NAMES, type Program, type StartEffect } from './program.ts';
+import { type Program, PROGRAM_NAMES, refusedFile, type StartEffect } from './program.ts';
 
 /** `<key id>.nks.json`, or `<key id>.<provider>.nks.json` when several providers wrap the key. */
 const KEY_FILE = /^([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\.(?:.+\.)?nks\.json$/;
@@ -53,12 +53,9 @@ export function protocolFile({ root, program, raft }: RaftLayout): StartEffect {
   const read = (): string => readFileStart(path.join(root, file), 16).toString('latin1');
   const text = program === 'nomad' ? orElse(read, '') : '';
   if (!/^\d+$/.test(text) || Number(text) <= NEWEST_PROTOCOL) return { findings: [], start: null };
-  const message = `${file} names raft protocol ${text}, which does not exist: Nomad does not start: "${DOWNGRADE}"`;
+  const how = `names raft protocol ${text}, which does not exist`;
   const fix = `Move ${file} away: Nomad writes it again`;
-  return {
-    findings: [finding('raft-version-refused', 'error', message, { file, namesPlace: true, fix })],
-    start: { starts: false, says: DOWNGRADE, isReported: true },
-  };
+  return refusedFile('raft-version-refused', program, { file, how, says: DOWNGRADE, fix });
 }
 
 const MAX_BYTES = 1 << 20;
@@ -88,18 +85,13 @@ export function gossipFiles({ root, program, raft }: RaftLayout): StartEffect {
   if (keyrings !== undefined && ring !== undefined) {
     const how = fileState(path.join(root, ring)) === 'empty' ? 'is empty' : 'is not a list of gossip keys';
     const fix = `Restore ${ring} from a copy, or move it away: ${name} rewrites it from the option encrypt`;
-    return gossipRefused(name, ring, how, keyrings.says, fix);
+    return refusedFile('gossip-files-refused', program, { file: ring, how, says: keyrings.says, fix });
   }
   const place = path.join(root, 'serf');
   if (program !== 'consul' || fileState(place) === 'missing' || isDirectory(place))
     return { findings: [], start: null };
-  return gossipRefused(
-    name,
-    'serf',
-    'is a file',
-    'not a directory',
-    'Move the file serf away: Consul makes the directory',
-  );
+  const fix = 'Move the file serf away: Consul makes the directory';
+  return refusedFile('gossip-files-refused', program, { file: 'serf', how: 'is a file', says: 'not a directory', fix });
 }
 
 /** Fingerprints the keys with which the servers of one cluster gossip. `gossipFiles` reports a file that is invalid. */
@@ -116,14 +108,6 @@ export function readKeyring({ root, program, raft }: RaftLayout): Pick<MemberRea
 
 function fingerprintKey(key: string): string {
   return crypto.createHmac('sha256', Buffer.from(key, 'base64')).update('fingerprint').digest('hex').slice(0, 16);
-}
-
-function gossipRefused(name: string, file: string, how: string, says: string, fix: string): StartEffect {
-  const message = `${file} ${how}: ${name} does not start: "${says}"`;
-  return {
-    findings: [finding('gossip-files-refused', 'error', message, { file, namesPlace: true, fix })],
-    start: { starts: false, says, isReported: true },
-  };
 }
 
 function isKeyringBad(file: string): boolean {

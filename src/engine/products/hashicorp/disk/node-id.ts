@@ -5,7 +5,7 @@ import { isDirectory, readFileStart } from '../../../system/file-source.ts';
 import type { RaftServer } from './configuration.ts';
 import type { RaftLayout } from './layout.ts';
 import { fileState } from './log-store.ts';
-import { PROGRAM_NAMES, type Program, type StartEffect } from './program.ts';
+import { type Program, PROGRAM_NAMES, refusedFile, type StartEffect } from './program.ts';
 
 const MAX_ID_BYTES = 256;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
@@ -108,10 +108,5 @@ function refused(file: string, program: 'consul' | 'nomad', text: string, server
 
 function invalidId(file: string, program: Program, how: string, consulSays: string, fix: string): NodeId {
   const says = program === 'consul' ? consulSays : 'setting up server node ID failed';
-  const message = `${file} ${how}: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
-  return {
-    id: null,
-    findings: [finding('node-id-invalid', 'error', message, { file, namesPlace: true, fix })],
-    start: { starts: false, says, isReported: true },
-  };
+  return { id: null, ...refusedFile('node-id-invalid', program, { file, how, says, fix }) };
 }

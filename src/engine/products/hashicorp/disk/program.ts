@@ -8,7 +8,7 @@ import { decodeMsgpackLog } from './msgpack-log.ts';
 import { LOG_TYPE } from './raft-log.ts';
 import { decodeVaultWrites, isEncryptedValue } from './vault-operations.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
-import type { Finding } from '../../../model/finding.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
 import { orElse } from '../../../system/or-else.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
@@ -94,6 +94,19 @@ export interface ServerStart {
 export interface StartEffect {
   findings: Finding[];
   start: ServerStart | null;
+}
+
+/** Reports a file that makes the program exit. `how` says what is wrong with it, and `says` is what the program prints. */
+export function refusedFile(
+  rule: string,
+  program: Program,
+  { file, how, says, fix }: Record<'file' | 'how' | 'says' | 'fix', string>,
+): StartEffect {
+  const message = `${file} ${how}: ${PROGRAM_NAMES[program]} does not start: "${says}"`;
+  return {
+    findings: [finding(rule, 'error', message, { file, namesPlace: true, fix })],
+    start: { starts: false, says, isReported: true },
+  };
 }
 
 const PROBED_ENTRIES = 64;
