@@ -295,6 +295,6 @@ function describeFailure(cause: unknown, own: string | null = null): string {
   return REASONS[code] ?? cause.message;
 }
 
-function hasExpired(certificate: string | null): boolean {
+export function hasExpired(certificate: string | null = null): boolean {
   return certificate !== null && orElse(() => Date.parse(new X509Certificate(certificate).validTo) < Date.now(), false);
 }

@@ -11,13 +11,7 @@ import { readLog, type LogReading } from './log-reading.ts';
 import { readSnapshots, snapshotFindings, type Lineage, type MemberSnapshot } from './snapshot-directory.ts';
 import { type MemberState, readState } from './state.ts';
 import type { StoredRecords } from './stored-records.ts';
-import {
-  lockStanding,
-  MAX_LOCK_BYTES,
-  parseLockRecord,
-  type HostFacts,
-  type LockRecord,
-} from '../../../raft/native/lock-record.ts';
+import { lockStanding, MAX_LOCK_BYTES, parseLockRecord, type LockRecord } from '../../../raft/native/lock-record.ts';
 import { FileSource, toInode, readFileStart } from '../../../system/file-source.ts';
 import { thisHost } from '../../../raft/adapters/host-facts.ts';
 import { orElse } from '../../../system/or-else.ts';
@@ -44,7 +38,7 @@ export function readNativeParts(place: string, options: ReadOptions): MemberPart
   if (directory === null) throw new UnreadableError(place, 'holds no member of raft-inspector');
   const { running, findings } = runningOn(directory);
   const { keys = NO_KEYS, depth = 'full', progress } = options;
-  const state = readState(directory, null, depth, keys);
+  const state = readState(directory, depth, keys);
   let snapshots: MemberSnapshot[] | null = null;
   const newestSound = (records: StoredRecords): number => {
     snapshots ??= readSnapshots(directory, records.snapshots.value ?? [], keys, progress);
@@ -104,13 +98,10 @@ function openLog(
  * Whether a member is running on these files, according to its lock file or a lock on LMDB's lock file. Only the former
  * is opened.
  */
-function runningOn(
-  directory: NativeDir,
-  facts: HostFacts = thisHost,
-): { running: HeldLock | null; findings: Finding[] } {
+function runningOn(directory: NativeDir): { running: HeldLock | null; findings: Finding[] } {
   const { root, log, lock } = directory;
   const record = lock === null ? null : readLock(root, lock);
-  const standing = record === null ? null : lockStanding(record, facts);
+  const standing = record === null ? null : lockStanding(record, thisHost);
   if (record !== null && standing === 'held') return { running: { pid: record.pid }, findings: [] };
   const held = heldLock(
     [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => readInodes(path.join(root, name))),

@@ -1,6 +1,6 @@
 import type { StoreReader, MemberReading } from '../../../model/reading.ts';
 import { toChanges, toConfState, type StoredConfiguration } from '../../../disk/configurations.ts';
-import { findNativeDir, type NativeDir } from './data-dir.ts';
+import { findNativeDir } from './data-dir.ts';
 import { readRecords, type LogReading } from './log-reading.ts';
 import { readNativeParts, areNamesKnown, type MemberParts } from './parts.ts';
 import { comparePositions, type LogPosition } from '../../../raft/core/types.ts';
@@ -17,9 +17,8 @@ import { placeIn } from './log-view.ts';
 import { toStored } from './log-survey.ts';
 import { salvagesOf, toSalvageReport } from './salvage.ts';
 import { isServiceUnderBuiltInName } from './service-machine.ts';
-import { isUsable, toSnapshotReport, type MemberSnapshot } from './snapshot-directory.ts';
-import { type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
-import type { MemberState } from './state.ts';
+import { isUsable, toSnapshotReport } from './snapshot-directory.ts';
+import { NO_KEY } from '../../../raft/native/keyring.ts';
 
 /** Reads members of the embedded engine (docs/formats/native.md) without LMDB, which crashes on damaged files. */
 export const nativeReader: StoreReader = {
@@ -221,15 +220,8 @@ function readLineage({ log, snapshots }: MemberParts, lastEntry: LogPosition): L
   return { id, formerIds, unstartedPlanId: isUnstarted ? mark.planId : null };
 }
 
-interface Parts {
-  readonly directory: NativeDir;
-  readonly snapshots: readonly MemberSnapshot[];
-  readonly state: MemberState;
-  readonly keys: Keyring;
-}
-
 /** Reports on a member whose data is encrypted with the keys `used`. */
-function encryptionFindings(used: readonly string[], { directory, snapshots, state, keys }: Parts): Finding[] {
+function encryptionFindings(used: readonly string[], { directory, snapshots, state, keys }: MemberParts): Finding[] {
   const findings: Finding[] = [];
   const missing = keys.lacking(used);
   if (missing.length > 0) {

@@ -3,7 +3,6 @@ import { InspectorError, UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import type { StateReport } from '../../../model/member-report.ts';
 import { decodeRecord } from '../../../raft/native/kv-record.ts';
-import { isBuiltIn } from '../../../raft/native/machine-names.ts';
 import { KvStateHash } from '../../../raft/native/kv-state-hash.ts';
 import {
   decodeStateRecord,
@@ -42,13 +41,8 @@ const FIX = 'Log and snapshots are not affected: if they are whole, move state/ 
  * Reads the applied index of the kv state, and at `full` depth also counts and hashes it. Problems are only warnings,
  * because the state can be rebuilt from the snapshot and the log.
  */
-export function readState(
-  directory: NativeDir,
-  machine: string | null,
-  depth: 'log' | 'full',
-  keyring: Keyring,
-): MemberState {
-  if (directory.state === null || (machine !== null && !isBuiltIn(machine))) return NO_STATE;
+export function readState(directory: NativeDir, depth: 'log' | 'full', keyring: Keyring): MemberState {
+  if (directory.state === null) return NO_STATE;
   try {
     return readEnvironment(directory.root, directory.state, (environment) => readKvState(environment, depth, keyring));
   } catch (error) {

@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto';
 import { Client } from '@grpc/grpc-js';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
@@ -9,7 +8,7 @@ import { CHANNEL_OPTIONS } from '../../../raft/adapters/grpc/limits.ts';
 import { type Connect, Link } from '../../../raft/client/link.ts';
 import { realTiming } from '../../../raft/client/retry.ts';
 import { CallError, type NodeStatus } from '../../../raft/ports/node-api.ts';
-import { orElse } from '../../../system/or-else.ts';
+import { hasExpired } from '../../../system/http.ts';
 import type { Route } from '../../../system/route.ts';
 
 export const askNativeEndpoint: AskEndpoint = async ({ endpoints, tls, route }, timeoutMs, learn) => {
@@ -20,18 +19,13 @@ export const askNativeEndpoint: AskEndpoint = async ({ endpoints, tls, route }, 
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     const isDenied = error.isMismatch || (error.rule !== 'unreachable' && error.rule !== 'timeout');
-    if (error.isMismatch && isOwnCertificateOver(tls)) learn({ state: 'denied', problem: OWN_CERTIFICATE_OVER });
+    if (error.isMismatch && hasExpired(tls?.certificate)) learn({ state: 'denied', problem: OWN_CERTIFICATE_OVER });
     else if (isDenied) learn({ state: 'denied', problem: error.isMismatch ? `it ${error.problem}` : error.problem });
   }
 };
 
-export const OWN_CERTIFICATE_OVER = 'the client certificate has expired';
-
 /** A member closes the connection without giving this reason. */
-export function isOwnCertificateOver(tls: PemTexts | null): boolean {
-  const certificate = tls?.certificate ?? '';
-  return orElse(() => Date.parse(new X509Certificate(certificate).validTo) < Date.now(), false);
-}
+export const OWN_CERTIFICATE_OVER = 'the client certificate has expired';
 
 function stateOf({ isRemoved, leader, term, members }: NodeStatus): EndpointFacts {
   if (isRemoved) return { state: 'removed', problem: 'it was removed from its cluster' };

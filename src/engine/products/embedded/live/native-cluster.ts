@@ -28,7 +28,8 @@ import {
 import type { LiveMember, MemberList, LeaderView } from '../../../live/member-list.ts';
 import type { Connection, PemTexts } from '../../../live/connection.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { connectBy, isOwnCertificateOver, OWN_CERTIFICATE_OVER } from './ask-endpoint.ts';
+import { hasExpired } from '../../../system/http.ts';
+import { connectBy, OWN_CERTIFICATE_OVER } from './ask-endpoint.ts';
 import { DOWN_AFTER_MS, findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
@@ -256,7 +257,7 @@ class NativeCluster implements LiveCluster {
       isGiven && error !== null ? [unreadEndpoint(address, error)] : [],
     );
     if (statuses.length > 0) return { statuses, unread };
-    if (isOwnCertificateOver(this.connection.tls))
+    if (hasExpired(this.connection.tls?.certificate))
       throw new UnreachableError(`no member answered: ${OWN_CERTIFICATE_OVER}`, 'Use a new one: --cert and --key');
     const informative = answered.find(
       (answer) => answer.error !== null && answer.error.rule !== 'unreachable' && answer.error.rule !== 'timeout',
