@@ -73,7 +73,7 @@ function readAttempts(place: { path: string; name: string }, options: ReadOption
     if (source.partial !== null) wantPages(source);
     const db = readEtcdDb(source, {
       depth: source.partial === null ? (options.depth ?? 'full') : 'log',
-      ...(options.progress ? { progress: options.progress } : {}),
+      progress: options.progress,
     });
     const moved = db.bolt.movedOn();
     if (moved && left > 1) continue;

@@ -85,7 +85,7 @@ function readImage(
   { progress, depth, records, readsOrigin, skipsContent }: VerifyOptions,
 ): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
-    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', ...(progress ? { progress } : {}) });
+    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', progress });
     const problem = firstProblem(db);
     if (skipsContent === true && problem === null)
       return { term: db.term, index: db.consistentIndex, formatVersion: db.storageVersion ?? db.clusterVersion };

@@ -40,7 +40,7 @@ export interface EtcdDbOptions {
   depth: 'log' | 'full';
   /** The revision to hash at, for comparing members. It must be between the compaction and the current revision. */
   hashAt?: number;
-  progress?: Progress;
+  progress?: Progress | undefined;
 }
 
 /**
@@ -125,8 +125,7 @@ function scanIfIntact(bolt: BoltFile, compaction: Compaction, log: DamageLog, op
   try {
     const bucket = bolt.bucket('key');
     if (bucket === null) return null;
-    const { progress } = options;
-    return scanDb(bolt, bucket, { compaction, lastMain: readLastRevision(bucket), ...(progress ? { progress } : {}) });
+    return scanDb(bolt, bucket, { compaction, lastMain: readLastRevision(bucket), progress: options.progress });
   } catch (error) {
     if (error instanceof CorruptDataError) return null; // the row-by-row reading reports it with its location
     throw error;
@@ -145,10 +144,11 @@ function readState(bolt: BoltFile, compaction: Compaction, log: DamageLog, optio
   const bucket = log.attempt(() => bolt.bucket('key'));
   if (!bucket) return unknown;
   if (options.depth === 'full') {
+    const { hashAt: at, progress } = options;
     return new MvccReading(bucket, compaction, log, {
       totalBytes: bolt.highWater * bolt.pageSize,
-      ...(options.hashAt === undefined ? {} : { at: options.hashAt }),
-      ...(options.progress ? { progress: options.progress } : {}),
+      at,
+      progress,
     }).read();
   }
   return { ...unknown, revision: log.attempt(() => currentRevision(readLastRevision(bucket), compaction)) };

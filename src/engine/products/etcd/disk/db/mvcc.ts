@@ -25,8 +25,8 @@ export interface MvccState {
 
 export interface MvccOptions {
   /** Revision to hash at, default the current one; from `compactRevision` to the current one. */
-  at?: number;
-  progress?: Progress;
+  at?: number | undefined;
+  progress?: Progress | undefined;
   /** Size of the file's used part in bytes, the measure of progress. */
   totalBytes?: number;
 }

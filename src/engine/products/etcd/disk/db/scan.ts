@@ -29,7 +29,7 @@ export interface ScanOptions {
   /** The revision of the last row, which the server starts from. */
   lastMain: number;
   compaction: Compaction;
-  progress?: Progress;
+  progress?: Progress | undefined;
 }
 
 /**

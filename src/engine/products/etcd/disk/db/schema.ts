@@ -39,16 +39,13 @@ const ALARMS: Record<string, string> = { '0': 'NONE', '1': 'NOSPACE', '2': 'CORR
 
 /** Reads the small buckets. Damage is reported to `log`, and unreadable fields stay null or empty. */
 export function readSchema(bolt: BoltFile, log: DamageLog): DbSchema {
-  const meta = new Map<string, BoltItem>();
-  eachRow(bolt, 'meta', log, (item) => meta.set(item.key.toString(), { ...item }));
-  const cluster = new Map<string, BoltItem>();
-  eachRow(bolt, 'cluster', log, (item) => cluster.set(item.key.toString(), { ...item }));
-  const members: StoreMember[] = [];
-  eachRow(bolt, 'members', log, (item) => members.push(decodeMember(item, log)));
-  const removed: string[] = [];
-  eachRow(bolt, 'members_removed', log, ({ key }) => removed.push(key.toString()));
-  const alarms: DbAlarm[] = [];
-  eachRow(bolt, 'alarm', log, (item) => alarms.push(decodeAlarm(item, log)));
+  const rows = (name: string) => limitedRows(bolt, name, log);
+  const byKey = (name: string) => new Map(Array.from(rows(name), (item) => [item.key.toString(), item]));
+  const meta = byKey('meta');
+  const cluster = byKey('cluster');
+  const members = Array.from(rows('members'), (item) => decodeMember(item, log));
+  const removed = Array.from(rows('members_removed'), ({ key }) => key.toString());
+  const alarms = Array.from(rows('alarm'), (item) => decodeAlarm(item, log));
   return {
     consistentIndex: readCounter(meta.get('consistent_index'), 'consistent_index', log),
     term: readCounter(meta.get('term'), 'term', log),
@@ -72,7 +69,7 @@ function readRows(bolt: BoltFile, name: string, log: DamageLog): Iterable<BoltIt
   return log.attempt(() => bolt.bucket(name))?.items({ onDamage: (error) => log.page(error) }) ?? [];
 }
 
-function eachRow(bolt: BoltFile, name: string, log: DamageLog, take: (item: BoltItem) => void): void {
+function* limitedRows(bolt: BoltFile, name: string, log: DamageLog): Generator<BoltItem> {
   let rows = 0;
   for (const item of readRows(bolt, name, log)) {
     if (++rows > MAX_ROWS) {
@@ -84,7 +81,7 @@ function eachRow(bolt: BoltFile, name: string, log: DamageLog, take: (item: Bolt
       );
       return;
     }
-    take(item);
+    yield item;
   }
 }
 
