@@ -79,13 +79,14 @@ const PLAN_IDS = `sed -n 's/.*"planId": *"\\([0-9a-f]\\{6\\}\\).*/\\1/p' case-*/
 const single = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /**
- * Branches shared by bash and zsh: what follows a flag with fixed values, the flags of a command, its first argument.
+ * What bash and zsh spell alike: finds the command in the words before the cursor, and offers the values of a flag, the
+ * flags, the next word of the command, or its first argument.
  */
-function branches(
+function sharedBody(
   commands: readonly CommandWords[],
   offer: (words: readonly string[]) => string,
   { files, plans }: { files: string; plans: string },
-): { values: string[]; flags: string[]; first: string[] } {
+): string[] {
   const values: string[] = [];
   const flags: string[] = [];
   const first: string[] = [];
@@ -103,51 +104,10 @@ function branches(
     if (places.length > 1 || command.others === 'none')
       first.push(`    ${single(command.name)}) ${places.join('; ')} ;;`);
   }
-  return { values, flags, first };
-}
-
-function wordBranches(commands: readonly CommandWords[], offer: (words: readonly string[]) => string): string[] {
   const topics = groupByTopic(commands);
   const verbs = [...topics]
     .filter(([, list]) => list.length > 0)
     .map(([topic, list]) => `    ${single(topic)}) ${offer(list)} ;;`);
-  return [`    '') ${offer([...topics.keys(), '--version'])}`, '      FILES ;;', ...verbs];
-}
-
-function bashScript(commands: readonly CommandWords[]): string[] {
-  const offer = (words: readonly string[]): string => `COMPREPLY+=($(compgen -W ${single(words.join(' '))} -- "$cur"))`;
-  const files = 'COMPREPLY+=($(compgen -f -- "$cur"))';
-  const plans = `COMPREPLY+=($(compgen -W "$(${PLAN_IDS})" -- "$cur"))`;
-  const { values, flags, first } = branches(commands, offer, { files, plans });
-  return [
-    '# bash completion for raft-inspector. Load it with: source <(raft-inspector autocomplete bash)',
-    '_raft_inspector() {',
-    '  local IFS=$\' \\n\' cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} typed="" command="" word i',
-    '  COMPREPLY=()',
-    '  if [[ $cur == "=" ]]; then cur=""',
-    '  elif [[ $prev == "=" ]]; then prev=${COMP_WORDS[COMP_CWORD-2]}; fi',
-    '  for ((i = 1; i < COMP_CWORD; i++)); do',
-    '    word=${COMP_WORDS[i]}',
-    '    [[ $word == -* || $word == "=" ]] && continue',
-    ...commandAndFlags(commands, values, flags),
-    ...wordBranches(commands, offer).map((line) => line.replace('FILES', files)),
-    ...first,
-    `    *) ${files} ;;`,
-    '  esac',
-    '}',
-    'complete -o filenames -F _raft_inspector raft-inspector',
-  ];
-}
-
-/**
- * What bash and zsh spell alike: finds the command in the words before the cursor, offers its flags, then begins the
- * choice of words.
- */
-function commandAndFlags(
-  commands: readonly CommandWords[],
-  values: readonly string[],
-  flags: readonly string[],
-): string[] {
   return [
     '    case "${typed:+$typed }$word" in',
     `      ${names(commands)}) typed="\${typed:+$typed }$word"; command=$typed ;;`,
@@ -164,6 +124,32 @@ function commandAndFlags(
     '    return',
     '  fi',
     '  case "$command" in',
+    `    '') ${offer([...topics.keys(), '--version'])}`,
+    `      ${files} ;;`,
+    ...verbs,
+    ...first,
+    `    *) ${files} ;;`,
+    '  esac',
+  ];
+}
+
+function bashScript(commands: readonly CommandWords[]): string[] {
+  const offer = (words: readonly string[]): string => `COMPREPLY+=($(compgen -W ${single(words.join(' '))} -- "$cur"))`;
+  const files = 'COMPREPLY+=($(compgen -f -- "$cur"))';
+  const plans = `COMPREPLY+=($(compgen -W "$(${PLAN_IDS})" -- "$cur"))`;
+  return [
+    '# bash completion for raft-inspector. Load it with: source <(raft-inspector autocomplete bash)',
+    '_raft_inspector() {',
+    '  local IFS=$\' \\n\' cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} typed="" command="" word i',
+    '  COMPREPLY=()',
+    '  if [[ $cur == "=" ]]; then cur=""',
+    '  elif [[ $prev == "=" ]]; then prev=${COMP_WORDS[COMP_CWORD-2]}; fi',
+    '  for ((i = 1; i < COMP_CWORD; i++)); do',
+    '    word=${COMP_WORDS[i]}',
+    '    [[ $word == -* || $word == "=" ]] && continue',
+    ...sharedBody(commands, offer, { files, plans }),
+    '}',
+    'complete -o filenames -F _raft_inspector raft-inspector',
   ];
 }
 
@@ -177,7 +163,6 @@ function names(commands: readonly CommandWords[]): string {
 function zshScript(commands: readonly CommandWords[]): string[] {
   const offer = (words: readonly string[]): string => `compadd -- ${words.map(single).join(' ')}`;
   const plans = `compadd -- $(sh -c ${single(PLAN_IDS)})`;
-  const { values, flags, first } = branches(commands, offer, { files: '_files', plans });
   return [
     '#compdef raft-inspector',
     '# zsh completion for raft-inspector. Load it with: source <(raft-inspector autocomplete zsh)',
@@ -187,11 +172,7 @@ function zshScript(commands: readonly CommandWords[]): string[] {
     '  for ((i = 2; i < CURRENT; i++)); do',
     '    word=${words[i]}',
     '    [[ $word == -* ]] && continue',
-    ...commandAndFlags(commands, values, flags),
-    ...wordBranches(commands, offer).map((line) => line.replace('FILES', '_files')),
-    ...first,
-    '    *) _files ;;',
-    '  esac',
+    ...sharedBody(commands, offer, { files: '_files', plans }),
     '}',
     'if [ "$funcstack[1]" = "_raft_inspector" ]; then _raft_inspector "$@"; else compdef _raft_inspector raft-inspector; fi',
   ];
