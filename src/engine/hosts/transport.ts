@@ -1,9 +1,6 @@
 import type { Host } from './host.ts';
 
-/**
- * The part of a `Platform` that knows nothing about servers: how its machines are named, opened and locked. It is all
- * that reading a path on a host needs.
- */
+/** How the machines of a platform are named, opened and locked. It knows nothing about servers. */
 export interface Transport {
   /** Its targets begin with `<scheme>://`. Null for ssh, whose targets are plain names. */
   readonly scheme: string | null;
