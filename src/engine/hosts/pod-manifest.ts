@@ -3,6 +3,7 @@ import { UsageError } from '../errors.ts';
 import { shellScript } from '../system/shell-script.ts';
 import { parseTypedYaml } from '../system/typed-yaml.ts';
 import { isRecord } from '../model/is-record.ts';
+import { orElse } from '../system/or-else.ts';
 import type { Host } from './host.ts';
 import { runTask, splitRecords } from './task.ts';
 
@@ -58,12 +59,7 @@ export async function readPodIdentity(host: Host, manifestPath: string): Promise
 
 async function parsePodIdentity(text: string): Promise<PodIdentity | null> {
   const { load } = await import('js-yaml');
-  let pod: unknown;
-  try {
-    pod = parseTypedYaml(text, (each) => load(each, { json: true })).value;
-  } catch {
-    return null;
-  }
+  const pod = orElse(() => parseTypedYaml(text, (each) => load(each, { json: true })).value, null);
   if (!isRecord(pod) || !isRecord(pod['metadata']) || !isRecord(pod['spec'])) return null;
   const { name, namespace, uid } = pod['metadata'];
   const containers = listOf(pod['spec']['containers']).filter(isRecord).map(describeContainer);

@@ -16,6 +16,7 @@ import type { CheckLine } from '../../model/check-line.ts';
 import { counted } from '../../model/measure-words.ts';
 import { missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
+import { orElse } from '../../system/or-else.ts';
 import { operatorName } from '../recover/plan/operator.ts';
 
 /** The measurements of a run. An objective counts as missed if its value is null, which means not measured. */
@@ -114,12 +115,8 @@ function collectProvenance(stage: ClusterStage, cluster: DrillRecord['cluster'])
 
 /** The digest of the tool's main script, or null if it cannot be read. */
 function buildDigest(tool: ToolPlace): string | null {
-  try {
-    const main = path.join(path.dirname(tool.supervisor), 'main.js');
-    return sha256(fs.readFileSync(main)).slice(0, 16);
-  } catch {
-    return null;
-  }
+  const main = path.join(path.dirname(tool.supervisor), 'main.js');
+  return orElse(() => sha256(fs.readFileSync(main)).slice(0, 16), null);
 }
 
 function commit(): string | null {

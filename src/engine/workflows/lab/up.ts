@@ -20,6 +20,7 @@ import { commandText } from '../../model/command.ts';
 import { encodeJson } from '../../raft/client/json-client.ts';
 import { RaftClient } from '../../raft/client/raft-client.ts';
 import { encodeKvCommand } from '../../raft/native/kv-messages.ts';
+import { orElse } from '../../system/or-else.ts';
 
 /** This key never exists, so deleting it is a write that leaves nothing behind. */
 const PROBE_KEY = 'raft-inspector/lab/probe';
@@ -197,12 +198,9 @@ function findPortConflict({ members }: LabStatus): LabStatus['members'][number] 
 
 /** The end of the supervisor's log, when it never answered. */
 function supervisorLogTail(dir: string): string {
-  try {
-    const words = fs.readFileSync(labPaths.log(dir, 'supervisor'), 'utf8').slice(-2000).trim();
-    return words === '' ? '' : `: ${words}`;
-  } catch {
-    return '';
-  }
+  const log = orElse(() => fs.readFileSync(labPaths.log(dir, 'supervisor'), 'utf8'), '');
+  const words = log.slice(-2000).trim();
+  return words === '' ? '' : `: ${words}`;
 }
 
 /** Whether a majority follows one leader. Other members may have failed, since labs are meant for such experiments. */

@@ -1,5 +1,4 @@
 import crypto from 'node:crypto';
-import fs from 'node:fs';
 import type { MemberId } from '../../raft/core/types.ts';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import type { CallOptions, KvAccess, LiveCluster, StateHash } from '../../live/cluster.ts';
@@ -13,6 +12,7 @@ import { isPortOpen } from '../../live/probes.ts';
 import { unreadChecks } from '../../live/unread-endpoints.ts';
 import { hideSecrets } from '../../model/secrets.ts';
 import { runShell } from '../../system/process.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
 
 /** The state that a rehearsal ended with, before it wrote anything. */
 export interface RehearsedState {
@@ -466,18 +466,9 @@ export async function alarmsCheck(
 ): Promise<CheckLine> {
   const name = 'alarms';
   const alarms = cluster.alarms === undefined ? [] : await cluster.alarms(left());
-  const free = freeBytes(dataDir);
+  const free = dataDir === null ? null : REAL_FILES.freeBytes(dataDir);
   const space = free === null ? '' : `, ${Math.floor(free / GIB)} GB free`;
   return { name, ok: alarms.length === 0, detail: alarms.length === 0 ? `no alarm${space}` : alarms.join('; ') };
-}
-
-function freeBytes(dataDir: string | null): number | null {
-  try {
-    const { bavail, bsize } = fs.statfsSync(dataDir ?? '');
-    return bavail * bsize;
-  } catch {
-    return null; // not on this machine
-  }
 }
 
 /**

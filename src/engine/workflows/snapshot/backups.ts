@@ -8,6 +8,7 @@ import { type SnapshotRow, toRows } from './cadence.ts';
 import { verifySnapshotPath, type Verification } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { readZipDirectory } from '../../formats/archives/zip.ts';
+import { unlessThrown } from '../../system/or-else.ts';
 import { SnapshotFinder } from './find.ts';
 
 /**
@@ -31,12 +32,7 @@ export async function isBackupFile(file: string): Promise<boolean> {
 
 /** k3s zips a single snapshot. A zip whose directory cannot be read is also listed as a backup, a bad one. */
 function holdsSeveralFiles(zip: FileSource): boolean {
-  try {
-    return readZipDirectory(zip).filter(({ kind }) => kind === 'file').length > 1;
-  } catch (error) {
-    if (error instanceof InspectorError) return false;
-    throw error;
-  }
+  return unlessThrown(InspectorError, () => readZipDirectory(zip), []).filter(({ kind }) => kind === 'file').length > 1;
 }
 
 /** Lists the backups at a path that is not a data directory, newest first. Null if there are none. */

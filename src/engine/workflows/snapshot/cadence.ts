@@ -5,6 +5,7 @@ import type { SnapshotReport, MemberReport } from '../../model/member-report.ts'
 import { entriesPast } from './against.ts';
 import { recordedAge, snapshotAge } from './age.ts';
 import { storeNamed } from '../../products/index.ts';
+import { orElse } from '../../system/or-else.ts';
 
 /** One snapshot of a member as `snapshot list` shows it. */
 export interface SnapshotRow {
@@ -77,12 +78,9 @@ function snapshotTimes(
 ): Pick<SnapshotRow, 'takenAt' | 'fileTime'> {
   const takenAt = snapshot.takenAt ?? storeNamed(store).snapshots?.timeInName(path.basename(snapshot.file)) ?? null;
   if (recordedAge({ takenAt }, nowMs) !== null || root === null) return { takenAt };
-  try {
-    const fileTime = fs.statSync(path.join(root, snapshot.file)).mtime.toISOString();
-    return running !== null && takenAt === null ? { takenAt: fileTime } : { takenAt, fileTime };
-  } catch {
-    return { takenAt }; // the log names a snapshot whose file is missing
-  }
+  const fileTime = orElse(() => fs.statSync(path.join(root, snapshot.file)).mtime.toISOString(), null);
+  if (fileTime === null) return { takenAt }; // the log names a snapshot whose file is missing
+  return running !== null && takenAt === null ? { takenAt: fileTime } : { takenAt, fileTime };
 }
 
 /** Warns if there are too few good snapshots, or if the next one is overdue. */

@@ -5,6 +5,7 @@ import { RefusedError } from '../../errors.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
 import { orElse } from '../../system/or-else.ts';
 import { run } from '../../system/process.ts';
+import { readFileStart } from '../../system/file-source.ts';
 
 const SHELL_MS = 10_000;
 const FIRST_LINE_BYTES = 256;
@@ -73,19 +74,10 @@ function checkFile(file: string): string | null {
   if (stat === null) return 'does not exist';
   if (!stat.isFile()) return 'is not a file';
   if (!orElse(() => (fs.accessSync(file, fs.constants.X_OK), true), false)) return 'is not executable';
-  const [, interpreter, rest] = /^#![ \t]*([^ \t\n]+)([^\n]*)\n/.exec(orElse(() => readStart(file), '')) ?? [];
+  const start = orElse(() => readFileStart(file, FIRST_LINE_BYTES).toString(), '');
+  const [, interpreter, rest] = /^#![ \t]*([^ \t\n]+)([^\n]*)\n/.exec(start) ?? [];
   if (interpreter === undefined) return null;
   const isEnv = path.basename(interpreter) === 'env';
   if (interpreter.endsWith('\r') || (isEnv && /^\s+\w+\r$/.test(rest ?? ''))) return 'has Windows line endings';
   return fs.existsSync(interpreter) ? null : 'names an interpreter that does not exist';
-}
-
-function readStart(file: string): string {
-  const fd = fs.openSync(file, 'r');
-  try {
-    const bytes = Buffer.alloc(FIRST_LINE_BYTES);
-    return bytes.toString('utf8', 0, fs.readSync(fd, bytes));
-  } finally {
-    fs.closeSync(fd);
-  }
 }

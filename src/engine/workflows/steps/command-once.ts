@@ -8,6 +8,7 @@ import { OUTCOME_VARIABLE, readOutcome } from '../../system/outcome-file.ts';
 import { startDetached } from '../../system/process.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
+import { FileSource } from '../../system/file-source.ts';
 
 /** An operator's command that must not run twice, however often this process is killed. */
 export interface OnceCommand {
@@ -76,16 +77,9 @@ function sizeOf(file: string): number {
 
 /** Returns the part of `chunk` that was filled, which is empty if the file cannot be read. */
 function readAt(file: string, position: number, chunk: Buffer): Buffer {
-  const fd = orElse(() => fs.openSync(file, 'r'), null);
-  if (fd === null) return chunk.subarray(0, 0);
-  try {
-    return chunk.subarray(
-      0,
-      orElse(() => fs.readSync(fd, chunk, 0, chunk.length, position), 0),
-    );
-  } finally {
-    fs.closeSync(fd);
-  }
+  using source = orElse(() => FileSource.open(file), null);
+  const bytes = source === null ? 0 : orElse(() => fs.readSync(source.fd, chunk, 0, chunk.length, position), 0);
+  return chunk.subarray(0, bytes);
 }
 
 async function start({ command, env, cwd, file }: OnceCommand): Promise<() => boolean> {
@@ -143,9 +137,5 @@ export function explainFailure(file: string, code: number | null, output = readO
 }
 
 function linesIn(file: string): string[] {
-  return readText(file).toString().split('\n');
-}
-
-function readText(file: string): Buffer {
-  return orElse(() => fs.readFileSync(file), Buffer.alloc(0));
+  return orElse(() => fs.readFileSync(file, 'utf8'), '').split('\n');
 }

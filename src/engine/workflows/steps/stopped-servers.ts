@@ -1,6 +1,6 @@
-import { InspectorError } from '../../errors.ts';
 import type { Service } from '../../hosts/service.ts';
 import { showList } from '../../model/measure-words.ts';
+import { unlessFailed } from '../../live/failures.ts';
 
 /**
  * A server that was not seen to run. With `stopped`, its host has no process of it. With `down`, the cluster misses it,
@@ -16,12 +16,9 @@ export async function observeStopped(
   servers: readonly { readonly name: string; readonly service: Pick<Service, 'kind' | 'isRunning'> }[],
 ): Promise<StoppedServer[]> {
   const observe = async ({ name, service }: (typeof servers)[number]): Promise<StoppedServer[]> => {
-    try {
-      return (await service.isRunning()) ? [] : [{ name, state: service.kind === 'hooks' ? 'down' : 'stopped' }];
-    } catch (error) {
-      if (!(error instanceof InspectorError)) throw error;
-      return [{ name, state: 'unknown' }];
-    }
+    const isRunning = await unlessFailed(service.isRunning());
+    if (isRunning === null) return [{ name, state: 'unknown' }];
+    return isRunning ? [] : [{ name, state: service.kind === 'hooks' ? 'down' : 'stopped' }];
   };
   return (await Promise.all(servers.map(observe))).flat();
 }

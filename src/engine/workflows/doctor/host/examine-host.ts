@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { listDirectory } from '../../../system/file-source.ts';
 import { mayAccess, ownerName, readPermitted } from '../../../system/permission.ts';
-import { PermissionError, InspectorError, UnreadableError, UsageError } from '../../../errors.ts';
+import { PermissionError, UnreadableError, UsageError } from '../../../errors.ts';
 import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
 import { findSetting, SERVER_PROFILES, processProgram, readProcessLaunch } from '../../../places/from/launch.ts';
 import { type DoctorCheck, notKnown, unread } from '../../../model/doctor-check.ts';
@@ -18,7 +18,7 @@ import { findSettingsOf, thisMachine, UNIT_DIRECTORIES, usualSettingsFiles } fro
 import { hasProc, numberAfter, readProcFile, listProcesses } from '../../../system/proc.ts';
 import { readFileLimit, readHostResources } from './resources.ts';
 import { loadReaders, PRODUCTS } from '../../../products/index.ts';
-import { orElse } from '../../../system/or-else.ts';
+import { orElse, unlessThrown } from '../../../system/or-else.ts';
 import { commandText } from '../../../model/command.ts';
 import { findDirectoryUsers } from '../../../places/directory-use.ts';
 import { fromLaunch, readSettings, type ServerSettings, type TracedSettings } from '../../../places/from.ts';
@@ -141,12 +141,8 @@ async function tryProcessSettings(
   const launch = readProcessLaunch(pid, proc);
   if (launch === null) return null;
   const program = launch.program ?? (profile?.isLibrary === true ? (profile.programs[0] ?? null) : null);
-  try {
-    return await fromLaunch({ ...launch, program }, 'process', LOCAL_FILES);
-  } catch (error) {
-    if (error instanceof InspectorError) return null; // One of its files is gone or not readable.
-    throw error;
-  }
+  // One of its files may be gone or not readable.
+  return unlessFailed(fromLaunch({ ...launch, program }, 'process', LOCAL_FILES));
 }
 
 function configuredDataDir(config: ServerSettings | null): string | null {
@@ -264,14 +260,8 @@ function describeDirectory(server: LocalMember, dataDir: string): DirectoryFacts
     configuredUid: lookUpUid(config.user ?? ''),
     hasKnownLaunch: ['manifest', 'unit'].includes(config.origin?.form ?? ''),
     deniedUid: isUnwritableAndEmpty(dataDir) ? (process.getuid?.() ?? null) : null,
-    countEntries() {
-      try {
-        return readPermitted(() => listDirectory(dataDir)).length;
-      } catch (error) {
-        if (error instanceof PermissionError) return 'denied';
-        throw error;
-      }
-    },
+    countEntries: () =>
+      unlessThrown(PermissionError, () => readPermitted(() => listDirectory(dataDir)).length, 'denied' as const),
     ownership: (expected) => readOwnership(dataDir, expected),
     async logDisk() {
       const directory = logDirectory(server, dataDir);

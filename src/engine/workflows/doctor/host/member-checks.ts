@@ -15,7 +15,7 @@ import type { ServerSettings } from '../../../places/from.ts';
 import type { Launch } from '../../../places/from/launch.ts';
 import { FAMILIES, loadReaders } from '../../../products/index.ts';
 import type { Product } from '../../../products/product.ts';
-import { orElse } from '../../../system/or-else.ts';
+import { orElse, unlessThrown } from '../../../system/or-else.ts';
 import { readPermitted } from '../../../system/permission.ts';
 import type { Route } from '../../../system/route.ts';
 import { type CertificateFiles, checkCertificates, type PemSource } from './certificates.ts';
@@ -191,12 +191,7 @@ function describeServer(member: Member): ConfiguredServer {
 
 /** Translates a configured path into one on its machine. Returns null if it exists only inside a container. */
 export function tryLocate(config: ServerSettings, name: string | null): string | null {
-  try {
-    return name === null ? null : config.locate(name);
-  } catch (error) {
-    if (error instanceof InspectorError) return null;
-    throw error;
-  }
+  return name === null ? null : unlessThrown(InspectorError, () => config.locate(name), null);
 }
 
 /** The tag of an image, which may be followed by a digest. */

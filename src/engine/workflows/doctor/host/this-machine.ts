@@ -1,13 +1,13 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { InspectorError } from '../../../errors.ts';
 import { parkedManifestPath } from '../../../hosts/pod-manifest.ts';
 import { firstSetting, type ServerProfile } from '../../../model/host-rules.ts';
 import { readSettings, type TracedSettings } from '../../../places/from.ts';
 import { isFile } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { run } from '../../../system/process.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import { LOCAL_PEM_FILES } from './certificates.ts';
 import { type Machine, tryLocate } from './member-checks.ts';
 
@@ -51,10 +51,7 @@ export function usualSettingsFiles({ installation, programs }: ServerProfile): s
 export async function findSettingsOf(dataDir: string, files: readonly string[]): Promise<TracedSettings | null> {
   const real = (directory: string): string => orElse(() => fs.realpathSync(directory), directory);
   for (const file of files.filter((each) => fs.existsSync(each))) {
-    const read = await readSettings(file).catch((error: unknown) => {
-      if (error instanceof InspectorError) return null;
-      throw error;
-    });
+    const read = await unlessFailed(readSettings(file));
     const named = read === null ? null : tryLocate(read, firstSetting(read.settings, 'data-dir'));
     if (named !== null && real(named) === real(dataDir)) return read;
   }

@@ -5,6 +5,7 @@ import type { CheckLine } from '../../../model/check-line.ts';
 import { makeDirectories } from '../../../system/durable.ts';
 import { type StepEnd, timeStep } from '../../../system/time-step.ts';
 import type { TreeFile } from '../../../system/tree.ts';
+import { unlessDenied } from '../../../system/or-else.ts';
 import { type VerifiedBackup, verifyBackup } from './backup.ts';
 import { buildResult, checkResult, otherFilesystem } from './build.ts';
 import { Journal, type JournalEvent, type PlanProgress } from './journal.ts';
@@ -112,7 +113,8 @@ export abstract class ChangeSteps {
     };
     const record = (end: StepEnd<Done>): void => {
       const { status = 'done', detail } = end.status === 'done' ? end.result : { ...end, detail: end.message };
-      if (status === 'failed') quietly(() => this.noteStep(status, id, { detail }));
+      // On a full disk, even the journal line that reports the failure may not fit.
+      if (status === 'failed') unlessDenied(() => this.noteStep(status, id, { detail }), undefined);
       this.taken.push(reportedStep(id, status, detail, Math.round(end.durationMs)));
       this.onStep?.(id, end.status, this.taken.at(-1));
     };
@@ -186,15 +188,6 @@ export class Run<World extends LocalWorld = LocalWorld> extends ChangeSteps {
   }
 }
 
-/** Ignores system errors. On a full disk, even the journal line that reports the failure may not fit. */
-function quietly(work: () => void): void {
-  try {
-    work();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
-  }
-}
-
 /** Runs `work` while holding the lock of `place`. If that directory was created here and stays empty, it is removed. */
 export async function withRunLock<T>(place: string, world: LocalWorld, work: () => Promise<T>): Promise<T> {
   const { ops } = world;
@@ -210,7 +203,7 @@ export async function withRunLock<T>(place: string, world: LocalWorld, work: () 
   } finally {
     lock?.release();
     // Another run may be using it by now, but then it is not empty and the removal fails.
-    if (isNew) quietly(() => ops.removeDirectory(place));
+    if (isNew) unlessDenied(() => ops.removeDirectory(place), undefined);
   }
 }
 

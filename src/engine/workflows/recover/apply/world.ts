@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { RecoveryTarget } from '../../../disk/recovery-target.ts';
-import { InspectorError, RefusedError } from '../../../errors.ts';
+import { RefusedError } from '../../../errors.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import type { AskOthers } from '../../../model/other-voters.ts';
 import { type RecoveryPlan, shortPlanId, type Swap } from '../../../model/plan.ts';
@@ -13,6 +13,7 @@ import { DataLock } from '../../../raft/adapters/data-lock.ts';
 import { thisHost } from '../../../raft/adapters/host-facts.ts';
 import { LOCK_FILE } from '../../../raft/native/layout.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import { CASE_JOURNAL } from '../case/case-files.ts';
 import { memberOps } from '../plan/data-directory.ts';
 import { targetNamed } from '../targets.ts';
@@ -161,13 +162,8 @@ function removeOrphans(work: string): void {
 }
 
 async function tryReadMember(dataDir: string, need: 'report' | 'records'): Promise<MemberReading | null> {
-  try {
-    const [member] = await openPlaces([dataDir], { depth: 'log', need });
-    return member?.kind === 'reading' ? member.reading : null;
-  } catch (error) {
-    if (error instanceof InspectorError) return null;
-    throw error;
-  }
+  const [member] = (await unlessFailed(openPlaces([dataDir], { depth: 'log', need }))) ?? [];
+  return member?.kind === 'reading' ? member.reading : null;
 }
 
 /** Ignores the entries that a server writes just by starting: its term, its configuration and its attributes. */

@@ -1,4 +1,5 @@
 import os from 'node:os';
+import { orElse } from '../../../system/or-else.ts';
 
 /** The person who runs this command, as `user@host`. Under sudo it is `alice@host (as root)`. */
 export function operatorName(env: NodeJS.ProcessEnv = process.env): string {
@@ -8,9 +9,6 @@ export function operatorName(env: NodeJS.ProcessEnv = process.env): string {
 }
 
 function userName(): string {
-  try {
-    return os.userInfo().username;
-  } catch {
-    return String(process.getuid?.() ?? 'unknown'); // an id without a name, as in containers
-  }
+  // An id may have no name, as in containers.
+  return orElse(() => os.userInfo().username, String(process.getuid?.() ?? 'unknown'));
 }
