@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { UsageError } from '../errors.ts';
 import { shellScript } from '../system/shell-script.ts';
 import type { Host } from './host.ts';
@@ -24,12 +24,12 @@ export async function writeSettingsFile(
   { file, before, after, like }: FileChange,
 ): Promise<string> {
   const place = activeManifestPath(file);
-  const args = [checked(changeId), digest(place).slice(0, 16), place, parkedManifestPath(place)];
+  const args = [checked(changeId), hash('sha256', place).slice(0, 16), place, parkedManifestPath(place)];
   await runTask(
     host,
     `change ${file}`,
     shellScript('hosts/shell/settings-write.sh'),
-    [...args, before === null ? '' : digest(before), digest(after), like ?? ''],
+    [...args, before === null ? '' : hash('sha256', before), hash('sha256', after), like ?? ''],
     { input: [after] },
   );
   return place;
@@ -45,8 +45,4 @@ export async function restoreSettingsFiles(host: Host, changeId: string): Promis
 function checked(changeId: string): string {
   if (/^[A-Za-z0-9][A-Za-z0-9-]*$/.test(changeId)) return changeId;
   throw new UsageError(`${changeId} is not the id of a change`, 'An id has only letters, digits and dashes');
-}
-
-function digest(content: string | Buffer): string {
-  return createHash('sha256').update(content).digest('hex');
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import type { DrillRecord, FollowUp, DrillObjective } from '../../model/drill-record.ts';
 import type { DrillFile, DrillLimits } from './drill-file.ts';
 import { limitsOn, numbersWrites } from './engines.ts';
@@ -116,7 +116,7 @@ function collectProvenance(stage: ClusterStage, cluster: DrillRecord['cluster'])
 /** The digest of the tool's main script, or null if it cannot be read. */
 function buildDigest(tool: ToolPlace): string | null {
   const main = path.join(path.dirname(tool.supervisor), 'main.js');
-  return orElse(() => sha256(fs.readFileSync(main)).slice(0, 16), null);
+  return orElse(() => hash('sha256', fs.readFileSync(main)).slice(0, 16), null);
 }
 
 function commit(): string | null {
@@ -249,8 +249,8 @@ export function buildRecord(ended: Ended): DrillRecord {
     drillFile: text,
     provenance: collectProvenance(stage, cluster),
     artefacts: [
-      { name: HISTORY_FILE, sha256: sha256(fs.readFileSync(stage.options.history.file)) },
-      { name: 'drill.yaml', sha256: sha256(text) },
+      { name: HISTORY_FILE, sha256: hash('sha256', fs.readFileSync(stage.options.history.file)) },
+      { name: 'drill.yaml', sha256: hash('sha256', text) },
     ],
     controls: file.controls,
   };
@@ -260,10 +260,6 @@ export function buildRecord(ended: Ended): DrillRecord {
 
 function measuredBetween(measure: Measure | null | undefined): [from: string, to: string] {
   return [measure?.from ?? '-', measure?.to ?? '-'];
-}
-
-function sha256(content: string | Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
 }
 
 /**

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import { once } from 'node:events';
 import { EXIT, type ExitCode, InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import {
   readLabFile,
@@ -118,10 +119,7 @@ export class ControlServer {
 
   async listen(socketPath: string): Promise<void> {
     fs.rmSync(socketPath, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      this.server.once('error', reject);
-      this.server.listen(socketPath, resolve);
-    });
+    await once(this.server.listen(socketPath), 'listening');
     fs.chmodSync(socketPath, 0o600);
   }
 

@@ -136,13 +136,9 @@ function findSocketOwners(sockets: readonly { inode: string }[], proc: string): 
 /** Decodes groups of four bytes in the machine's byte order: `0100007F` is 127.0.0.1. */
 function decodeAddress(hex: string): string {
   if (/^0+$/.test(hex)) return '*';
-  const bytes = (hex.match(/.{8}/g) ?? []).flatMap((group) =>
-    (group.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16)).toReversed(),
-  );
-  const isMapped = bytes.length === 16 && bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff;
-  if (bytes.length === 4 || isMapped) return bytes.slice(-4).join('.');
-  const words = Array.from({ length: 8 }, (_, at) =>
-    ((bytes[2 * at] ?? 0) * 256 + (bytes[2 * at + 1] ?? 0)).toString(16),
-  );
+  const bytes = Buffer.from(hex, 'hex').swap32();
+  const isMapped = bytes.length === 16 && bytes.subarray(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff;
+  if (bytes.length === 4 || isMapped) return bytes.subarray(-4).join('.');
+  const words = Array.from({ length: 8 }, (_, at) => bytes.readUInt16BE(2 * at).toString(16));
   return new URL(`http://[${words.join(':')}]`).hostname.slice(1, -1);
 }
