@@ -30,6 +30,7 @@ import { pageOfDrill } from './page.ts';
 import { renderHtml } from '../../report/html.ts';
 import { renderJunit } from '../../report/junit.ts';
 import { renderMarkdown } from '../../report/markdown.ts';
+import { untilAborted } from '../steps/calls.ts';
 import { checkDrill } from './check-drill.ts';
 import { type Acted, buildRecord, type Outcome } from './record.ts';
 import { makeDirectory, RECORD_FILE } from './history.ts';
@@ -129,16 +130,6 @@ async function runOn(stage: ClusterStage, scenario: Scenario): Promise<ScenarioR
   if (stage instanceof LabStage) return scenario.run(stage);
   if (stage instanceof HostStage && scenario.onHosts !== undefined) return scenario.onHosts.run(stage);
   return stage instanceof ServerStage ? scenario.runAnywhere?.(stage) : scenario.runOnCluster?.(stage);
-}
-
-/** Rejects as soon as the operator ends the run, without waiting for the current step. @throws {InterruptedError} */
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = new Promise<never>((_, reject) => {
-    const stop = (): void => reject(new InterruptedError('interrupted'));
-    if (signal.aborted) stop();
-    else signal.addEventListener('abort', stop, { once: true });
-  });
-  return Promise.race([work, aborted]);
 }
 
 /** Converts the result or the error of a run into its outcome. @throws {InterruptedError} */

@@ -18,6 +18,7 @@ import { commandProgram, type Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
 import { shellScript } from '../../system/shell-script.ts';
+import { resultOrError } from '../steps/calls.ts';
 import {
   type Candidate,
   type Candidates,
@@ -95,12 +96,8 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
   // An operator who names the settings and both commands has taken the server out of the installer's hands.
   const isOwnWay = [hints.from, hints.serviceStop, hints.serviceStart].every((hint) => hint !== undefined);
   const installed = isOwnWay ? null : await findInstalled(survey);
-  const found = await survey.files
-    .resolve(() => chooseSource(host, survey))
-    .catch((error: unknown) => {
-      if (error instanceof HostError || !(error instanceof InspectorError)) throw error;
-      return error;
-    });
+  const found = await resultOrError(survey.files.resolve(() => chooseSource(host, survey)));
+  if (found instanceof HostError) throw found;
   if (installed !== null && isMeant(host, installed, found, survey)) return ownedServer(host, installed);
   if (found instanceof InspectorError) throw onHost(host, found);
   const { chosen, all, running, doubts } = found;
@@ -330,8 +327,8 @@ class ChoiceError extends UsageError {}
 export class NoServerError extends ChoiceError {}
 
 /** The parsers know nothing of hosts, and their advice is for a data directory on this machine. */
-function onHost(host: Host, error: unknown): unknown {
-  if (error instanceof HostError || error instanceof ChoiceError || !(error instanceof InspectorError)) return error;
+function onHost(host: Host, error: InspectorError): InspectorError {
+  if (error instanceof ChoiceError) return error;
   const message = error instanceof UnreadableError ? error.message : `on ${host.name}, ${error.message}`;
   return new UsageError(message, `Correct the server's settings, or name the right file on the host with --from`, {
     cause: error,

@@ -1,9 +1,9 @@
-import { setMaxListeners } from 'node:events';
 import { type Host, HostError } from '../../hosts/host.ts';
 import { isGlobalAddress } from '../../live/client-listener.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
 import { joinAddress, type Route } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
+import { untilAborted } from '../steps/calls.ts';
 
 /** The part of a host that carries connections. */
 export type Gateway = Pick<Host, 'name' | 'run' | 'forward' | 'reach' | 'container'>;
@@ -93,17 +93,6 @@ async function tunnel(host: Gateway, address: string): Promise<string> {
   const state = await host.reach(address, REACH_MS, { toForward: true });
   if (state !== 'open') throw new NoConnection(state);
   return host.forward(address);
-}
-
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const giveUp = (): void => reject(signal.reason as Error);
-    // One signal may end the connections to all members.
-    setMaxListeners(0, signal);
-    signal.addEventListener('abort', giveUp, { once: true });
-    if (signal.aborted) giveUp();
-    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', giveUp));
-  });
 }
 
 async function localAddress({ host, listensAt, port }: Destination): Promise<string> {

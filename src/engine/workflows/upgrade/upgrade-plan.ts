@@ -8,6 +8,8 @@ import type { CheckLine } from '../../model/check-line.ts';
 import { commandText, type ConnectionFlags, helpText } from '../../model/command.ts';
 import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { resultOrError, withConnection } from '../steps/calls.ts';
 import { readClaim } from './claim.ts';
 import { asPlanned, checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
 
@@ -168,12 +170,9 @@ async function newestInUse(cluster: LiveCluster, list: MemberList, timeoutMs: nu
 export async function compareData(cluster: LiveCluster, list: MemberList, timeoutMs: number): Promise<Preflight> {
   const isMixed = new Set(list.members.map(({ version }) => version)).size > 1;
   if (cluster.stateHashes === undefined || isMixed || list.leader === null) return NOTHING_FOUND;
-  const hashes = await cluster.stateHashes(null, { timeoutMs }).catch((error: unknown) => {
-    if (!(error instanceof InspectorError)) throw error;
-    return error; // not permitted, or not in time
-  });
-  if (hashes instanceof InspectorError)
-    return { checks: [{ name: 'state', ok: null, detail: `not checked: ${hashes.message}` }], obstacles: [] };
+  const hashes = await resultOrError(cluster.stateHashes(null, { timeoutMs }));
+  // They may not be permitted, or not come in time.
+  if (hashes instanceof InspectorError) return passedCheck('state', null, `not checked: ${hashes.message}`);
   if (hashes.length < 2) return NOTHING_FOUND;
   const { verdict, detail } = compareStates(list, hashes);
   const hint = `Replace the member that differs from the others first: ${helpText('member replace')}`;
@@ -243,15 +242,10 @@ async function findReachableUrl(
   through: (endpoints: readonly string[]) => Promise<LiveCluster>,
 ): Promise<string | null> {
   for (const url of clientUrls) {
-    const own = await through([url]);
-    try {
-      const seen = await own.memberList({ timeoutMs: IDENTIFY_MS });
-      if (seen.clusterId === clusterId && memberOf(seen, id)?.healthy === true) return url;
-    } catch (error) {
-      if (!(error instanceof InspectorError)) throw error;
-    } finally {
-      await own.close();
-    }
+    const seen = await withConnection(through([url]), (own) =>
+      unlessFailed(own.memberList({ timeoutMs: IDENTIFY_MS })),
+    );
+    if (seen?.clusterId === clusterId && memberOf(seen, id)?.healthy === true) return url;
   }
   return null;
 }

@@ -25,6 +25,7 @@ import {
 } from './probes.ts';
 import { possibleVoters } from '../../../live/election.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
+import { resultOrError } from '../../steps/calls.ts';
 import type { RemoteHostReport } from '../host/examine-remote.ts';
 
 export interface Examination {
@@ -219,23 +220,14 @@ export class NoListError extends Error {
 
 /** Tries a read that needs a majority. Returns null if it is not permitted or the cluster has no such service. */
 export async function answersReads(cluster: LiveCluster, timeoutMs: number): Promise<boolean | null> {
-  try {
-    await cluster.probe({ timeoutMs });
-    return true;
-  } catch (error) {
-    if (error instanceof InspectorError) return error instanceof UnreachableError ? false : null;
-    throw error;
-  }
+  const answer = await resultOrError(cluster.probe({ timeoutMs }));
+  if (answer instanceof UnreachableError) return false;
+  return answer instanceof InspectorError ? null : true;
 }
 
 /** Returns the answer or the error, or null if the cluster does not support the request. */
 async function answerOrError<T>(asked: Promise<T> | undefined): Promise<T | InspectorError | null> {
-  try {
-    return (await asked) ?? null;
-  } catch (error) {
-    if (error instanceof InspectorError) return error;
-    throw error;
-  }
+  return asked === undefined ? null : resultOrError(asked);
 }
 
 /** The result of `doctor`. */

@@ -16,6 +16,7 @@ import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from './survey.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
+import { resultOrError, withConnection } from '../../steps/calls.ts';
 
 /** The reply of one endpoint when it is asked alone. */
 export type EndpointReply =
@@ -33,15 +34,9 @@ export async function askEachEndpoint(
 ): Promise<EndpointReply[]> {
   return Promise.all(
     endpoints.map(async (endpoint): Promise<EndpointReply> => {
-      const cluster = await only([endpoint]);
-      try {
-        return { endpoint, list: await cluster.memberList({ timeoutMs }) };
-      } catch (error) {
-        if (!(error instanceof InspectorError)) throw error;
-        return { ...unreadEndpoint(endpoint, error), list: null, hint: error.hint };
-      } finally {
-        await cluster.close();
-      }
+      const list = await withConnection(only([endpoint]), (own) => resultOrError(own.memberList({ timeoutMs })));
+      if (list instanceof InspectorError) return { ...unreadEndpoint(endpoint, list), list: null, hint: list.hint };
+      return { endpoint, list };
     }),
   );
 }

@@ -7,6 +7,7 @@ import { type LiveMember, type MemberList, toleranceOf } from '../../../live/mem
 import { sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
+import { resultOrError } from '../../steps/calls.ts';
 import { parseHost } from './host-commands.ts';
 
 /** One row of the survey: what an endpoint says about itself, or a host on which no server could be asked. */
@@ -43,20 +44,12 @@ const PROMPT_MS = 300;
 export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
   const listed = new AbortController();
   let isWell = false;
+  const listing = cluster.memberList({ timeoutMs }).then((list) => {
+    isWell = list.leader !== null && !list.unreadEndpoints && list.members.every(({ healthy }) => healthy);
+    return list;
+  });
   const [answer, rows] = await Promise.all([
-    cluster
-      .memberList({ timeoutMs })
-      .then(
-        (list) => {
-          isWell = list.leader !== null && !list.unreadEndpoints && list.members.every(({ healthy }) => healthy);
-          return list;
-        },
-        (error: unknown) => {
-          if (error instanceof InspectorError) return error;
-          throw error;
-        },
-      )
-      .finally(() => listed.abort()),
+    resultOrError(listing).finally(() => listed.abort()),
     sleep(PROMPT_MS, listed.signal).then(() =>
       isWell && !access.hosts?.unusable.length ? [] : surveyEndpoints(access, Math.min(timeoutMs, ASK_MS)),
     ),
@@ -66,13 +59,10 @@ export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: 
   const telling =
     isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || !hasTold(row))) ? [] : rows;
   const list = withRows(answer, telling);
-  try {
-    const silent = await findSilentFollowers(cluster, list, { askFollowers: () => askMembers(list, rows, access) });
-    return { list: markSilent(list, silent), silent, rows: telling };
-  } catch (error) {
-    if (error instanceof InspectorError) return { list: null, error, rows };
-    throw error;
-  }
+  const askFollowers = () => askMembers(list, rows, access);
+  const silent = await resultOrError(findSilentFollowers(cluster, list, { askFollowers }));
+  if (silent instanceof InspectorError) return { list: null, error: silent, rows };
+  return { list: markSilent(list, silent), silent, rows: telling };
 }
 
 /** The members whose own endpoints say that they serve. */

@@ -23,6 +23,7 @@ import {
 } from './remote-facts.ts';
 import { hostMachine, NOT_READ, observeServer, readHostData } from './remote-member.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
+import { resultOrError } from '../../steps/calls.ts';
 import { examineContainer } from './examine-container.ts';
 import { failsToStart } from './server-checks.ts';
 
@@ -76,10 +77,7 @@ export async function examineHosts(
 ): Promise<HostsReport> {
   const reports = await Promise.all(
     hosts.map(async (host) => {
-      const found = await findServer(host, hints).catch((error: unknown) => {
-        if (error instanceof InspectorError) return error;
-        throw error;
-      });
+      const found = await resultOrError(findServer(host, hints));
       return (await examineFound(host, found, options)).report;
     }),
   );

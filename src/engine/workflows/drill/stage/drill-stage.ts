@@ -11,6 +11,7 @@ import type { ApplyWorld } from '../../recover/apply/world.ts';
 import { DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { ClusterStage } from './stage.ts';
 import type { ConnectionFlags } from '../../../model/command.ts';
+import { withConnection } from '../../steps/calls.ts';
 
 /** A member may start an election after this long without contact with a leader. */
 const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
@@ -82,8 +83,7 @@ export abstract class DrillStage extends ClusterStage {
 
   /** Connects to the members that are currently running. */
   async live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
-    const cluster = await productNamed(this.kind).connect(this.connection());
-    return work(cluster).finally(() => cluster.close());
+    return withConnection(productNamed(this.kind).connect(this.connection()), work);
   }
 
   /** Starts a recovered member, which is then the only member of the cluster. */

@@ -5,7 +5,6 @@ import type { Host } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { unlessFailed } from '../../../live/failures.ts';
-import type { MemberList } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { RunReport, Situation } from '../../../model/run-report.ts';
 import { waitUntil } from '../../../system/wait.ts';
@@ -21,6 +20,7 @@ import type { HostDrillJournal } from './host-journal.ts';
 import { removeDrillKeys } from './staging-keys.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 import { settleAll } from '../../../system/parallel.ts';
+import { resultOrError, withConnection } from '../../steps/calls.ts';
 
 const ASK_MS = 5000;
 const START_MS = 180_000;
@@ -65,8 +65,7 @@ export class DrillHosts {
   }
 
   async live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {
-    const cluster = await this.options.access.open(this.servers);
-    return work(cluster).finally(() => cluster.close());
+    return withConnection(this.options.access.open(this.servers), work);
   }
 
   async stop(name: string, how: 'stop' | 'kill'): Promise<void> {
@@ -105,7 +104,7 @@ export class DrillHosts {
   /** Whether every host has a healthy voter of one cluster. */
   async isHealthy(): Promise<boolean> {
     if ((await this.countServing()) < this.servers.length) return false;
-    const list = await unlessFailed(listMembers(this.servers, this.options.access));
+    const list = await unlessFailed(this.live((cluster) => cluster.memberList({ timeoutMs: 2 * ASK_MS })));
     const voters = list?.members.filter(({ role, healthy }) => role === 'voter' && healthy) ?? [];
     return list?.leader != null && voters.length === this.servers.length && voters.length === list.members.length;
   }
@@ -165,10 +164,8 @@ export class DrillHosts {
   /** Returns the reason if that fails. */
   async removeKeys(count?: number): Promise<string | null> {
     if (this.journal.keys() === null) return null;
-    return this.live((cluster) => removeDrillKeys(cluster, this.journal, count)).catch((error: unknown) => {
-      if (error instanceof InspectorError) return error.message;
-      throw error;
-    });
+    const problem = await resultOrError(this.live((cluster) => removeDrillKeys(cluster, this.journal, count)));
+    return problem instanceof InspectorError ? problem.message : problem;
   }
 
   /** If the recovery cannot be undone, nothing else is: an old member must never meet the rebuilt cluster. */
@@ -254,18 +251,10 @@ export async function findAllServers(hosts: readonly Host[], hints: ServerHints)
 
 /** The members before a drill, with those marked as down that are not seen to work. */
 export async function confirmMembers(servers: readonly HostServer[], access: ClusterAccess, mayWrite: boolean) {
-  const cluster = await access.open(servers);
-  try {
+  return withConnection(access.open(servers), async (cluster) => {
     const list = await cluster.memberList({ timeoutMs: 2 * ASK_MS });
-    return await confirmOtherVoters(cluster, list, list.leader, { timeoutMs: SIGN_OF_LIFE_MS, mayWrite });
-  } finally {
-    await cluster.close();
-  }
-}
-
-async function listMembers(servers: readonly HostServer[], access: ClusterAccess): Promise<MemberList> {
-  const cluster = await access.open(servers);
-  return cluster.memberList({ timeoutMs: 2 * ASK_MS }).finally(() => cluster.close());
+    return confirmOtherVoters(cluster, list, list.leader, { timeoutMs: SIGN_OF_LIFE_MS, mayWrite });
+  });
 }
 
 function lockFor({ hosts, onWait: progress }: DrillHostOptions): Promise<HostLock> {

@@ -12,6 +12,7 @@ import { findDependents } from '../../hosts/dependents.ts';
 import { joinHost, startServers } from '../../hosts/join.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
+import { withConnection } from '../../steps/calls.ts';
 import { type Course, hostsWith } from './course.ts';
 import { liftBlocks } from './lift-blocks.ts';
 import type { Steps } from './steps.ts';
@@ -72,13 +73,8 @@ function isUnderWay({ journal }: Steps, host: SurveyedHost): boolean {
   return journal.rejoin(host.name)?.stage === 'joining' && (host.isRunning || !host.hasFiles);
 }
 
-async function withCluster<T>(
-  steps: Steps,
-  hosts: readonly SurveyedHost[],
-  work: (cluster: LiveCluster) => Promise<T>,
-) {
-  const cluster = await steps.options.access.open(hosts.map(({ server }) => server));
-  return work(cluster).finally(() => cluster.close());
+function withCluster<T>(steps: Steps, hosts: readonly SurveyedHost[], work: (cluster: LiveCluster) => Promise<T>) {
+  return withConnection(steps.options.access.open(hosts.map(({ server }) => server)), work);
 }
 
 /** Lists the members of a cluster that has just proved its majority. */
