@@ -35,6 +35,8 @@ import { readPermitted } from '../../../system/permission.ts';
 import { setAsideCommand } from '../../../model/old-members.ts';
 import type { MembershipRules } from '../../../live/membership-rules.ts';
 import { hasNeverJoined } from '../../../model/member-report.ts';
+import { type PortState, probePort } from '../../../live/probes.ts';
+import { joinAddress } from '../../../system/route.ts';
 
 /** The address of a new member, as this host resolves it. */
 export interface AddressFacts {
@@ -105,21 +107,9 @@ export function judgeAddress(
   return good(name, areLocal ? `${shown}, this host like the others` : shown);
 }
 
-/** The result of a connection attempt. */
-export type Dialled = 'answers' | 'refuses' | 'silent';
-
 /** Connects once without sending anything. */
-export function dial({ resolved, port }: AddressFacts, timeoutMs: number): Promise<Dialled> {
-  return new Promise((settle) => {
-    const socket = net.connect({ host: resolved[0] ?? '', port, timeout: timeoutMs });
-    const end = (dialled: Dialled) => (): void => {
-      socket.destroy();
-      settle(dialled);
-    };
-    socket.once('connect', end('answers'));
-    socket.once('timeout', end('silent'));
-    socket.once('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED' ? 'refuses' : 'silent')());
-  });
+export function dial({ resolved, port }: AddressFacts, timeoutMs: number): Promise<PortState> {
+  return probePort(joinAddress(resolved[0] ?? '', port), AbortSignal.timeout(Math.ceil(timeoutMs)));
 }
 
 /**
@@ -127,12 +117,12 @@ export function dial({ resolved, port }: AddressFacts, timeoutMs: number): Promi
  * @param seen The listeners on the port if the address is on this host (null if the system does not list them), and
  * otherwise the result of connecting to it.
  */
-export function judgePort({ host, port }: AddressFacts, seen: readonly Listener[] | Dialled | null): DoctorCheck {
+export function judgePort({ host, port }: AddressFacts, seen: readonly Listener[] | PortState | null): DoctorCheck {
   const name = 'port';
   const stop = 'Stop what listens there, or give the new member another port';
   if (seen === null) return notKnown(name, 'this system does not list its listening sockets');
-  if (seen === 'answers') return wrong(name, `something answers at ${host}:${port} already`, stop);
-  if (seen === 'refuses') return good(name, `${host} is reached, and nothing listens on ${port} yet`);
+  if (seen === 'open') return wrong(name, `something answers at ${host}:${port} already`, stop);
+  if (seen === 'closed') return good(name, `${host} is reached, and nothing listens on ${port} yet`);
   if (seen === 'silent')
     return warning(
       name,

@@ -51,14 +51,14 @@ describe('what doctor join makes of a new member', () => {
     try {
       const facts = await addressFacts(`http://127.0.0.1:${taken}`, 1000);
       assert.deepEqual([facts.port, facts.isHere], [taken, true]);
-      assert.equal(await dial(facts, 1000), 'answers');
-      assert.equal(await dial({ ...facts, port: free }, 1000), 'refuses');
+      assert.equal(await dial(facts, 1000), 'open');
+      assert.equal(await dial({ ...facts, port: free }, 1000), 'closed');
     } finally {
       server.close();
     }
     const judged = (seen: Parameters<typeof judgePort>[1]) => checkStatus(judgePort(at('10.0.0.14'), seen));
     assert.deepEqual(
-      [judged('answers'), judged('refuses'), judged('silent'), judged([]), judged(null)],
+      [judged('open'), judged('closed'), judged('silent'), judged([]), judged(null)],
       ['wrong', 'good', 'warning', 'good', 'unknown'],
     );
     assert.equal(judged([{ address: '*', port: 2380, pid: 7, command: 'nginx' }]), 'wrong');
