@@ -47,12 +47,8 @@ export function checkCertificate(files: ConfiguredCertificate, use: CertificateU
   const { name, certificate, key, ca, usedBy, trusts = [] } = files;
   const { machine = LOCAL_PEM_FILES, nowMs } = use;
   if (files.isAuthority === true) return judgeAuthorities(name, certificate, nowMs, machine) ?? good(name, certificate);
-  let chain: X509Certificate[];
-  try {
-    chain = readCertificates(certificate, machine);
-  } catch (error) {
-    return unreadable(name, certificate, error);
-  }
+  const chain = readCertificates(name, certificate, machine);
+  if (!Array.isArray(chain)) return chain;
   const [leaf] = chain;
   if (leaf === undefined) return withoutCertificate(name, certificate);
   const judged = [
@@ -106,12 +102,8 @@ function withRenewal(check: DoctorCheck, { renewal, certificate, key }: Configur
 
 /** A file may keep an old authority beside its successor, so the one that lasts longest counts. */
 function judgeAuthorities(name: string, file: string, nowMs: number, machine: PemSource): DoctorCheck | null {
-  let authorities: X509Certificate[];
-  try {
-    authorities = readCertificates(file, machine);
-  } catch (error) {
-    return unreadable(name, file, error);
-  }
+  const authorities = readCertificates(name, file, machine);
+  if (!Array.isArray(authorities)) return authorities;
   const [last] = authorities.toSorted((a, b) => daysLeft(b, nowMs) - daysLeft(a, nowMs));
   if (last === undefined) return withoutCertificate(name, file);
   const left = daysLeft(last, nowMs);
@@ -153,12 +145,8 @@ function judgeIssuer(
   ca: string,
   machine: PemSource,
 ): DoctorCheck | null {
-  let authorities: X509Certificate[];
-  try {
-    authorities = readCertificates(ca, machine);
-  } catch (error) {
-    return unreadable(name, ca, error);
-  }
+  const authorities = readCertificates(name, ca, machine);
+  if (!Array.isArray(authorities)) return authorities;
   const issued = (certificate: X509Certificate, by: X509Certificate): boolean =>
     certificate.checkIssued(by) && certificate.verify(by.publicKey);
   // Follow the chain through the intermediate certificates until one was issued by a trusted authority.
@@ -215,8 +203,13 @@ function unreadable(name: string, file: string, error: unknown): DoctorCheck {
     : wrong(name, `${file} cannot be read`, 'It must be a PEM file');
 }
 
-function readCertificates(file: string, machine: PemSource): X509Certificate[] {
-  return (machine.read(file).text.match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
+/** Returns the certificates in a file, or the check that says why it cannot be read. */
+function readCertificates(name: string, file: string, machine: PemSource): X509Certificate[] | DoctorCheck {
+  try {
+    return (machine.read(file).text.match(PEM_PART) ?? []).map((part) => new X509Certificate(part));
+  } catch (error) {
+    return unreadable(name, file, error);
+  }
 }
 
 function readPem(file: string): ReturnType<PemSource['read']> {
