@@ -8,7 +8,7 @@ import { openInsideArchive } from '../../places/archive.ts';
 import { scratchRoom } from '../../places/unpack-room.ts';
 import { isDirectory } from '../../system/file-source.ts';
 import { verifySnapshotPath } from './index.ts';
-import { openPlainSnapshot, type PlainSnapshot } from './unpack.ts';
+import { inPlace, openPlainSnapshot, openWithin, type PlainSnapshot } from './unpack.ts';
 
 /** Verifies a path that has to hold exactly one snapshot. @throws {RefusedError} `bad-snapshot`. */
 export async function verifyOne(
@@ -33,24 +33,11 @@ export async function verifyOne(
 }
 
 /** Makes the snapshot readable. It unpacks a packed file or the archive that the path leads through, and finds the only snapshot in a directory. */
-export async function openSnapshot(
-  file: string,
-  snapshot: SnapshotFileReport,
-): Promise<Pick<PlainSnapshot, 'path'> & Disposable> {
+export async function openSnapshot(file: string, snapshot: SnapshotFileReport): Promise<PlainSnapshot> {
   const inside = await openInsideArchive(file);
-  try {
+  return openWithin(inside, async () => {
     const given = inside?.path ?? file;
     const found = isDirectory(given) ? path.join(given, path.relative(file, snapshot.path)) : given;
-    const plain = isDirectory(found) ? null : await openPlainSnapshot(found);
-    return {
-      path: plain?.path ?? found,
-      [Symbol.dispose]() {
-        plain?.[Symbol.dispose]();
-        inside?.[Symbol.dispose]();
-      },
-    };
-  } catch (error) {
-    inside?.[Symbol.dispose]();
-    throw error;
-  }
+    return isDirectory(found) ? inPlace(found) : openPlainSnapshot(found);
+  });
 }

@@ -9,7 +9,6 @@ import { MAX_LAYERS } from './index.ts';
 /** A snapshot with random access: the file itself, or an unpacked copy that exists until it is disposed. */
 export interface PlainSnapshot {
   path: string;
-  isOriginal: boolean;
   [Symbol.dispose](): void;
 }
 
@@ -19,31 +18,31 @@ export interface PlainSnapshot {
  * @throws {UnreadableError} When it cannot be unpacked here, or does not hold exactly one snapshot.
  */
 export async function openPlainSnapshot(file: string, layer = 0): Promise<PlainSnapshot> {
-  const original: PlainSnapshot = { path: file, isOriginal: true, [Symbol.dispose]() {} };
   const finder = await SnapshotFinder.load();
   let unpacked: UnpackDirectory;
   {
     using source = FileSource.open(file, file);
     const { packed } = finder.identify(source);
-    if (packed === null || packed.packing === 'raft-archive') return original;
+    if (packed === null || packed.packing === 'raft-archive') return inPlace(file);
     if (layer >= MAX_LAYERS) throw new CorruptDataError(file, 0, `is packed more than ${MAX_LAYERS} times`);
     unpacked = await unpack(source, packed.packing, scratchRoom);
   }
-  let inner: PlainSnapshot;
+  return openWithin(unpacked, () => openOnly(file, finder.findInArchive(unpacked, []), layer));
+}
+
+export function inPlace(path: string): PlainSnapshot {
+  return { path, [Symbol.dispose]() {} };
+}
+
+/** Opens a snapshot in a temporary directory, which is removed with the snapshot, or at once if it cannot be opened. */
+export async function openWithin(room: Disposable | null, open: () => Promise<PlainSnapshot>): Promise<PlainSnapshot> {
   try {
-    inner = await openOnly(file, finder.findInArchive(unpacked, []), layer);
+    const inner = await open();
+    return { path: inner.path, [Symbol.dispose]: () => [inner, room].forEach((each) => each?.[Symbol.dispose]()) };
   } catch (error) {
-    unpacked[Symbol.dispose]();
+    room?.[Symbol.dispose]();
     throw error;
   }
-  return {
-    path: inner.path,
-    isOriginal: false,
-    [Symbol.dispose]() {
-      inner[Symbol.dispose]();
-      unpacked[Symbol.dispose]();
-    },
-  };
 }
 
 async function openOnly(file: string, places: readonly SnapshotLocation[], layer: number): Promise<PlainSnapshot> {
@@ -54,6 +53,5 @@ async function openOnly(file: string, places: readonly SnapshotLocation[], layer
       `holds ${places.length} snapshots, one was expected`,
       'Unpack it and name one of them: snapshot verify lists them',
     );
-  if (only.verifyDirectory === undefined) return openPlainSnapshot(only.path, layer + 1);
-  return { path: only.path, isOriginal: false, [Symbol.dispose]() {} };
+  return only.verifyDirectory === undefined ? openPlainSnapshot(only.path, layer + 1) : inPlace(only.path);
 }

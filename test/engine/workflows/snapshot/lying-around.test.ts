@@ -159,7 +159,7 @@ describe('backups as they lie around', () => {
       const file = write('plain.db', plain);
       for (const text of [file, path.join(CASES, 'autopilot-last.snap')]) {
         using opened = await openPlainSnapshot(text);
-        assert.deepEqual([opened.path, opened.isOriginal], [text, true]);
+        assert.equal(opened.path, text);
       }
     });
   });
