@@ -1,13 +1,13 @@
 import path from 'node:path';
-import { CheckFailedError, PartialError, RefusedError } from '../../../errors.ts';
-import { commandText, placeholder } from '../../../model/command.ts';
+import { CheckFailedError, DriftError, PartialError, RefusedError } from '../../../errors.ts';
+import { type Command, commandText, placeholder } from '../../../model/command.ts';
 import type { FileChange, RecoveryPlan } from '../../../model/plan.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, syncPath } from '../../../system/durable.ts';
 import type { FileFacts, FileOps } from '../../../system/file-ops.ts';
 import { differences, fingerprintTree, listTree, type TreeFile } from '../../../system/tree.ts';
 import { copyVerified } from './staged.ts';
-import { isNearWork } from './work-area.ts';
+import { isNearWork, listFirstFew } from './work-area.ts';
 import type { RecoveryJob } from './world.ts';
 
 /**
@@ -145,6 +145,21 @@ export function syncTree(root: string, ops: FileOps): void {
 export async function filesNow({ dataDir, ops, options }: RecoveryJob): Promise<TreeFile[]> {
   const isThere = ops.facts(dataDir)?.kind === 'directory';
   return isThere ? fingerprintTree(dataDir, { ops, progress: options.progress }) : [];
+}
+
+/** @throws {DriftError} If the data directory, which messages call `place`, is not what the plan was made for. */
+export async function checkAsPlanned(job: RecoveryJob, place: string, next: readonly Command[] = []): Promise<string> {
+  const { plan, shortId } = job;
+  const rows = differences(plan.files, await filesNow(job));
+  if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
+  const unexpected = rows.map((row) => `${row.path} ${row.what}`);
+  throw new DriftError(
+    'drift',
+    `${place} is not what plan ${shortId} was made for: ${listFirstFew(unexpected, '; ')}`,
+    'A server ran on it, or it is another copy. Pick and plan again from what is there now',
+    rows.map((row) => row.path),
+    { next },
+  );
 }
 
 /** Whether a directory holds exactly these files. */

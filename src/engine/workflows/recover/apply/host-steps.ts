@@ -32,9 +32,9 @@ import { undoCommand } from '../commands.ts';
 import { operatorName } from '../plan/operator.ts';
 import { sourceOnHost } from '../plan/source-place.ts';
 import { prepareApply } from './apply.ts';
-import { filesNow } from './build.ts';
+import { checkAsPlanned, filesNow } from './build.ts';
 import { type FenceReport, type FenceRequest, planForFence, refuseSurvivor } from './fence.ts';
-import { applyOnHost, backupOf, checkMirror, HostRun, mirrorJob, mirrorOf, planForMirror, refresh } from './on-host.ts';
+import { applyOnHost, backupOf, HostRun, mirrorJob, mirrorOf, planForMirror, refresh } from './on-host.ts';
 import { refusePartialPlan } from './partial-copies.ts';
 import { addPlanChecks, checkOthersAreDown } from './preflight.ts';
 import { Checks, type Prepared, refuse, reportedStep } from './run-steps.ts';
@@ -107,7 +107,7 @@ export async function plannedCopy(
   const [listing, dataDir] = [await listData(data), mirrorOf(data, caseDir)];
   checkUnused(listing);
   await refresh(listing, dataDir, progress);
-  await checkMirror(mirrorJob(plan, dataDir, progress), data);
+  await checkAsPlanned(mirrorJob(plan, dataDir, progress), placeName(data));
   return { plan: planForMirror(plan), dataDir };
 }
 
@@ -142,7 +142,7 @@ export async function prepareHostApply(
     const mayRead = isNew && isFree && (await checks.add('other plans', () => (checkMayChange(listing), '')));
     const isRead = mayRead && (await checks.add('copy', async () => (await refresh(listing, mirror, progress), '')));
     await checks.add('others', () => checkOthersAreDown(job, isNew ? 'before' : 'begun'));
-    if (isRead && (await checks.add('files', () => checkMirror(job, data))))
+    if (isRead && (await checks.add('files', () => checkAsPlanned(job, dataDir))))
       await checks.add('space', () => {
         // The result is about as large as the data.
         const sized = { journal: '', plan: null, ...contentOf(listing, mirror, mirror) };

@@ -18,14 +18,13 @@ import { copyFile } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { isBelow } from '../../../system/scope.ts';
-import { differences, digestOfFiles, listTree, type TreeFile } from '../../../system/tree.ts';
+import { digestOfFiles, listTree, type TreeFile } from '../../../system/tree.ts';
 import { CASE_BACKUPS, CASE_COPIES } from '../case/case-files.ts';
-import { buildResult, checkResult, filesNow, hasExactFiles, syncTree } from './build.ts';
+import { buildResult, checkAsPlanned, checkResult, hasExactFiles, syncTree } from './build.ts';
 import type { ApplyStepId, JournalEvent } from './journal.ts';
 import { type OnStep, systemFailure, ChangeSteps, type StepEvent } from './run-steps.ts';
 import { tryLink } from './staged.ts';
 import { recordedEvents } from './status.ts';
-import { listFirstFew } from './work-area.ts';
 import { createJob, REAL_WORLD, type RecoveryJob } from './world.ts';
 
 /** The directory in which a case keeps its copy of the data on a host. It does not depend on the user who logs in. */
@@ -131,7 +130,7 @@ export async function buildAhead(
     resultOf(data, caseDir, partial),
   ];
   try {
-    await checkMirror(job, data);
+    await checkAsPlanned(job, placeName(data));
     const files = await buildResult(job, directory, 'links');
     return { directory, files, checked: await checkResult(job, directory, files) };
   } catch (cause) {
@@ -184,7 +183,7 @@ export async function applyOnHost(
   const mirror = copyOf(data, caseDir, partial);
   listing = await refresh(listing, partial ?? mirror, progress);
   const job = mirrorJob(plan, mirror, progress);
-  await checkMirror(job, data);
+  await checkAsPlanned(job, placeName(data));
   const backup =
     partial === null ? backupOf(plan, data, caseDir) : `${data.host.target}:${keptPlace(listing, changeId)}`;
   run.note({ event: 'begin', digest: plan.digest, dataDir: placeName(data), backup, overrides, tool: plan.tool });
@@ -262,23 +261,6 @@ export function planForMirror(plan: RecoveryPlan): RecoveryPlan {
   if (plan.files.every(isCopied)) return plan;
   const { digest: _, ...rest } = plan;
   return sealPlan({ ...rest, files: plan.files.filter(isCopied), changes: plan.changes.filter(isCopied) });
-}
-
-/** @throws {DriftError} If the copy, which equals the data on the host, is not what the plan was made for. */
-export async function checkMirror(job: RecoveryJob, data: HostData): Promise<string> {
-  const { plan, shortId } = job;
-  const rows = differences(plan.files, await filesNow(job));
-  if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
-  const unexpected = listFirstFew(
-    rows.map((row) => `${row.path} ${row.what}`),
-    '; ',
-  );
-  throw new DriftError(
-    'drift',
-    `${placeName(data)} is not what plan ${shortId} was made for: ${unexpected}`,
-    'A server ran on it, or it is another copy. Pick and plan again from what is there now',
-    rows.map((row) => row.path),
-  );
 }
 
 /**

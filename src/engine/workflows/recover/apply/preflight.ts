@@ -4,16 +4,15 @@ import { DriftError, RefusedError } from '../../../errors.ts';
 import type { ApplyRefusal, ApplyReport } from '../../../model/apply-report.ts';
 import { command, type Command, commandText, withFlags } from '../../../model/command.ts';
 import { type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { differences } from '../../../system/tree.ts';
 import { lastRehearsal } from '../case/case-results.ts';
 import { undoCommand } from '../commands.ts';
 import { lintPlan } from '../plan/lint.ts';
-import { filesNow, hasExactFiles } from './build.ts';
+import { checkAsPlanned, hasExactFiles } from './build.ts';
 import { type ApplyStepId, Journal, type PlanProgress } from './journal.ts';
 import { checkDestinations, checkFreeSpace, checkNotInUse, estimateSpace, type SpaceEstimate } from './place-checks.ts';
 import { type CheckOutcome, Checks } from './run-steps.ts';
 import { isSwapped, refuseMovedOn } from './swap.ts';
-import { listFirstFew, MOVED_ON } from './work-area.ts';
+import { MOVED_ON } from './work-area.ts';
 import { type ApplyWorld, createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { OtherVoter, VoterAnswer } from '../../../model/other-voters.ts';
@@ -286,7 +285,7 @@ async function checkSwapProgress(
 }
 
 async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promise<CheckOutcome> {
-  const { plan, shortId, dataDir, ops } = job;
+  const { dataDir, ops } = job;
   if (ops.facts(dataDir)?.kind !== 'directory')
     throw new DriftError(
       'drift',
@@ -294,17 +293,9 @@ async function filesAsPlanned(job: RecoveryJob, { state }: PlanProgress): Promis
       'Name the data directory of this member with --data',
       [dataDir],
     );
-  const rows = differences(plan.files, await filesNow(job));
-  if (rows.length === 0) return `${plan.files.length} of ${plan.files.length} files as in the evidence`;
-  const unexpected = rows.map((row) => `${row.path} ${row.what}`);
-  throw new DriftError(
-    'drift',
-    `${dataDir} is not what plan ${shortId} was made for: ${listFirstFew(unexpected, '; ')}`,
-    'A server ran on it, or it is another copy. Pick and plan again from what is there now',
-    rows.map((row) => row.path),
-    // A plan that was begun blocks the next one.
-    { next: [...(state === 'applying' ? [withFlags(job.undo, { override: MOVED_ON })] : []), pickCommand(job)] },
-  );
+  // A plan that was begun blocks the next one.
+  const undo = state === 'applying' ? [withFlags(job.undo, { override: MOVED_ON })] : [];
+  return checkAsPlanned(job, dataDir, [...undo, pickCommand(job)]);
 }
 
 /** Equal files prove that it is the same member, so the identity is read only if they differ. */
