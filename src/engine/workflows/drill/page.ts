@@ -12,6 +12,7 @@ import {
   RTO_TITLE,
 } from '../../report/words.ts';
 import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
+import { listFacts, plainTile } from '../steps/report-parts.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
@@ -37,15 +38,15 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     title,
     id: record.drillId,
     date: `${new Date(record.startedAt).toISOString().slice(0, 16).replace('T', ' ')} UTC`,
-    facts: [
-      { name: 'scenario', value: title === record.scenario ? null : record.scenario },
-      { name: 'service', value: record.service },
-      { name: 'environment', value: record.environment },
-      { name: 'engine', value: `${record.engine}, ${describeSize(record)}` },
-      { name: record.backup === undefined ? 'cluster' : 'label', value: record.cluster?.id ?? null },
-      { name: 'run by', value: record.provenance.find(({ name }) => name === 'initiator')?.value ?? null },
-      { name: 'seed', value: record.seed || null },
-    ].flatMap(({ name, value }) => (value === null ? [] : [{ name, value }])),
+    facts: listFacts({
+      scenario: title === record.scenario ? null : record.scenario,
+      service: record.service,
+      environment: record.environment,
+      engine: `${record.engine}, ${describeSize(record)}`,
+      [record.backup === undefined ? 'cluster' : 'label']: record.cluster?.id,
+      'run by': record.provenance.find(({ name }) => name === 'initiator')?.value,
+      seed: record.seed || null,
+    }),
     failure: describeFailure(record),
     tiles: buildTiles(record, before),
     statement: record.statement,
@@ -155,7 +156,7 @@ function backupTiles({ startedAt, checks }: DrillRecord, backup: NonNullable<Dri
     'Age of the snapshot': ageMs >= 0 ? showDuration(ageMs) : NOT_MEASURED,
     'Size of the snapshot': showSize(backup.bytes),
     'Checks passed': `${checks.filter(({ ok }) => ok === true).length} of ${checks.length}`,
-  }).map(([name, measured]) => ({ name, measured, limit: null, ratio: null, ok: null, change: null }));
+  }).map(([name, measured]) => plainTile(name, measured, null));
 }
 
 /** Returns the follow-ups of this drill, and the open ones of the previous drill that it no longer lists. */

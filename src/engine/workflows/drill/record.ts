@@ -18,6 +18,7 @@ import { missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
 import { orElse } from '../../system/or-else.ts';
 import { operatorName } from '../recover/plan/operator.ts';
+import { listFacts } from '../steps/report-parts.ts';
 
 /** The measurements of a run. An objective counts as missed if its value is null, which means not measured. */
 export type Measured = Readonly<Record<DrillObjective['name'], number | null>>;
@@ -93,24 +94,23 @@ function collectProvenance(stage: ClusterStage, cluster: DrillRecord['cluster'])
   const pipeline = PIPELINES.find((name) => process.env[name] !== undefined);
   const processor = os.cpus()[0]?.model ?? 'unknown processor';
   const loadAverages = os.loadavg().map((average) => average.toFixed(2));
-  const rows: [name: string, value: string | null][] = [
-    ['tool', `raft-inspector ${tool.version}`],
-    ['build', buildDigest(tool)],
-    ['engine', `${stage.software}, node ${process.version}`],
-    ['cluster', cluster?.id ?? null],
-    ['command', cluster?.command ?? null],
-    ['host', `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`],
-    ['machine', `${os.availableParallelism()} cores, ${processor}, ${Math.round(os.totalmem() / 2 ** 30)} GiB`],
-    ['load average', loadAverages.join(' ')],
-    ['seed', stage.file.seed],
-    ['commit', commit()],
-    ['pipeline', pipeline === undefined ? null : `${pipeline}=${process.env[pipeline]}`],
-    ['initiator', operatorName()],
-    ['clock skew', `none: one clock for all ${cluster === null ? 'members and ' : ''}clients`],
-    ['redaction', 'values are marks of the drill itself'],
-    ['how to check', 'sha256sum -c over the artefacts below'],
-  ];
-  return rows.flatMap(([name, value]) => (value === null ? [] : [{ name, value }]));
+  return listFacts({
+    tool: `raft-inspector ${tool.version}`,
+    build: buildDigest(tool),
+    engine: `${stage.software}, node ${process.version}`,
+    cluster: cluster?.id,
+    command: cluster?.command,
+    host: `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`,
+    machine: `${os.availableParallelism()} cores, ${processor}, ${Math.round(os.totalmem() / 2 ** 30)} GiB`,
+    'load average': loadAverages.join(' '),
+    seed: stage.file.seed,
+    commit: commit(),
+    pipeline: pipeline && `${pipeline}=${process.env[pipeline]}`,
+    initiator: operatorName(),
+    'clock skew': `none: one clock for all ${cluster === null ? 'members and ' : ''}clients`,
+    redaction: 'values are marks of the drill itself',
+    'how to check': 'sha256sum -c over the artefacts below',
+  });
 }
 
 /** The digest of the tool's main script, or null if it cannot be read. */

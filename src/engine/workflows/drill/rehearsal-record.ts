@@ -6,6 +6,7 @@ import { asSentence, showDuration, showSize, showTime } from '../../model/measur
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { SnapshotRehearsal } from '../../model/verify-report.ts';
 import { operatorName } from '../recover/plan/operator.ts';
+import { listFacts } from '../steps/report-parts.ts';
 
 const VERDICTS = { pass: 'pass', fail: 'fail', unverifiable: 'could-not-run' } as const;
 
@@ -96,7 +97,7 @@ export function recordOfRehearsal(
     steps: [],
     decision: [],
     drillFile: '',
-    provenance: Object.entries(provenance).flatMap(([name, value]) => (value === null ? [] : [{ name, value }])),
+    provenance: listFacts(provenance),
     artefacts: [],
     controls: [],
   });

@@ -6,6 +6,7 @@ import type { LossVerdict } from '../../../model/pick-report.ts';
 import { calledIn, formerMemberId, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { APPLIED, type ReportHost, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
+import { listFacts, plainTile } from '../../steps/report-parts.ts';
 import { lossTimeWords } from '../pick/loss-time.ts';
 import { canBeAsked, ownTools } from '../plan-product.ts';
 import { keepsVoters } from '../targets.ts';
@@ -28,7 +29,6 @@ export function buildRecoveryPage(
   const { plan } = record;
   const moments = findMilestones(record);
   const failure = describeFailure(record, moments);
-  const by = listOperators(record);
   const { clusterId } = plan.cluster;
   const cluster =
     plan.newClusterId === null
@@ -40,12 +40,12 @@ export function buildRecoveryPage(
     title: keepsVoters(plan) ? 'New addresses for all voters' : `Recovery of the cluster from ${plan.source}`,
     id: shortPlanId(plan),
     date: `${new Date(moments.beganMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`,
-    facts: [
-      { name: 'store', value: plan.product ?? plan.store },
-      { name: 'cluster', value: cluster },
-      { name: 'data', value: dataDirectory(record) ?? 'an archive' },
-      ...(by.length === 0 ? [] : [{ name: 'run by', value: by.join(', ') }]),
-    ],
+    facts: listFacts({
+      store: plan.product ?? plan.store,
+      cluster,
+      data: dataDirectory(record) ?? 'an archive',
+      'run by': listOperators(record),
+    }),
     failure,
     tiles: buildTiles(record, moments),
     statement: buildStatement(record, moments, undo),
@@ -108,29 +108,23 @@ function describeFailure(record: CaseRecord, moments: Milestones): ReportPage['f
     : null;
 }
 
-/** A figure without a limit. */
-export function plainTile(name: string, measured: string, ok: boolean | null, note?: string): ReportTile {
-  return { name, measured, limit: null, ratio: null, ok, change: null, ...(note === undefined ? {} : { note }) };
+/** @param verdict Null if the recovery is not in effect. */
+export function lossTile(verdict: LossVerdict | null): ReportTile {
+  if (verdict === null) return plainTile(RPO_TITLE, NOT_MEASURED, null);
+  const ok = verdict === 'none' ? true : verdict === 'certain' ? false : null;
+  return plainTile(RPO_TITLE, verdict, ok, 'of acknowledged writes');
 }
 
 function buildTiles(record: CaseRecord, moments: Milestones): ReportTile[] {
   const { beganMs, verifiedMs, fullStrengthMs } = moments;
   const { why, targetMembers } = record.plan;
-  const { verdict } = why.loss;
   const after = (atMs: number | null): string => (atMs === null ? NOT_MEASURED : showDuration(atMs - beganMs));
   const healthy = countVoters(record, moments);
   const since = 'from the first command';
   return [
     plainTile(RTO_TITLE, after(verifiedMs), null, since),
     plainTile('Back to full strength', after(fullStrengthMs), null, fullStrengthMs === null ? 'not seen yet' : since),
-    wasUndone(moments)
-      ? plainTile(RPO_TITLE, NOT_MEASURED, null)
-      : plainTile(
-          RPO_TITLE,
-          verdict,
-          verdict === 'none' ? true : verdict === 'certain' ? false : null,
-          'of acknowledged writes',
-        ),
+    lossTile(wasUndone(moments) ? null : why.loss.verdict),
     healthy === null
       ? plainTile('Healthy voters', NOT_MEASURED, null)
       : plainTile(
@@ -341,26 +335,23 @@ function listFollowUps(plan: RecoveryPlan, { voters, fullStrengthMs }: Milestone
   ];
 }
 
-function listOperators({ transcript }: CaseRecord): string[] {
-  return [...new Set(transcript.map((line) => line.by).filter((name) => name !== ''))];
+function listOperators({ transcript }: CaseRecord): string | null {
+  return [...new Set(transcript.map((line) => line.by).filter((name) => name !== ''))].join(', ') || null;
 }
 
 function listProvenance(record: CaseRecord, tool: string): ReportPage['provenance'] {
   const { plan, verification, events, problems } = record;
-  const run = lastRun(events);
-  const backup = run.find((line) => line.event === 'begin')?.backup ?? null;
-  const by = listOperators(record);
   return [
-    { name: 'report by', value: `raft-inspector ${tool}` },
-    { name: 'plan by', value: `raft-inspector ${plan.tool}` },
-    { name: 'method', value: plan.target },
-    { name: 'plan id', value: plan.planId },
-    { name: 'plan digest', value: plan.digest },
-    ...(by.length === 0 ? [] : [{ name: 'initiator', value: by.join(', ') }]),
-    ...(backup === null ? [] : [{ name: 'backup', value: backup }]),
-    ...(verification === null || verification.endpoints.length === 0
-      ? []
-      : [{ name: 'verified at', value: verification.endpoints.join(', ') }]),
+    ...listFacts({
+      'report by': `raft-inspector ${tool}`,
+      'plan by': `raft-inspector ${plan.tool}`,
+      method: plan.target,
+      'plan id': plan.planId,
+      'plan digest': plan.digest,
+      initiator: listOperators(record),
+      backup: lastRun(events).find((line) => line.event === 'begin')?.backup,
+      'verified at': verification?.endpoints.join(', ') || null,
+    }),
     ...plan.evidence.map((file) => ({ name: `evidence ${file.label}`, value: file.digest })),
     { name: 'clock', value: "times are this host's own, UTC" },
     { name: 'growing files', value: 'a digest over the first bytes: head -c <bytes> <file> | sha256sum' },

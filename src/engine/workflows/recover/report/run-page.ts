@@ -8,6 +8,7 @@ import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { isFile } from '../../../system/file-source.ts';
+import { listFacts, plainTile } from '../../steps/report-parts.ts';
 import { planIn, readPlanText } from '../case/case-files.ts';
 import { VERIFICATION_FILE } from '../case/case-results.ts';
 import { type CaseRecord, hashArtefacts, readCase, RUN_PAGE } from './case-record.ts';
@@ -15,10 +16,10 @@ import {
   describeDecision,
   listKubernetesSteps,
   listResultChecks,
+  lossTile,
   lossVerdictWords,
   OUTAGE_BEGAN_EARLIER,
   passed,
-  plainTile,
   sentence,
 } from './page.ts';
 import { buildRunTimeline, listRunEvents, stepTitle, wasOutage } from './run-timeline.ts';
@@ -46,11 +47,11 @@ export async function buildRunPage(given: RunReport, tool?: string, now = new Da
     title: titleOf(run),
     id: path.basename(path.resolve(run.caseDir)),
     date: showTime(run.startedAt),
-    facts: [
-      { name: 'product', value: run.product },
-      ...(run.clusterId === null ? [] : [{ name: 'cluster', value: run.clusterId }]),
-      ...(run.operators.length === 0 ? [] : [{ name: 'confirmed by', value: run.operators.join(', ') }]),
-    ],
+    facts: listFacts({
+      product: run.product,
+      cluster: run.clusterId,
+      'confirmed by': run.operators.join(', ') || null,
+    }),
     failure: run.state === 'done' ? null : { text: whyNotDone(run), step: null },
     tiles: buildTiles(run),
     statement: [
@@ -83,15 +84,13 @@ export async function buildRunPage(given: RunReport, tool?: string, now = new Da
       record === null || isUndone || isDone(run, 'restart-clients') ? [] : listKubernetesSteps(record.plan, now),
     trend: null,
     provenance: [
-      ...(tool === undefined ? [] : [{ name: 'report by', value: `raft-inspector ${tool}` }]),
-      { name: 'case', value: path.resolve(run.caseDir) },
-      ...(record === null
-        ? []
-        : [
-            { name: 'plan id', value: record.plan.planId },
-            { name: 'plan digest', value: record.plan.digest },
-          ]),
-      { name: 'clock', value: "the operator's machine, in UTC, unless another clock is named" },
+      ...listFacts({
+        'report by': tool && `raft-inspector ${tool}`,
+        case: path.resolve(run.caseDir),
+        'plan id': record?.plan.planId,
+        'plan digest': record?.plan.digest,
+        clock: "the operator's machine, in UTC, unless another clock is named",
+      }),
       ...[...problems, ...(record?.problems ?? [])].map((value) => ({ name: 'left out', value })),
     ],
     artefacts,
@@ -169,14 +168,7 @@ function buildTiles(run: RunReport): ReportTile[] {
       ? plainTile(RTO_TITLE, after(servingAt), null, since)
       : plainTile(RTO_TITLE, 'none', null, 'a majority was serving'),
     plainTile('Back to full strength', after(fullStrengthAt), null, since),
-    isKept
-      ? plainTile(
-          RPO_TITLE,
-          loss.verdict,
-          loss.verdict === 'possible' ? null : loss.verdict === 'none',
-          'of acknowledged writes',
-        )
-      : plainTile(RPO_TITLE, NOT_MEASURED, null),
+    lossTile(isKept ? loss.verdict : null),
     state === 'undone'
       ? plainTile('Healthy voters', NOT_MEASURED, null)
       : plainTile(
