@@ -12,14 +12,18 @@ import type { HostServer } from '../hosts/find-server.ts';
 import { forecastServer } from '../hosts/forecast.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
 
-/** The servers that a change concerns. The fields are those of `MemberChangeOnHosts`. */
-interface Servers {
+/** The servers that a change concerns. */
+export interface ChangedServers {
   readonly member: NewMember;
   readonly access: ClusterAccess;
   readonly server: HostServer;
+  /** The servers of the healthy members. */
   readonly members: readonly HostServer[];
+  /** The server of the replaced member, if it runs on another of the hosts. */
   readonly leaving: HostServer | null;
+  /** Whether an earlier run has already added the member, so that the data on its host is its own. */
   readonly isUnderWay: boolean;
+  /** Whether the replaced member was on the same host. */
   readonly isInPlace: boolean;
 }
 
@@ -36,7 +40,7 @@ export interface HeldData {
 }
 
 /** @param list The members that the new one is going to find. */
-export async function forecastHosts(servers: Servers, list: MemberList, issuing: Issuing): Promise<Forecast> {
+export async function forecastHosts(servers: ChangedServers, list: MemberList, issuing: Issuing): Promise<Forecast> {
   const { server, leaving, member, access, isUnderWay } = servers;
   const look = async (each: HostServer): Promise<HeldData> => {
     const { files, bytes, freeBytes } = await measureData(each.data);

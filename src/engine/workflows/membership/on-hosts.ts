@@ -16,7 +16,7 @@ import type { HostServer } from '../hosts/find-server.ts';
 import { configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
 import { findBlocks, liftBlocks } from '../recover/run/lift-blocks.ts';
-import { forecastHosts } from './forecast-hosts.ts';
+import { type ChangedServers, forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
 import { type MembershipReport, runMembership, type StepJournal, type StepReport, takeSteps } from './run.ts';
 import { NO_JOURNAL } from './step-journal.ts';
@@ -29,22 +29,11 @@ export interface NamedMember {
 }
 
 /** The part of `member add` or `member replace` that happens on hosts. */
-export interface MemberChangeOnHosts {
+export interface MemberChangeOnHosts extends ChangedServers {
   readonly request: MembershipRequest;
-  readonly member: NewMember;
-  readonly access: ClusterAccess;
-  readonly server: HostServer;
-  /** The servers of the healthy members. */
-  readonly members: readonly HostServer[];
-  /** Whether an earlier run has already added the member, so that the data on its host is its own. */
-  readonly isUnderWay: boolean;
   readonly isRunning: boolean;
   /** The size of the earlier data that is set aside, or null if there is none. */
   readonly oldBytes: number | null;
-  /** The server of the replaced member, if it runs on another of the hosts. */
-  readonly leaving: HostServer | null;
-  /** Whether the replaced member was on the same host. */
-  readonly isInPlace: boolean;
   /** The hosts of members that still block the new member's host as an old voter. */
   readonly blockedOn: readonly string[];
   readonly forecast: Forecast;

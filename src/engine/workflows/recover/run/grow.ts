@@ -13,6 +13,7 @@ import { joinHost, startServers } from '../../hosts/join.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
 import { withConnection } from '../../steps/calls.ts';
+import { NO_JOURNAL } from '../../membership/step-journal.ts';
 import { type Course, hostsWith } from './course.ts';
 import { liftBlocks } from './lift-blocks.ts';
 import type { Steps } from './steps.ts';
@@ -184,12 +185,8 @@ async function removeSilentMembers(steps: Steps, joiner: SurveyedHost, members: 
 
 async function changeMembers(steps: Steps, cluster: LiveCluster, request: { kind: 'promote' | 'remove'; id: string }) {
   const plan = planMembership(request, await listMembers(cluster), cluster.kind);
-  const journal = { started() {}, ended() {} };
-  const { failure } = await runMembership(cluster, plan, {
-    ...REAL_CLOCK,
-    timeoutMs: steps.startOptions.timeoutMs,
-    journal,
-  });
+  const { timeoutMs } = steps.startOptions;
+  const { failure } = await runMembership(cluster, plan, { ...REAL_CLOCK, timeoutMs, journal: NO_JOURNAL });
   if (failure !== null) throw failure;
 }
 
