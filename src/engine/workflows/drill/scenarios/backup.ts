@@ -7,7 +7,7 @@ import { commandText } from '../../../model/command.ts';
 import { counted, showDuration } from '../../../model/measure-words.ts';
 import { findProduct, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
-import { type RestoreReport, restoreSnapshot } from '../../recover/restore/restore.ts';
+import { type RestoreOrder, restoreSnapshot } from '../../recover/restore/restore.ts';
 import { verifySnapshotPath } from '../../snapshot/index.ts';
 import { saveStream, withTime } from '../../snapshot/save.ts';
 import { audit } from '../finish.ts';
@@ -97,18 +97,17 @@ interface SavedSnapshot {
 /** Real servers are backed up with `snapshot save`, and brought back with `snapshot restore`. */
 async function fromOwnSnapshot(stage: ServerStage): Promise<ScenarioResult> {
   const { recorder } = stage;
-  const obstacle = stage.whyNoGrowth();
-  if (obstacle !== null) throw new CouldNotRunError(obstacle);
+  stage.requireGrowth();
   const original = [...stage.members];
   const [first = '', ...others] = original.slice(0, targetSize(stage));
   const saved = await recorder.phase('back up', () => saveSnapshot(stage));
   const outage = await loseEverything(stage);
-  const { snapshot } = await recorder.phase('rebuild', () => restoreAs(stage, first, saved.file));
-  const lacks = await recorder.phase('check', async () => {
-    await stage.startAlone(first);
-    await checkAlone(stage, stage.restoredIdentity(first).address);
-    return checkRestoredWrites(stage, saved, outage);
-  });
+  const identity = stage.restoredIdentity(first);
+  const typed = commandText('snapshot restore', [SNAPSHOT_FILE], { into: first, ...identity, execute: true });
+  const { snapshot } = await recorder.phase('rebuild', () =>
+    recorder.step(typed, () => restoreAs(identity, { file: saved.file, into: stage.dataDir(first) })),
+  );
+  const lacks = checkRestoredWrites(stage, await startRestored(stage, first, identity), saved, outage);
   const joins = others.map((member) => ({ member }));
   const end = snapshot.index === null ? '' : `, up to entry ${snapshot.term ?? '?'}/${snapshot.index}`;
   return {
@@ -138,30 +137,32 @@ async function saveSnapshot(stage: ServerStage): Promise<SavedSnapshot> {
   return { file, fromMs, toMs };
 }
 
-function restoreAs(stage: ServerStage, member: string, file: string): Promise<RestoreReport> {
-  const identity = stage.restoredIdentity(member);
-  const { id, name, address } = identity;
-  const request = { file, into: stage.dataDir(member), id, name, addresses: [address] };
-  const typed = commandText('snapshot restore', [SNAPSHOT_FILE], { into: member, ...identity, execute: true });
-  return stage.recorder.step(typed, () =>
-    restoreSnapshot({ ...request, bumpRevision: null, overrides: [], now: new Date(), act: true }),
-  );
+type Marks = ReadonlyMap<string, readonly string[]>;
+export type Identity = ReturnType<ServerStage['restoredIdentity']>;
+
+export function restoreAs({ id, name, address }: Identity, order: Pick<RestoreOrder, 'file' | 'into' | 'replay'>) {
+  const member = { id, name, addresses: [address] };
+  return restoreSnapshot({ ...order, ...member, bumpRevision: null, overrides: [], now: new Date(), act: true });
 }
 
-export async function checkAlone(stage: DrillStage, address: string): Promise<void> {
-  await stage.leader(CALL_MS);
-  const list = await memberList(stage);
-  stage.recorder.check(
-    'the restored cluster is as made',
-    list.members.length === 1 && memberNamed(list, address)?.id === list.leader,
-    `${counted(list.members.length, 'member')}, leader ${list.leader ?? 'none'}, term ${list.term}`,
-  );
+/** Starts a restored member, checks that it leads alone, and reads its keys before clients return. */
+export function startRestored(stage: DrillStage, member: string, { address }: Identity): Promise<Marks> {
+  return stage.recorder.phase('check', async () => {
+    await stage.startAlone(member);
+    await stage.leader(CALL_MS);
+    const list = await memberList(stage);
+    stage.recorder.check(
+      'the restored cluster is as made',
+      list.members.length === 1 && memberNamed(list, address)?.id === list.leader,
+      `${counted(list.members.length, 'member')}, leader ${list.leader ?? 'none'}, term ${list.term}`,
+    );
+    return stage.until('the restored keys', () => stage.readAll(CALL_MS), CALL_MS);
+  });
 }
 
-/** Reads the restored cluster before clients return. Returns the writes (`key mark`) that came too late for it. */
-async function checkRestoredWrites(stage: ServerStage, saved: SavedSnapshot, { lostAt }: Outage): Promise<Set<string>> {
+/** Returns the writes (`key mark`) that came too late for the snapshot. */
+function checkRestoredWrites(stage: ServerStage, state: Marks, saved: SavedSnapshot, { lostAt }: Outage): Set<string> {
   const { recorder, traffic } = stage;
-  const state = await stage.until('the restored keys', () => stage.readAll(CALL_MS), CALL_MS);
   const { lost } = audit(traffic.writes, state);
   const late = lost.filter(({ endedAt }) => endedAt >= saved.fromMs);
   const age = showDuration(lostAt - saved.fromMs);
@@ -224,10 +225,9 @@ async function fromData(stage: LabStage, backup: string, outage: Outage, selfAdd
 async function fromSnapshot(stage: LabStage, archive: string, outage: Outage, address: string): Promise<Restored> {
   const { recorder } = stage;
   const [first = '', ...others] = Array.from({ length: targetSize(stage) }, (_, at) => `restored-${at + 1}`);
-  const request = { file: archive, into: stage.dataDir(first), id: first, name: undefined, addresses: [address] };
   const { snapshot, member: restored } = await recorder.phase('rebuild', () =>
     recorder.step(commandText('snapshot restore', [archive], { into: `lab/${first}` }), () =>
-      restoreSnapshot({ ...request, bumpRevision: null, overrides: [], now: new Date(), act: true }),
+      restoreAs({ id: first, address }, { file: archive, into: stage.dataDir(first) }),
     ),
   );
   const [name, term, index] = [path.basename(archive), snapshot.term ?? 0, snapshot.index ?? 0];

@@ -5,7 +5,6 @@ import { commandText } from '../../../model/command.ts';
 import { productNamed } from '../../../products/index.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { openStatusReader } from '../../connect/ask-endpoint.ts';
-import { restoreSnapshot } from '../../recover/restore/restore.ts';
 import { describeRange, planReplay } from '../../replay/plan.ts';
 import { openRepository } from '../../repository/catalog.ts';
 import { DirectoryStore } from '../../repository/directory-store.ts';
@@ -18,15 +17,12 @@ import { audit } from '../finish.ts';
 import { regrow, targetSize } from '../rescue.ts';
 import { type Scenario, type ScenarioResult, USUAL } from '../scenario.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
-import type { ServerStage } from '../stage/server-stage.ts';
 import { CouldNotRunError } from '../stage/stage.ts';
 import type { Write } from '../traffic.ts';
-import { checkAlone, loseEverything } from './backup.ts';
+import { type Identity, loseEverything, restoreAs, startRestored } from './backup.ts';
 
 const CALL_MS = 60_000;
 const KEY_FILE = 'key.txt';
-
-type Identity = ReturnType<ServerStage['restoredIdentity']>;
 
 /** All members are lost together with the shipper, and only its repository is left. */
 export const continuousBackup: Scenario = {
@@ -52,8 +48,7 @@ async function fromRepository(
   identify: (name: string) => Promise<Identity>,
 ): Promise<ScenarioResult> {
   const { recorder, traffic, file } = stage;
-  const obstacle = stage.whyNoGrowth();
-  if (obstacle !== null) throw new CouldNotRunError(obstacle);
+  stage.requireGrowth();
   const [first = '', ...others] = names.slice(0, targetSize(stage));
   const repository = await openOwnRepository(stage);
   const shippedTo = await recorder.phase('back up', () => shipUntilCutOff(stage, repository));
@@ -65,11 +60,7 @@ async function fromRepository(
     replayed.to === shippedTo,
     `shipped up to entry ${shippedTo}, restored up to ${replayed.to}`,
   );
-  const state = await recorder.phase('check', async () => {
-    await stage.startAlone(first);
-    await checkAlone(stage, identity.address);
-    return stage.until('the restored keys', () => stage.readAll(CALL_MS), CALL_MS);
-  });
+  const state = await startRestored(stage, first, identity);
   const { lacks, rpoMs, keptLater } = measureLoss(traffic.writes, state, outage.lostAt);
   recorder.check(
     'only the newest writes are lost',
@@ -167,15 +158,14 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
   }
 }
 
-function restore(stage: DrillStage, repo: string, member: string, { id, name, address }: Identity) {
+function restore(stage: DrillStage, repo: string, member: string, identity: Identity) {
   const { scratch } = stage.options;
   const key = stage.file.encrypt === true ? KEY_FILE : undefined;
-  const flags = { repo, identity: key, into: member, id, name, address, execute: true };
+  const flags = { repo, identity: key, into: member, ...identity, execute: true };
   return stage.recorder.step(commandText('snapshot restore', [], flags), async () => {
     const backup = await fetchBackup(await openRepository(repo), { identity: key && path.join(scratch, key), scratch });
     const replay = await planReplay({ ...backup, members: [] }, { scratch });
-    const request = { replay, file: replay.base.file, into: stage.dataDir(member), id, name, addresses: [address] };
-    await restoreSnapshot({ ...request, bumpRevision: null, overrides: [], now: new Date(), act: true });
+    await restoreAs(identity, { replay, file: replay.base.file, into: stage.dataDir(member) });
     return replay.report;
   });
 }

@@ -7,7 +7,6 @@ import { NOTHING_LOST, type Scenario, type ScenarioResult, USUAL } from '../scen
 import { LabStage } from '../stage/lab-stage.ts';
 import type { DrillStage } from '../stage/drill-stage.ts';
 import { loseQuorumOnHosts } from './quorum-loss-on-hosts.ts';
-import { CouldNotRunError } from '../stage/stage.ts';
 
 /** The time between killing the majority and killing the survivors. It lets messages in flight arrive. */
 const BEFORE_SURVIVORS_MS = 250;
@@ -57,8 +56,7 @@ export async function loseMajority(stage: DrillStage, chosen: readonly string[] 
 
 async function run(stage: DrillStage): Promise<ScenarioResult> {
   const original = [...stage.members];
-  const obstacle = stage.whyNoGrowth();
-  if (obstacle !== null) throw new CouldNotRunError(obstacle);
+  stage.requireGrowth();
   const loss = await loseMajority(stage);
   const { dead, survivors } = loss;
   const { found, plan, outcome } = await rescue(stage, loss, {

@@ -38,10 +38,8 @@ export abstract class DrillStage extends ClusterStage {
   protected clientKey(storedKey: string): string {
     return storedKey;
   }
-  /** The reason why a recovered cluster cannot add members, or null if it can. */
-  whyNoGrowth(): string | null {
-    return null;
-  }
+  /** @throws {CouldNotRunError} If a recovered cluster cannot add members. */
+  requireGrowth(): void {}
   /** Prepares a member for joining, and returns its address. */
   abstract prepare(id: string): Promise<string>;
   /** Lets a prepared member join. @param settings The start settings from the recovery plan. */

@@ -81,8 +81,8 @@ export class ServerStage extends DrillStage {
     return this.namesByPlanName.get(planName) ?? planName;
   }
 
-  override whyNoGrowth(): string | null {
-    return this.driver.whyNoGrowth;
+  override requireGrowth(): void {
+    if (this.driver.whyNoGrowth !== null) throw new CouldNotRunError(this.driver.whyNoGrowth);
   }
 
   /** A lost member rejoins with an empty data directory. */
