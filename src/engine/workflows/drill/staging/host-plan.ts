@@ -11,7 +11,7 @@ import type { DrillFile } from '../drill-file.ts';
 import { writesKeys } from '../engines.ts';
 import type { Scenario } from '../scenario.ts';
 import { catalogue } from '../scenarios/index.ts';
-import { orderVoters, planStaging, refuseUnhealthy } from './staging-plan.ts';
+import { orderVoters, planStops, refuseUnhealthy } from './staging-plan.ts';
 import { STAGING_PREFIX } from './staging-keys.ts';
 import { reportForecast, runChecks } from '../../steps/forecasts.ts';
 import { forecastCluster, forecastRecovery, forecastRestarts } from './forecast-drill.ts';
@@ -74,12 +74,9 @@ export async function planHostDrill(
     );
   const { seed, load, checks } = file;
   const order = orderVoters(list, seed);
-  const majority = [...new Set([nameOf(list, list.leader ?? ''), ...order])].slice(0, Math.ceil(order.length / 2));
-  const steps = isRecovery
-    ? [{ stops: 'majority' as const, members: majority }]
-    : planStaging({ kind: product.name }, list, scenario, { load, runId, seed }).steps;
+  const steps = planStops(list, order, scenario.stops ?? ['majority']);
   const hasKeys = isRecovery || writesKeys(product.name);
-  const survivors = servers.filter(({ host }) => !majority.includes(host.name));
+  const survivors = servers.filter(({ host }) => !steps[0]?.members.includes(host.name));
   const unsealer = { by: 'flag', command: options.unsealCommand } as const;
   const cluster = await options.access.open(servers);
   const forecast = await runChecks([

@@ -65,14 +65,7 @@ export function planStaging(
   const prefix = `${STAGING_PREFIX}${runId}/`;
   refuseUnhealthy(list);
   const order = orderVoters(list, seed);
-  const leader = list.leader === null ? '' : nameOf(list, list.leader);
-  const followers = order.filter((name) => name !== leader);
-  const who = {
-    follower: followers.slice(0, 1),
-    leader: [leader],
-    majority: [leader, ...followers].slice(0, Math.ceil(order.length / 2)),
-  };
-  const steps = (scenario.stops ?? []).map((stops) => ({ stops, members: who[stops] }));
+  const steps = planStops(list, order, scenario.stops ?? []);
   return {
     kind,
     clusterId: list.clusterId,
@@ -90,6 +83,15 @@ export function planStaging(
       (load.warmupMs + steps.length * (AWAY_MS + productNamed(kind).membership.rejoinMs) + 5000) / 1000,
     ),
   };
+}
+
+/** Names the members of each step by their current roles. @param order The voters, from `orderVoters`. */
+export function planStops(list: MemberList, order: string[], roles: readonly StagingStep['stops'][]): StagingStep[] {
+  const leader = list.leader === null ? '' : nameOf(list, list.leader);
+  const followers = order.filter((name) => name !== leader);
+  const majority = [leader, ...followers].slice(0, Math.ceil(order.length / 2));
+  const who = { follower: followers.slice(0, 1), leader: [leader], majority };
+  return roles.map((stops) => ({ stops, members: who[stops] }));
 }
 
 /** A drill starts only if all members are healthy, because stopping another one could otherwise lose the quorum. */
