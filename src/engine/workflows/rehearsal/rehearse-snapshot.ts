@@ -27,6 +27,7 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { retry } from '../../system/wait.ts';
 import { mayPass } from '../../live/failures.ts';
+import { timeStep } from '../../system/time-step.ts';
 import { restoreSnapshot, UNVERIFIED } from '../recover/restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
 import { isSystemError, SPARE_BYTES } from './rehearse.ts';
@@ -278,19 +279,13 @@ class Trial {
 
   /** Times a phase, whose work returns a result and a description. A phase that could not be tried is not listed. */
   private async phase<T>(name: SnapshotPhase['name'], work: () => Promise<[T, string]>): Promise<T> {
-    const begunMs = performance.now();
-    const end = (ok: boolean, detail: string): void => {
-      const [atMs, durationMs] = [Math.round(begunMs - this.originMs), Math.round(performance.now() - begunMs)];
-      this.phases.push({ name, ok, atMs, durationMs, detail });
-    };
-    try {
-      const [result, detail] = await work();
-      end(true, detail);
-      return result;
-    } catch (error) {
-      if (!isUnproven(error)) end(false, '');
-      throw error;
-    }
+    const atMs = Math.round(performance.now() - this.originMs);
+    const [result] = await timeStep(work, (end) => {
+      const ok = end.status === 'done';
+      if (!ok && isUnproven(end.error)) return;
+      this.phases.push({ name, ok, atMs, durationMs: Math.round(end.durationMs), detail: ok ? end.result[1] : '' });
+    });
+    return result;
   }
 
   /** Only what the snapshot is to blame for is a failure. Wrong use and the time limit are errors of the command. */
