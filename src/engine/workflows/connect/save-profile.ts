@@ -9,6 +9,7 @@ import { makeDirectories, replaceDurably } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readTextFile } from '../../system/text-file.ts';
+import { unwritableError } from '../steps/unwritable.ts';
 import { configFile, type Profile } from './profile.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
@@ -53,7 +54,7 @@ export function saveProfile(name: string, given: Profile, env: NodeJS.ProcessEnv
     makeDirectories(REAL_FILES, path.dirname(file), 0o700);
     replaceDurably(REAL_FILES, file, after, 0o600);
   } catch (cause) {
-    throw new UsageError(`${file} cannot be written: ${(cause as NodeJS.ErrnoException).code}`, '', { cause });
+    throw unwritableError(file, cause, '');
   }
   return file;
 }

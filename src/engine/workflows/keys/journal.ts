@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { CorruptDataError, RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { AppendLog } from '../../system/append-log.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
+import { unwritableError } from '../steps/unwritable.ts';
 
 /** A journal has to stay small enough to be read back. */
 const MAX_BYTES = 200 << 20;
@@ -91,10 +92,7 @@ export class PutBackJournal {
     try {
       this.log.append(line);
     } catch (cause) {
-      const { code } = cause as NodeJS.ErrnoException;
-      throw new UsageError(`the journal ${this.file} cannot be written: ${code}`, 'Name another with --journal', {
-        cause,
-      });
+      throw unwritableError(`the journal ${this.file}`, cause, 'Name another with --journal');
     }
   }
 

@@ -1,8 +1,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { UsageError } from '../../errors.ts';
 import { AppendLog } from '../../system/append-log.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
+import { unwritableError } from '../steps/unwritable.ts';
 import type { PlannedStep } from './plan.ts';
 import type { StepJournal, StepReport } from './run.ts';
 
@@ -28,11 +28,7 @@ export class StepJournalFile implements StepJournal {
       journal.add({ event: 'run', ...head });
       return journal;
     } catch (cause) {
-      throw new UsageError(
-        `${file} cannot be written: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`,
-        'Choose a writable directory with --case',
-        { cause },
-      );
+      throw unwritableError(file, cause, 'Choose a writable directory with --case');
     }
   }
 

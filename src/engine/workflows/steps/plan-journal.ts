@@ -6,6 +6,7 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { DataLock } from '../../raft/adapters/data-lock.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
+import { unwritableError } from './unwritable.ts';
 
 const JOURNAL = 'journal.ndjson';
 
@@ -70,12 +71,12 @@ export class PlanJournal<Event extends PlanEvent> {
 /** Without its journal a copy of the plan would do everything again. */
 function notWritable(directory: string, cause: unknown): UsageError {
   const journal = fs.statSync(path.join(directory, JOURNAL), { throwIfNoEntry: false });
-  return new UsageError(
-    `${directory} cannot be written: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`,
+  return unwritableError(
+    directory,
+    cause,
     journal === undefined || journal.size === 0
       ? 'The journal is stored beside the plan: copy the plan to a writable directory'
       : 'Make room there and run it again. To continue elsewhere, copy this directory with the plan, because it records what is done',
-    { cause },
   );
 }
 

@@ -1,11 +1,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { UsageError } from '../../../errors.ts';
 import { flagsOfTargets } from '../../../hosts/containers/transport.ts';
 import type { Host } from '../../../hosts/host.ts';
 import { type Command, command } from '../../../model/command.ts';
 import { makeDirectories } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import { unwritableError } from '../../steps/unwritable.ts';
 import { REAL_WORLD } from '../apply/world.ts';
 import { caseDirectories, planFiles } from '../case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from './journal.ts';
@@ -30,11 +30,8 @@ export class RunCase {
       makeDirectories(REAL_FILES, path.resolve(this.directory), 0o700);
       fs.accessSync(this.directory, fs.constants.W_OK);
     } catch (cause) {
-      throw new UsageError(
-        `the case directory ${this.directory} cannot be written: ${(cause as NodeJS.ErrnoException).code}`,
-        'Go to another directory, or name one with --case',
-        { cause },
-      );
+      const hint = 'Go to another directory, or name one with --case';
+      throw unwritableError(`the case directory ${this.directory}`, cause, hint);
     }
     this.lock = REAL_WORLD.lock(this.directory);
     this.reload();
