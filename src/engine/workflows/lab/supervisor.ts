@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { type ChildProcess, spawn } from 'node:child_process';
+import { EventEmitter, once } from 'node:events';
 import { EXIT, RefusedError, UsageError } from '../../errors.ts';
 import type { Tool } from '../../live/servers/child-server.ts';
 import { thisHost } from '../../raft/adapters/host-facts.ts';
@@ -42,9 +43,8 @@ class MemberProcess {
   private lastError: MemberError | null = null;
   private ended: LabMemberStatus['ended'] = null;
   private nextId = 1;
-  private readonly waiting = new Map<number, (status: MemberSelfReport) => void>();
-  private readyWaiters: (() => void)[] = [];
-  private exitWaiters: (() => void)[] = [];
+  /** Emits `settled` when the member serves or has exited, `exit`, and `status <id>` with an answer. */
+  private readonly events = new EventEmitter().setMaxListeners(0);
 
   constructor(
     /** `[node, run.js, node, start, --config, file]`. */
@@ -103,33 +103,25 @@ class MemberProcess {
       this.isPaused = signal === 'SIGSTOP';
       return;
     }
-    await new Promise<void>((resolve) => this.exitWaiters.push(resolve));
+    await once(this.events, 'exit');
   }
 
   /** Resolves to null if the member does not answer in time. */
   requestStatus(): Promise<MemberSelfReport | null> {
     if (this.child === null || !this.isReady || this.isPaused) return Promise.resolve(null);
     const id = this.nextId++;
-    return new Promise((resolve) => {
-      const answer = (status: MemberSelfReport | null): void => {
-        clearTimeout(timer);
-        this.waiting.delete(id);
-        resolve(status);
-      };
-      const timer = setTimeout(answer, STATUS_TIMEOUT_MS, null);
-      this.waiting.set(id, answer);
-      this.send({ kind: 'status', id });
-    });
+    this.send({ kind: 'status', id });
+    return this.waitFor<MemberSelfReport>(`status ${id}`, STATUS_TIMEOUT_MS);
   }
 
   private receive(message: FromMember): void {
     switch (message.kind) {
       case 'ready':
         this.isReady = true;
-        for (const resolve of this.readyWaiters.splice(0)) resolve();
+        this.events.emit('settled');
         break;
       case 'status':
-        this.waiting.get(message.id)?.(message.status);
+        this.events.emit(`status ${message.id}`, message.status);
         break;
       case 'ended':
         this.lastError = message.error;
@@ -142,19 +134,19 @@ class MemberProcess {
     const hint = 'Check that the program still exists';
     const reason = error ? { code: 'SPAWN', rule: null, message: error.message, hint, exit: EXIT.bug } : this.lastError;
     Object.assign(this, { child: null, isReady: false, isPaused: false, ended: { code, signal, error: reason } });
-    for (const resolve of [...this.readyWaiters.splice(0), ...this.exitWaiters.splice(0)]) resolve();
+    this.events.emit('settled');
+    this.events.emit('exit');
     this.onChange();
   }
 
-  private waitUntilReady(): Promise<void> {
-    if (this.child === null || this.isReady) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, READY_TIMEOUT_MS);
-      this.readyWaiters.push(() => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+  private async waitUntilReady(): Promise<void> {
+    if (this.child !== null && !this.isReady) await this.waitFor('settled', READY_TIMEOUT_MS);
+  }
+
+  /** Resolves to the value of the next such event, or to null after the timeout. */
+  private async waitFor<T>(event: string, timeoutMs: number): Promise<T | null> {
+    const [value] = await once(this.events, event, { signal: AbortSignal.timeout(timeoutMs) }).catch(() => [null]);
+    return value as T | null;
   }
 }
 
