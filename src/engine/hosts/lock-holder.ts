@@ -3,6 +3,8 @@ import os from 'node:os';
 import { RefusedError } from '../errors.ts';
 import { tryParseJson } from '../model/is-record.ts';
 import { orElse } from '../system/or-else.ts';
+import { lockLost } from './script.ts';
+import type { HostLock } from './transport.ts';
 
 /** What a lock says about its holder. */
 export interface Holder {
@@ -51,20 +53,37 @@ export function parseHolder(text: string): Holder | null {
   return typeof holder?.name === 'string' && typeof holder.since === 'string' && holder.pid > 0 ? holder : null;
 }
 
+/** The lock of one host. */
+export interface Held {
+  isLost(): boolean;
+  release(): Promise<void>;
+}
+
 /**
- * Whoever gets the first host gets them all. The others are taken together, so that their waits overlap.
- * @param release Gives back the hosts that were taken, if one cannot be.
+ * Whoever gets the first host gets them all. The others are taken together, so that their waits overlap. If one cannot
+ * be locked, those that were are given back.
  */
-export async function acquireAll<T extends { readonly name: string }>(
+export async function lockEach<T extends { readonly name: string }>(
   hosts: readonly T[],
-  acquire: (host: T) => Promise<unknown>,
-  release: () => Promise<void>,
-): Promise<void> {
+  holder: string,
+  acquire: (host: T, me: Holder) => Promise<Held>,
+): Promise<HostLock> {
+  const me = newHolder(holder);
+  const held: [T, Held][] = [];
+  const check = (): void => {
+    for (const [host, lock] of held) if (lock.isLost()) throw lockLost(host.name);
+  };
+  const release = async (): Promise<void> => {
+    await Promise.all(held.splice(0).map(([, lock]) => lock.release()));
+    releaseHolder(me);
+  };
+  const take = async (host: T) => held.push([host, await acquire(host, me)]);
   const sorted = [...new Set(hosts)].sort((a, b) => (a.name < b.name ? -1 : 1));
   for (const batch of [sorted.slice(0, 1), sorted.slice(1)]) {
-    const failed = (await Promise.allSettled(batch.map(acquire))).find((end) => end.status === 'rejected');
+    const failed = (await Promise.allSettled(batch.map(take))).find((end) => end.status === 'rejected');
     if (failed === undefined) continue;
     await release();
     throw failed.reason;
   }
+  return { check, release };
 }

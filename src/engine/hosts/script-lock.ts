@@ -8,16 +8,7 @@ import { singleQuoted } from '../model/shell-quote.ts';
 import { shellScript } from '../system/shell-script.ts';
 import { sleep } from '../system/wait.ts';
 import type { Host } from './host.ts';
-import {
-  acquireAll,
-  hasEnded,
-  type Holder,
-  lockRefusal,
-  newHolder,
-  parseHolder,
-  releaseHolder,
-} from './lock-holder.ts';
-import { lockLost } from './script.ts';
+import { hasEnded, type Held, type Holder, lockEach, lockRefusal, parseHolder } from './lock-holder.ts';
 import type { HostLock, LockOptions } from './transport.ts';
 
 const LEASE_SECONDS = 15;
@@ -31,32 +22,9 @@ function guardScript(directory: string): string {
   return [`lock=${singleQuoted(directory)}`, shellScript('hosts/shell/lock-enter.sh')].join('\n');
 }
 
-interface Held {
-  readonly host: Host;
-  isLost: boolean;
-  release(): Promise<void>;
-}
-
 /** `Transport.lock` for hosts whose shell outlives the server. */
-export async function lockWithScripts(
-  hosts: readonly Host[],
-  holder: string,
-  options: LockOptions = {},
-): Promise<HostLock> {
-  const me = newHolder(holder);
-  const held: Held[] = [];
-  const release = async (): Promise<void> => {
-    await Promise.all(held.splice(0).map((each) => each.release()));
-    releaseHolder(me);
-  };
-  await acquireAll(hosts, async (host) => held.push(await acquire(host, me, options)), release);
-  return {
-    check(): void {
-      const lost = held.find((each) => each.isLost);
-      if (lost !== undefined) throw lockLost(lost.host.name);
-    },
-    release,
-  };
+export function lockWithScripts(hosts: readonly Host[], holder: string, options: LockOptions = {}): Promise<HostLock> {
+  return lockEach(hosts, holder, (host, me) => acquire(host, me, options));
 }
 
 async function acquire(host: Host, me: Holder, options: LockOptions): Promise<Held> {
@@ -107,10 +75,10 @@ async function tryToHold(host: Host, me: Holder, options: LockOptions): Promise<
   const first = await Promise.race([isHeld, keeper]);
   if (typeof first === 'string') {
     host.guard?.(guardScript(first));
-    const ended = keeper.catch(() => undefined).then(() => void (held.isLost = true));
-    const held: Held = {
-      host,
-      isLost: false,
+    let isLost = false;
+    const ended = keeper.catch(() => undefined).then(() => void (isLost = true));
+    return {
+      isLost: () => isLost,
       async release(): Promise<void> {
         host.guard?.(null);
         clearInterval(timer);
@@ -120,7 +88,6 @@ async function tryToHold(host: Host, me: Holder, options: LockOptions): Promise<
         clearTimeout(limit);
       },
     };
-    return held;
   }
   const [, word, rest = ''] = /^(busy|stuck) (.*)$/m.exec(printed) ?? [];
   if (word === 'busy') return parseHolder(rest);

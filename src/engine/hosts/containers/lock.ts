@@ -3,47 +3,25 @@
 import { RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError } from '../host.ts';
-import {
-  acquireAll,
-  hasEnded,
-  type Holder,
-  lockRefusal,
-  newHolder,
-  parseHolder,
-  releaseHolder,
-} from '../lock-holder.ts';
-import { lockLost } from '../script.ts';
+import { hasEnded, type Held, type Holder, lockEach, lockRefusal, parseHolder } from '../lock-holder.ts';
 import type { HostLock } from '../transport.ts';
 import type { ContainerHost } from './container-host.ts';
-import { type Helper, HELPER_LABEL } from './helper.ts';
+import { HELPER_LABEL } from './helper.ts';
 
 /** Time for the engine to remove the helper of a command that was killed. */
 const PATIENCE_MS = 3000;
 const MAX_ATTEMPTS = 3;
 
-export async function lockWithHelpers(hosts: readonly ContainerHost[], holder: string): Promise<HostLock> {
-  const me = newHolder(holder);
-  const held = new Map<ContainerHost, Helper>();
-  const release = async (): Promise<void> => {
-    const all = [...held.keys()];
-    held.clear();
-    await Promise.all(all.map((host) => host.removeHelper()));
-    releaseHolder(me);
-  };
-  await acquireAll(hosts, async (host) => held.set(host, await acquire(host, me)), release);
-  return {
-    check(): void {
-      for (const [host, helper] of held) if (helper.hasEnded) throw lockLost(host.name);
-    },
-    release,
-  };
+export function lockWithHelpers(hosts: readonly ContainerHost[], holder: string): Promise<HostLock> {
+  return lockEach(hosts, holder, acquire);
 }
 
-async function acquire(host: ContainerHost, me: Holder): Promise<Helper> {
+async function acquire(host: ContainerHost, me: Holder): Promise<Held> {
   const name = `raft-inspector-lock-${(await host.look()).Name}`;
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await host.lockWith(name, JSON.stringify(me));
+      const helper = await host.lockWith(name, JSON.stringify(me));
+      return { isLost: () => helper.hasEnded, release: () => host.removeHelper() };
     } catch (error) {
       // The name may have been taken by a helper that is gone by now.
       if (!(error instanceof HostError) || attempt === MAX_ATTEMPTS) throw error;
