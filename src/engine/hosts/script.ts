@@ -23,9 +23,9 @@ const MARK_START = 0x1e;
 export interface ScriptCall extends HostRunOptions {
   readonly script: string;
   readonly args: readonly string[];
-  readonly usesSudo: boolean;
+  readonly usesSudo?: boolean;
   /** See `Host.guard`. */
-  readonly guard: string | null;
+  readonly guard?: string | null;
   /** The limit for the time until the script starts. */
   readonly startMs: number;
 }
@@ -50,7 +50,7 @@ function oneLineWord(text: string): string {
   return singleQuoted(text).replaceAll('\n', `'"$nl"'`);
 }
 
-function request({ script, args, usesSudo, guard }: ScriptCall, id: string): string {
+function request({ script, args, usesSudo = false, guard = null }: ScriptCall, id: string): string {
   const mark = (word: string): string => `printf '\\036${id}%s\\n' ${word}`;
   const markBoth = (word: string): string => `${mark(word)}; ${mark(word)} >&2`;
   const call = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}; code=$?`;

@@ -4,7 +4,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Host, HostError, type HostResult, type HostRunOptions } from '../host.ts';
-import { LINE_RUNNER, runScript } from '../script.ts';
+import { LINE_RUNNER, runScript, type ScriptCall } from '../script.ts';
 import { tether } from '../tether.ts';
 import { type Engine, reasonOf } from './engine.ts';
 import { type Inspected, isLasting } from './inspected.ts';
@@ -89,7 +89,7 @@ export class Helper {
 
   async run(script: string, args: readonly string[], options: HostRunOptions): Promise<HostResult> {
     const words = ['exec', '--interactive', this.name, '/bin/sh', '-c', `exec ${LINE_RUNNER}`];
-    const end = await runThrough(this.engine, words, this.server, { ...options, script, args }, EXEC_MS);
+    const end = await runThrough(this.engine, words, this.server, { ...options, script, args, startMs: EXEC_MS });
     if ('code' in end) return end;
     const reason = end.reached === 'script' ? 'the connection to it was lost' : end.words;
     throw helperFailure(this.server, reason, 'Run the same command again');
@@ -108,20 +108,14 @@ export function insideNetworkOf(engine: Engine, server: Inspected, image: string
   return {
     async run(script, args = [], options = {}) {
       const words = runWords([`--network=container:${server.Id}`], image, `exec ${LINE_RUNNER}`);
-      const end = await runThrough(engine, words, server.Name, { ...options, script, args }, START_MS);
+      const end = await runThrough(engine, words, server.Name, { ...options, script, args, startMs: START_MS });
       if ('code' in end) return end;
       throw helperFailure(server.Name, end.words, NAME_AN_IMAGE);
     },
   };
 }
 
-function runThrough(
-  engine: Engine,
-  words: readonly string[],
-  server: string,
-  call: HostRunOptions & { script: string; args: readonly string[] },
-  startMs: number,
-): ReturnType<typeof runScript> {
+function runThrough(engine: Engine, words: readonly string[], server: string, call: ScriptCall) {
   const start = () => tether(spawn(engine.program, words, { detached: true }));
-  return runScript(server, start, { ...call, usesSudo: false, guard: null, startMs });
+  return runScript(server, start, call);
 }

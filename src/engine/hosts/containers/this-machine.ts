@@ -18,14 +18,7 @@ export const THIS_MACHINE: Host = {
   target: '',
   async run(script, args = [], options = {}) {
     const start = () => tether(spawn('/bin/sh', ['-c', `exec ${LINE_RUNNER}`], { detached: true }));
-    const end = await runScript(NAME, start, {
-      ...options,
-      script,
-      args,
-      usesSudo: false,
-      guard: null,
-      startMs: START_MS,
-    });
+    const end = await runScript(NAME, start, { ...options, script, args, startMs: START_MS });
     if ('code' in end) return end;
     throw new HostError(NAME, 'dropped', `a shell on ${NAME} ended early`, 'Run the same command again');
   },

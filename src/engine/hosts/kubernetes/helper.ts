@@ -100,8 +100,7 @@ export class Helper {
     const { context, namespace } = this.workload.api;
     const words = ['exec', '--stdin', `--namespace=${namespace}`, `--container=${HELPER_CONTAINER}`, name];
     const start = () => spawnKubectl(context, [...words, '--', '/bin/sh', '-c', `exec ${LINE_RUNNER}`]);
-    const call = { ...options, script, args, usesSudo: false, guard: null, startMs: EXEC_MS };
-    return runScript(this.server, start, call);
+    return runScript(this.server, start, { ...options, script, args, startMs: EXEC_MS });
   }
 
   private async start(): Promise<Started> {
