@@ -132,7 +132,7 @@ async function fetchRemote(
   { need, keys, joinsLog }: OpenOptions,
 ): Promise<Fetched> {
   const { fetchCopy, fetchEvidence } = await import('./ssh.ts');
-  const place: HostPath = { host: remote.path.slice(0, -remote.directory.length - 1), path: remote.directory };
+  const place: HostPath = { host: remote.target, path: remote.directory };
   const isReportEnough = need === 'report' && walDir === undefined && keys === undefined;
   const copy = (isReportEnough ? await fetchEvidence(place) : null) ?? (await fetchCopy(place));
   if (walDir === undefined) return { copy, walDir };

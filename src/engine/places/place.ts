@@ -7,10 +7,10 @@ import { shellQuote } from '../model/shell-quote.ts';
 export type Place =
   | { kind: 'local'; label: string | null; path: string }
   | { kind: 'archive'; label: string | null; path: string }
-  | { kind: 'remote'; label: string | null; path: string; user: string | null; host: string; directory: string };
+  | { kind: 'remote'; label: string | null; path: string; target: string; directory: string };
 
 const LABEL = /^([A-Za-z0-9][A-Za-z0-9._-]{0,63})=(.+)$/s;
-const REMOTE = /^(?:([A-Za-z0-9_][A-Za-z0-9_.-]*)@)?([A-Za-z0-9][A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.%]+\]):(.+)$/s;
+const REMOTE = /^((?:[A-Za-z0-9_][A-Za-z0-9_.-]*@)?(?:[A-Za-z0-9][A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.%]+\])):(.+)$/s;
 const ARCHIVE = /\.(?:tar|tgz|tar\.gz|zip)$/i;
 
 /**
@@ -30,31 +30,11 @@ export function parsePlace(word: string): Place {
   const onPlatform = splitSchemePlace(path);
   if (onPlatform !== null) {
     const { host: target, path: directory } = onPlatform;
-    return {
-      kind: 'remote',
-      label,
-      path: `${target}:${directory}`,
-      user: null,
-      host: openHost(target).name,
-      directory,
-    };
+    openHost(target); // refuses a malformed target
+    return { kind: 'remote', label, path: `${target}:${directory}`, target, directory };
   }
-  const colon = path.indexOf(':');
-  const slash = path.indexOf('/');
-  const remote =
-    colon > 0 && (slash === -1 || colon < slash || path.startsWith('[') || path.includes('@['))
-      ? REMOTE.exec(path)
-      : null;
-  if (remote)
-    return {
-      kind: 'remote',
-      label,
-      path,
-      user: remote[1] ?? null,
-      host: (remote[2] ?? '').replace(/^\[|\]$/g, ''),
-      directory: remote[3] ?? '',
-    };
-  return localPlace(label, path);
+  const [, target, directory = ''] = REMOTE.exec(path) ?? [];
+  return target === undefined ? localPlace(label, path) : { kind: 'remote', label, path, target, directory };
 }
 
 /** Treats `path` as local, even if it looks like `host:dir`. */

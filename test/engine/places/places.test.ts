@@ -35,8 +35,7 @@ describe('places', function () {
       kind: 'remote',
       label: 'x',
       path: 'root@cp-1:/d',
-      user: 'root',
-      host: 'cp-1',
+      target: 'root@cp-1',
       directory: '/d',
     });
     assert.equal(parsePlace('-oProxyCommand=x:/d').kind, 'local');

@@ -65,8 +65,7 @@ describe('platforms', () => {
       kind: 'remote',
       label: 'a',
       path: 'shell://n1:/d',
-      user: null,
-      host: 'n1',
+      target: 'shell://n1',
       directory: '/d',
     });
     assert.equal(fs.readFileSync(path.join(await fetchCopy(place), 'note'), 'utf8'), 'kept\n');
