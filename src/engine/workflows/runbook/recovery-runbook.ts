@@ -1,7 +1,7 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
 import { calledIn, type RecoveryPlan, shortPlanId, startHints } from '../../model/plan.ts';
 import { type Runbook, type Blank, blank, type RunbookStep } from './runbook.ts';
-import { type RunbookWords, saveStep, startedBy, CATCH_UP, CATCH_UP_STEP_TIMEOUT } from './words.ts';
+import { CATCH_UP, CATCH_UP_STEP_TIMEOUT, factsTable, type RunbookWords, saveStep, startedBy } from './words.ts';
 import { undoCommand, planCommand } from '../recover/commands.ts';
 import {
   formatCommand,
@@ -40,21 +40,16 @@ function summary(plan: RecoveryPlan): string[] {
   const members = cluster.members.map(({ id }) => mdText(calledIn(plan)(id))).sort();
   const id = cluster.clusterId === null ? 'the store has no cluster id' : mdCode(cluster.clusterId);
   const by = madeBy === undefined ? '' : ` by ${mdText(madeBy)}`;
-  const facts = [
-    ['Plan', `${shortPlanId(plan)}, made ${plan.createdAt}${by} with raft-inspector ${mdText(plan.tool)}`],
-    ['Cluster', `${id}, ${mdText(plan.product ?? plan.store)}, ${members.join(', ')}`],
-    ['Source', `${mdText(plan.source)}, ${dataDir === null ? 'from a copy' : mdCode(dataDir)}`],
-    ['Loss', `**${loss.verdict.toUpperCase()}** (${loss.proof.replaceAll('-', ' ')}): ${mdText(loss.statement)}`],
-    ['In doubt', loss.inDoubt === null ? 'nothing' : `${describeEntries(loss.inDoubt)}, decision: **${plan.inDoubt}**`],
-    ['Digest', mdCode(plan.digest)],
-  ];
-  return [
-    ...mdTable(['', ''], facts),
-    '',
-    ...(plan.notes.length === 0
-      ? []
-      : ['Notes of the plan:', '', ...plan.notes.map((note) => `- ${mdText(note)}`), '']),
-  ];
+  const facts = factsTable({
+    Plan: `${shortPlanId(plan)}, made ${plan.createdAt}${by} with raft-inspector ${mdText(plan.tool)}`,
+    Cluster: `${id}, ${mdText(plan.product ?? plan.store)}, ${members.join(', ')}`,
+    Source: `${mdText(plan.source)}, ${dataDir === null ? 'from a copy' : mdCode(dataDir)}`,
+    Loss: `**${loss.verdict.toUpperCase()}** (${loss.proof.replaceAll('-', ' ')}): ${mdText(loss.statement)}`,
+    'In doubt': loss.inDoubt === null ? 'nothing' : `${describeEntries(loss.inDoubt)}, decision: **${plan.inDoubt}**`,
+    Digest: mdCode(plan.digest),
+  });
+  if (plan.notes.length === 0) return facts;
+  return [...facts, 'Notes of the plan:', '', ...plan.notes.map((note) => `- ${mdText(note)}`), ''];
 }
 
 function describeEntries({ from, to }: { from: number; to: number }): string {

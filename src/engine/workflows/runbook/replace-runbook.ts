@@ -3,10 +3,18 @@ import { productNamed } from '../../products/index.ts';
 import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
 import type { MembershipPlan } from '../membership/plan.ts';
 import { fileNameFor } from '../../model/file-names.ts';
-import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
+import { mdBlock, mdCode, mdText } from '../../model/markdown-text.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
-import { CATCH_UP, type LiveWords, type RunbookWords, saveStep, startedBy, CATCH_UP_STEP_TIMEOUT } from './words.ts';
+import {
+  CATCH_UP,
+  CATCH_UP_STEP_TIMEOUT,
+  factsTable,
+  type LiveWords,
+  type RunbookWords,
+  saveStep,
+  startedBy,
+} from './words.ts';
 import { command, commandText, formatCommand, withFlags } from '../../model/command.ts';
 
 /** The replacement of a member, planned from the current state of the cluster. */
@@ -32,18 +40,12 @@ export function replaceRunbook(replacement: Replacement, words: RunbookOptions):
   const state = old.healthy ? 'up: it stays until the new member is a voter' : `down: ${old.problem ?? 'no answer'}`;
   return {
     title: `replace ${mdText(oldName)} with ${name === oldName ? 'a new member of that name' : mdText(name)}`,
-    before: [
-      ...mdTable(
-        ['', ''],
-        [
-          ['Cluster', `${mdCode(list.clusterId)}, ${kind}, with ${others.join(', ') || 'no other member'}`],
-          ['Old member', `${mdText(oldName)}, id ${mdCode(old.id)}, ${old.addresses.map(mdCode).join(', ')}`],
-          ['Status', mdText(state)],
-          ['New member', `${mdText(name)}, ${mdCode(address)}`],
-        ],
-      ),
-      '',
-    ],
+    before: factsTable({
+      Cluster: `${mdCode(list.clusterId)}, ${kind}, with ${others.join(', ') || 'no other member'}`,
+      'Old member': `${mdText(oldName)}, id ${mdCode(old.id)}, ${old.addresses.map(mdCode).join(', ')}`,
+      Status: mdText(state),
+      'New member': `${mdText(name)}, ${mdCode(address)}`,
+    }),
     steps: [
       ...(old.healthy ? [] : [confirmLostStep(oldName)]),
       saveStep(`before-replace-${fileNameFor(list.clusterId)}-${fileNameFor(old.id)}`, words),

@@ -1,8 +1,8 @@
-import { mdBlock, mdCode, mdTable, mdText } from '../../model/markdown-text.ts';
+import { mdBlock, mdCode, mdText } from '../../model/markdown-text.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../upgrade/upgrade-plan.ts';
 import { judgeWayBack } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
-import { saveStep, type LiveWords } from './words.ts';
+import { factsTable, type LiveWords, saveStep } from './words.ts';
 import { commandText } from '../../model/command.ts';
 
 /** The timeout of a step, if the operator restarts the member and if the restart command does. */
@@ -45,25 +45,16 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
   };
   return {
     title: mdText(what),
-    before: [
-      ...mdTable(
-        ['', ''],
-        [
-          ['Plan', `${plan.planId.slice(0, 6)}, made ${plan.createdAt} with raft-inspector ${mdText(plan.tool)}`],
-          ['Cluster', `${mdCode(plan.clusterId)}, ${members.map(({ name }) => mdText(name)).join(', ')}`],
-          [
-            'Restart',
-            isByHand
-              ? 'by hand'
-              : plan.hookRestart === null
-                ? 'through the service on each host'
-                : mdCode(plan.hookRestart),
-          ],
-          ['Rollback', mdText(plan.wayBack)],
-        ],
-      ),
-      '',
-    ],
+    before: factsTable({
+      Plan: `${plan.planId.slice(0, 6)}, made ${plan.createdAt} with raft-inspector ${mdText(plan.tool)}`,
+      Cluster: `${mdCode(plan.clusterId)}, ${members.map(({ name }) => mdText(name)).join(', ')}`,
+      Restart: isByHand
+        ? 'by hand'
+        : plan.hookRestart === null
+          ? 'through the service on each host'
+          : mdCode(plan.hookRestart),
+      Rollback: mdText(plan.wayBack),
+    }),
     steps: [
       {
         id: 'healthy',

@@ -3,6 +3,7 @@ import type { Blank, RunbookStep } from './runbook.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { PlanName } from '../recover/commands.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
+import { mdTable } from '../../model/markdown-text.ts';
 
 /** The time that a new member gets to start and catch up, and the timeout of the step that waits for it. */
 export const CATCH_UP = '1h';
@@ -69,4 +70,9 @@ export function startedBy(
 ): Pick<RunbookStep, 'commands' | 'isDone'> {
   if (start === undefined) return { isDone: 'Is it started?' };
   return { commands: [`RAFT_INSPECTOR_MEMBER=${shellQuote(member)} sh -c ${shellQuote(start)}`] };
+}
+
+/** The table at the top of a runbook. */
+export function factsTable(facts: Readonly<Record<string, string>>): string[] {
+  return [...mdTable(['', ''], Object.entries(facts)), ''];
 }
