@@ -232,7 +232,7 @@ class Join {
     // A leader needs a moment to notice that a server was stopped. Autopilot needs up to 40 s, so at this host's address
     // the stopped service is proof enough. A member elsewhere that merely has the same name must be seen to be down.
     const isDown = (member: LiveMember): boolean =>
-      !member.isLeader && (!member.healthy || (product.membership.joinsByItself && !this.isElsewhere(member)));
+      !member.isLeader && (!member.healthy || (product.membership.joinsByItself && this.isAtAddress(member)));
     let list = await this.list();
     await waitUntil(async () => findOld(list).every(isDown) || findOld((list = await this.list())).every(isDown), {
       timeoutMs: Math.min(this.options.timeoutMs, 2 * product.membership.rejoinMs),
@@ -241,7 +241,7 @@ class Join {
     for (const old of findOld(list)) {
       if (!isDown(old))
         throw new RefusedError(
-          this.isElsewhere(old) ? 'name-in-use' : 'address-in-use',
+          this.isAtAddress(old) ? 'address-in-use' : 'name-in-use',
           `the settings on ${host.name} describe the member ${old.name} at ${old.addresses.join(', ')}, which runs elsewhere`,
           `Give the server its own name and address in ${this.server.foundIn} on ${host.name}`,
         );
@@ -366,10 +366,6 @@ class Join {
 
   private isAtAddress({ addresses }: LiveMember): boolean {
     return this.identity.address?.split(',').some((address) => addresses.includes(address)) === true;
-  }
-
-  private isElsewhere(member: LiveMember): boolean {
-    return !this.isAtAddress(member);
   }
 
   private isUnstarted(member: LiveMember): boolean {

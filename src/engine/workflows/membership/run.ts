@@ -109,7 +109,7 @@ export async function takeSteps(
   return { steps, failure };
 }
 
-export function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {
+function stepReport({ id, title }: PlannedStep, status: StepReport['status'], index: number | null, ms: number) {
   return { id, ...(title !== id && { title }), status, index, durationMs: Math.round(ms) };
 }
 

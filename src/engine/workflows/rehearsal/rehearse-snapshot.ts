@@ -26,7 +26,7 @@ import type { Keyring } from '../../raft/native/keyring.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { retry } from '../../system/wait.ts';
-import { mayPass } from '../../live/failures.ts';
+import { isDenied, mayPass } from '../../live/failures.ts';
 import { timeStep } from '../../system/time-step.ts';
 import { restoreSnapshot, UNVERIFIED } from '../recover/restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
@@ -224,12 +224,11 @@ class Trial {
 
   /** A new leader answers a linearizable read only after it has applied its whole log. */
   private async awaitAnswer(copy: RestoredCopy, { cluster }: RunningCopy): Promise<void> {
-    await retry((timeoutMs) => cluster.probe({ timeoutMs }), { ...callOptions(copy), retryOn: mayPass }).catch(
-      (error: unknown) => {
-        // A refusal is an answer too. The checks report the credentials that they lack.
-        if (!(error instanceof RefusedError) || error.rule !== 'not-authorized') throw error;
-      },
-    );
+    const wait = { ...callOptions(copy), retryOn: mayPass };
+    await retry((timeoutMs) => cluster.probe({ timeoutMs }), wait).catch((error: unknown) => {
+      // A refusal is an answer too. The checks report the credentials that they lack.
+      if (!isDenied(error)) throw error;
+    });
   }
 
   private async check(copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {

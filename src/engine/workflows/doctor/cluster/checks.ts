@@ -1,4 +1,4 @@
-import { InspectorError, RefusedError } from '../../../errors.ts';
+import { InspectorError } from '../../../errors.ts';
 import type { StateHash } from '../../../live/cluster.ts';
 import { clusterChecks, compareStates } from '../../../live/cluster-checks.ts';
 import {
@@ -22,6 +22,7 @@ import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts'
 import { commandText, helpText, unquoted } from '../../../model/command.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
 import { compareVersions } from '../../../model/version.ts';
+import { isDenied } from '../../../live/failures.ts';
 
 /** The observations from two samples of a running cluster. */
 export interface ClusterFacts {
@@ -497,6 +498,6 @@ export function stateCheck(
 
 /** A user with limited rights is not expected to compare states, so the check is not required for that user. */
 function withoutHashes(name: string, error: InspectorError, privilegedUser: string | null): DoctorCheck {
-  if (!(error instanceof RefusedError && error.rule === 'not-authorized')) return unread(name, error.message);
+  if (!isDenied(error)) return unread(name, error.message);
   return notKnown(name, privilegedUser === null ? error.message : `${error.message}. This needs ${privilegedUser}`);
 }

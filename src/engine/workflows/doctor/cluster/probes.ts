@@ -16,6 +16,7 @@ import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from './survey.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
+import { isDenied } from '../../../live/failures.ts';
 import { resultOrError, withConnection } from '../../steps/calls.ts';
 
 /** The reply of one endpoint when it is asked alone. */
@@ -122,8 +123,7 @@ async function describeContents({ endpoints }: EndpointGroup, only: OpenEndpoint
     ].join(', ');
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
-    const isDenied = error instanceof RefusedError && error.rule === 'not-authorized';
-    return isDenied
+    return isDenied(error)
       ? 'its contents cannot be read with these credentials'
       : `its contents cannot be read: ${error.message}`;
   } finally {

@@ -147,9 +147,8 @@ export abstract class ClusterStage {
     const { warmupMs, minRate } = this.file.load;
     await this.openTraffic();
     await this.pause(warmupMs);
-    await this.until('traffic', () => this.traffic.rate(1000) >= minRate, 10_000).catch((error: unknown) => {
-      throw error instanceof TooLateError ? new CouldNotRunError(tooFew(this.traffic.rate(1000), minRate)) : error;
-    });
+    const isReached = await this.becomesTrue('traffic', () => this.traffic.rate(1000) >= minRate, 10_000);
+    if (!isReached) throw new CouldNotRunError(tooFew(this.traffic.rate(1000), minRate));
   }
 
   async openTraffic(): Promise<void> {

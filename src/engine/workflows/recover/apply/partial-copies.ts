@@ -26,7 +26,7 @@ export function findPartialCopy(data: HostData, caseDir: string): PartialCopy | 
 export function partialCopyOf(data: HostData, caseDir: string): PartialCopy {
   const known = findPartialCopy(data, caseDir);
   if (known !== null) return known;
-  removeAbandoned(caseDir);
+  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
   if (!process.listeners('exit').includes(removeCopies)) removeAtTheEnd();
   const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
   const copy = new PartialCopy(path.join(root, data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
@@ -73,8 +73,4 @@ function isAlive(pid: number): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
-}
-
-function removeAbandoned(caseDir: string): void {
-  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
 }

@@ -4,7 +4,6 @@ import path from 'node:path';
 import { CheckFailedError } from '../../../errors.ts';
 import type { StagedChange } from '../../../hosts/data/change.ts';
 import { listData, type Listing } from '../../../hosts/data/listing.ts';
-import type { RehearsalServerOptions } from '../../../live/servers/rehearsal.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RehearsalReport } from '../../../model/verify-report.ts';
 import { loadReaders } from '../../../products/index.ts';
@@ -54,7 +53,7 @@ export async function rehearseRecovery(
   built: BuiltResult | undefined,
 ): Promise<Prepared> {
   const { runCase, options, journal } = steps;
-  const { rehearsal, progress } = options;
+  const { rehearsal, overrides, progress } = options;
   const [source, caseDir] = [disk.host, runCase.directory];
   const [data, partial] = [dataOf(source, options), partialCopyFor(source, runCase, options)];
   const prepared: Prepared = { built };
@@ -66,7 +65,8 @@ export async function rehearseRecovery(
     try {
       const result = (prepared.built ??= await buildAhead(plan, data, { caseDir, progress, partial }));
       if (listing === null || place?.kind !== 'host') {
-        const report = await rehearseHere(plan, rehearsal, { dataDir: disk.place?.directory, result }, steps);
+        const places = { dataDir: disk.place?.directory, result: result.directory, scratch: caseDir };
+        const report = await rehearse(plan, { ...rehearsal, ...places, overrides, progress });
         return await conclude(report, caseDir, null);
       }
       const staging = { caseDir, changeId: journal.nextChangeId(), progress, partial };
@@ -80,22 +80,6 @@ export async function rehearseRecovery(
     }
   });
   return prepared;
-}
-
-function rehearseHere(
-  plan: RecoveryPlan,
-  given: RehearsalServerOptions,
-  { dataDir, result }: { readonly dataDir: string | undefined; readonly result: BuiltResult },
-  { options: { overrides, progress }, runCase }: Steps,
-): Promise<RehearsalReport> {
-  return rehearse(plan, {
-    ...given,
-    dataDir,
-    result: result.directory,
-    scratch: runCase.directory,
-    overrides,
-    progress,
-  });
 }
 
 /** Keeps the report, and returns the result of the step. @param host Null for this machine. */
