@@ -4,7 +4,7 @@ import type { IndexRange } from '../../../model/pick-report.ts';
 import type { LogEntry, LogRecord, MemberReading } from '../../../model/reading.ts';
 import { storeNamed } from '../../../products/index.ts';
 import { entryDigest } from './collect.ts';
-import { judgeKinship, type Kinship, type PairReadings, type Stretch, tailDigest } from './kinship.ts';
+import { compareTails, judgeKinship, type Kinship, type PairReadings, type Stretch } from './kinship.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
 
 /** Two entries with the same index and term but different content. This means corruption or two different clusters. */
@@ -176,16 +176,8 @@ function blockRange(block: LogBlock): { first: LogIndex; last: LogIndex; entries
 
 /** Whether most shared entries after `index` differ, among those that have their own digest. */
 function differsAfter(a: Evidence, b: Evidence, index: LogIndex, stretches: readonly Stretch[]): boolean {
-  const start = Math.max(a.log.tail?.first ?? Infinity, b.log.tail?.first ?? Infinity, index + 1);
-  let [equal, other] = [0, 0];
-  for (const stretch of stretches)
-    for (let at = Math.max(stretch.from, start); at <= stretch.to; at++) {
-      const [mine, theirs] = [tailDigest(a, at), tailDigest(b, at)];
-      if (mine === null || theirs === null) continue;
-      if (mine === theirs) equal += 1;
-      else other += 1;
-    }
-  return other > equal;
+  const later = [...compareTails(a, b, stretches)].filter((entry) => entry.index > index);
+  return later.filter(({ isEqual }) => !isEqual).length > later.length / 2;
 }
 
 /** Distinguishes two clusters whose evidence files share no other digest because one log is much longer. */
@@ -211,28 +203,16 @@ function digestConflict(a: Evidence, b: Evidence, equal: readonly Stretch[]): Di
   const isConfiguration = new Set(
     a.log.configurations.map((configuration) => configuration.index).filter((index) => theirs.has(index)),
   );
+  const firstInTail = (stretches: readonly Stretch[]): Difference | null => {
+    for (const { index, term, isEqual } of compareTails(a, b, stretches))
+      if (!isEqual && !isConfiguration.has(index)) return { index, upTo: index, term };
+    return null;
+  };
   const [block] = suspectBlocks(a, b, equal, 'certain');
-  if (block === undefined) return firstTailDifference(a, b, equal, isConfiguration);
+  if (block === undefined) return firstInTail(equal);
   const stretch = findStretch(equal, block.from, block.from) as Stretch;
-  const exact = firstTailDifference(a, b, [{ ...stretch, ...block }], isConfiguration);
+  const exact = firstInTail([{ ...stretch, ...block }]);
   return exact ?? { index: block.from, upTo: block.to, term: stretch.aTerm };
-}
-
-function firstTailDifference(
-  a: Evidence,
-  b: Evidence,
-  stretches: readonly Stretch[],
-  skip: ReadonlySet<LogIndex>,
-): Difference | null {
-  const start = Math.max(a.log.tail?.first ?? Infinity, b.log.tail?.first ?? Infinity);
-  for (const stretch of stretches) {
-    for (let index = Math.max(stretch.from, start); index <= stretch.to; index++) {
-      const [mine, theirs] = [tailDigest(a, index), tailDigest(b, index)];
-      if (mine !== null && theirs !== null && mine !== theirs && !skip.has(index))
-        return { index, upTo: index, term: stretch.aTerm };
-    }
-  }
-  return null;
 }
 
 /**

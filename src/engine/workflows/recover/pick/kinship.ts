@@ -102,7 +102,7 @@ function matchEntry(a: LogEntry, b: LogEntry): boolean | null {
 }
 
 /** Like `matchEntries`, with the digests that evidence has of single entries and of whole blocks. */
-function* matchDigests(a: Evidence, b: Evidence, ranges: readonly IndexRange[]): Generator<boolean> {
+function* matchDigests(a: Evidence, b: Evidence, ranges: readonly Stretch[]): Generator<boolean> {
   // Chained digests differ throughout if entry 1 does, even if only in the display names of the members.
   const [own, others] = [a, b].map(({ log }) => log.configurations.find(({ index }) => index === 1)?.digest);
   if (storeNamed(a.report.store).traits.hasChainedChecksums && own !== others) return;
@@ -112,16 +112,22 @@ function* matchDigests(a: Evidence, b: Evidence, ranges: readonly IndexRange[]):
   if (first !== undefined && first.index === other?.index) yield first.digest === other.digest;
   // A leader begins its term with a no-op.
   const skipped = new Set([...a.log.configurations.map(({ index }) => index), ...a.log.runs.map((run) => run.first)]);
+  for (const { index, isEqual } of compareTails(a, b, ranges))
+    if (!skipped.has(index) && index !== first?.index) yield isEqual;
+}
+
+/** Compares each entry of the ranges that has its own digest in both logs. */
+export function* compareTails(a: Evidence, b: Evidence, ranges: readonly Stretch[]) {
   const start = Math.max(a.log.tail?.first ?? Infinity, b.log.tail?.first ?? Infinity);
-  for (const { from, to } of ranges)
+  for (const { from, to, aTerm } of ranges)
     for (let index = Math.max(from, start); index <= to; index++) {
       const [mine, theirs] = [tailDigest(a, index), tailDigest(b, index)];
-      if (mine !== null && theirs !== null && !skipped.has(index) && index !== first?.index) yield mine === theirs;
+      if (mine !== null && theirs !== null) yield { index, term: aTerm, isEqual: mine === theirs };
     }
 }
 
 /** Returns the digest of one entry, or null if it is not in the tail of the fingerprint. */
-export function tailDigest(evidence: Evidence, index: LogIndex): string | null {
+function tailDigest(evidence: Evidence, index: LogIndex): string | null {
   const tail = evidence.log.tail;
   if (!tail || index < tail.first) return null;
   return tail.digests.slice((index - tail.first) * tail.width, (index - tail.first + 1) * tail.width) || null;
