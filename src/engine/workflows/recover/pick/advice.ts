@@ -184,7 +184,7 @@ function adviceWithoutSource(outcome: Omit<PickOutcome, 'report'>): string[] {
     ];
   const advice = remainingOptions(outcome);
   const { floor, floorConflict, order } = outcome.ranking;
-  const gated = labels(order.filter((candidate) => candidate.gated && candidate.disqualified !== null));
+  const gated = labels(order.filter((candidate) => candidate.lacks && candidate.disqualified !== null));
   if (gated.length > 0 && !floorConflict) {
     const holder = floor.provenBy.join(', ');
     advice.push(

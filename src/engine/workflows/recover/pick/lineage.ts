@@ -1,6 +1,5 @@
 import type { Evidence } from '../../../model/evidence.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
-import { areInOneGroup } from '../../inspect/groups.ts';
 import type { OperatorFacts } from './facts.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { PairComparison } from './divergence.ts';
@@ -257,15 +256,6 @@ export function rankEachCluster(
   const order = [...groups, ...unidentified].flatMap((group) => rankMembers(group).order);
   order.sort((a, b) => Number(a.disqualified !== null) - Number(b.disqualified !== null));
   return { ...rankMembers([], seen), order };
-}
-
-/** Whether two members may be compared, which they may unless they are known to belong to different clusters. */
-export function isInOneCluster({ a, b }: Pick<PairComparison, 'a' | 'b'>, clusters: readonly ClusterGroup[]): boolean {
-  return areInOneGroup(
-    clusters.map(({ labels }) => labels),
-    a,
-    b,
-  );
 }
 
 /** Completes the phrase "a candidate, …". Returns null if the member's cluster has no id. */

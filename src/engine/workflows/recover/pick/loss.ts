@@ -7,7 +7,7 @@ import { storeNamed } from '../../../products/index.ts';
 import type { ProofReport } from './proof.ts';
 import type { Ranking, Floor } from './rank.ts';
 import { isNameless, type Survey, lastHeld, type SurveyedMember, termAt, isRunning, isSoleVoter } from './survey.ts';
-import { type SalvageReport, salvageWords } from '../../../model/member-report.ts';
+import { inDoubtAfter, type SalvageReport, salvageWords } from '../../../model/member-report.ts';
 import type { PairComparison } from './divergence.ts';
 
 const VERDICTS: Record<ProofReport['proof'], LossVerdict> = {
@@ -52,8 +52,7 @@ export function assessLoss(question: LossQuestion): LossReport {
   const certain = certainLoss(source, ranking, facts);
   const safeTo = question.safeTo ?? Math.min(floor, reach);
   const last = Math.max(lastHeld(member).index, safeTo);
-  const inDoubt = last > safeTo ? { from: safeTo + 1, to: last, entries: last - safeTo } : null;
-  const base = { floor, safeTo, inDoubt };
+  const base = { floor, safeTo, inDoubt: inDoubtAfter(safeTo, last) };
   if (certain) {
     const { statement, ...missing } = certain;
     return { verdict: 'certain', proof: 'certain-loss', statement, why: certainWhy(question), ...base, missing };

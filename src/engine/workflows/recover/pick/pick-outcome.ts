@@ -31,3 +31,8 @@ export interface PickOutcome {
   /** Set if the source is a damaged member, of which only a part is kept. */
   resort: LastResort | null;
 }
+
+/** The surveyed members of the chosen cluster, in the order of the ranking. */
+export function clusterSurveys({ ranking, surveys }: Pick<PickOutcome, 'ranking' | 'surveys'>): Survey[] {
+  return ranking.order.flatMap((candidate) => surveys.find((survey) => survey.member === candidate.member) ?? []);
+}

@@ -21,8 +21,8 @@ import {
 } from './survey.ts';
 import { committedHistories, describeHistory } from './histories.ts';
 import { compareKeyrings } from './keyrings.ts';
-import { groupByLineage, isInOneCluster, rankEachCluster, candidateCondition } from './lineage.ts';
-import type { PickOutcome } from './pick-outcome.ts';
+import { groupByLineage, rankEachCluster, candidateCondition } from './lineage.ts';
+import { clusterSurveys, type PickOutcome } from './pick-outcome.ts';
 import { chooseLastResort, assessResortLoss, rankResort, describeResort, assessLoss } from './loss.ts';
 import { factFindings } from './check-facts.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
@@ -31,6 +31,7 @@ import { compareStates, type StateComparison, uncheckedStateFindings } from './s
 import { quorumOf, comparePositions } from '../../../raft/core/types.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { counted } from '../../../report/words.ts';
+import { areInOneGroup } from '../../inspect/groups.ts';
 
 export interface PickOptions {
   /** Comparisons that were made with the full readings. By default the logs are compared from the evidence alone. */
@@ -59,7 +60,8 @@ export function examine(
   const surveys = surveyed.map((disk) => disk.survey);
   findings.push(...countCopiesOnce(surveys, facts));
   // Where the logs of different clusters diverge matters only if nothing else tells the clusters apart.
-  const pairs = allPairs.filter((pair) => lineage.isSplitByLogs || isInOneCluster(pair, lineage.clusters));
+  const byCluster = lineage.clusters.map((cluster) => cluster.labels);
+  const pairs = allPairs.filter(({ a, b }) => lineage.isSplitByLogs || areInOneGroup(byCluster, a, b));
 
   const inCluster = surveys.filter((survey) => !lineage.foreign.has(survey.member.label));
   const isMixed = lineage.conflict !== null;
@@ -370,15 +372,15 @@ function memberFindings(inCluster: readonly Survey[], pairs: readonly PairCompar
  */
 function rankingRows(outcome: Omit<PickOutcome, 'report'>): RankedMember[] {
   const { surveys, ranking, refused, pairs, clusters, isMixed, resort } = outcome;
-  const inCluster = ranking.order.map(
-    (candidate) => surveys.find((survey) => survey.member === candidate.member) as Survey,
-  );
+  const inCluster = clusterSurveys(outcome);
+  const source = inCluster.find((survey) => survey.member === ranking.source);
   const order = [...inCluster, ...surveys.filter((survey) => !inCluster.includes(survey))];
   const explain = (survey: Survey): string => {
     const { label } = survey.member;
-    if (refused !== null)
+    if (refused !== null || source === undefined)
       return `a candidate, ${(isMixed ? candidateCondition(label, clusters) : null) ?? 'but no source can be named'}`;
-    return resort?.label === label ? describeResort(resort) : reasonFor(survey, inCluster, ranking, pairs);
+    if (resort?.label === label) return describeResort(resort);
+    return survey === source ? reasonToWin(survey, inCluster, ranking) : reasonToLose(survey, source, pairs);
   };
   return order.map((survey, at) => {
     const { member, evidence } = survey;
@@ -397,20 +399,6 @@ function rankingRows(outcome: Omit<PickOutcome, 'report'>): RankedMember[] {
       reason: disqualified ?? explain(survey),
     };
   });
-}
-
-/**
- * Explains a candidate's rank. It points out the usual mistakes: neither a longer log nor a higher current term counts.
- */
-function reasonFor(
-  survey: Survey,
-  inCluster: readonly Survey[],
-  ranking: Ranking,
-  pairs: readonly PairComparison[],
-): string {
-  const source = inCluster.find((survey) => survey.member === ranking.source);
-  if (!source) return 'a candidate, but no source can be named';
-  return survey === source ? reasonToWin(survey, inCluster, ranking) : reasonToLose(survey, source, pairs);
 }
 
 function reasonToWin(source: Survey, inCluster: readonly Survey[], ranking: Ranking): string {
@@ -442,6 +430,7 @@ function tieBreak(source: Survey, inCluster: readonly Survey[], equal: readonly 
   return 'equally good';
 }
 
+/** Points out the usual mistakes: neither a longer log nor a higher current term counts. */
 function reasonToLose(survey: Survey, source: Survey, pairs: readonly PairComparison[]): string {
   const order = comparePositions(survey.member.last, source.member.last);
   if (order === 0 && revisionsDiffer(survey.member, source.member))

@@ -17,9 +17,7 @@ export interface Floor extends SeenPosition {
 export interface Candidate {
   member: SurveyedMember;
   disqualified: string | null;
-  /** Whether the member could be the source but for a committed entry that it lacks. */
-  gated: boolean;
-  /** The committed entry that it lacks; null if it is not gated. */
+  /** The committed entry that it lacks, if it could otherwise be the source. */
   lacks: Floor | null;
 }
 
@@ -106,14 +104,9 @@ export function rankMembers(members: readonly SurveyedMember[], seen: readonly S
   const { floor, gates, conflict } = computeFloor(members, seen);
   const someoneHolds = members.some((member) => holdsEntry(member, gates.entry));
   const order = members.map((member): Candidate => {
-    if (member.barred !== null) return { member, disqualified: member.barred, gated: false, lacks: null };
+    if (member.barred !== null) return { member, disqualified: member.barred, lacks: null };
     const lacks = failedGate(member, gates, someoneHolds);
-    return {
-      member,
-      disqualified: lacks && gateReason(member, lacks, lacks === gates.applied),
-      gated: lacks !== null,
-      lacks,
-    };
+    return { member, disqualified: lacks && gateReason(member, lacks, lacks === gates.applied), lacks };
   });
   const byPreference = (a: Candidate, b: Candidate): number =>
     Number(a.disqualified !== null) - Number(b.disqualified !== null) || comparePreference(a.member, b.member);
@@ -122,7 +115,7 @@ export function rankMembers(members: readonly SurveyedMember[], seen: readonly S
   const source = best && best.disqualified === null && !conflict ? best.member : null;
   // Report a failed gate only for a member that would otherwise have won. The others lose by rank, which is clearer.
   for (const candidate of order)
-    if (source && candidate.gated && comparePositions(candidate.member.last, source.last) < 0)
+    if (source && candidate.lacks && comparePositions(candidate.member.last, source.last) < 0)
       candidate.disqualified = null;
   order.sort(byPreference);
   return { order, source, decidedBy: decidedBy(order), floor, floorConflict: conflict };
@@ -167,7 +160,7 @@ export function revisionsDiffer(a: SurveyedMember, b: SurveyedMember): boolean {
 function decidedBy(order: readonly Candidate[]): DecidedBy {
   const [first, second] = order;
   if (!first || first.disqualified !== null) return 'only-candidate';
-  if (order.some((other) => other.gated && comparePositions(other.member.last, first.member.last) > 0))
+  if (order.some((other) => other.lacks && comparePositions(other.member.last, first.member.last) > 0))
     return 'floor-gate';
   if (!second || second.disqualified !== null) return 'only-candidate';
   if (first.member.last.term !== second.member.last.term) return 'last-term';

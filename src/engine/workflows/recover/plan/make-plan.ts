@@ -30,7 +30,7 @@ import { checkDead } from '../pick/check-facts.ts';
 import { idNormalizer, normalizeFacts, type OperatorFacts } from '../pick/facts.ts';
 import type { LastResort } from '../pick/loss.ts';
 import type { SurveyedDisk } from '../pick/open-survey.ts';
-import type { PickOutcome } from '../pick/pick-outcome.ts';
+import { clusterSurveys, type PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { isWhole, isNameless, labels, type Survey } from '../pick/survey.ts';
 import { targetNamed, chooseTarget } from '../targets.ts';
@@ -39,7 +39,6 @@ import { operatorName } from './operator.ts';
 import { planNotes, untestedNote } from './plan-notes.ts';
 import {
   chooseSource,
-  clusterSurveys,
   leftBehind,
   lossFrom,
   refuseCertainLoss,

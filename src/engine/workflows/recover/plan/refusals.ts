@@ -7,7 +7,7 @@ import type { OVERRIDES } from '../../../rules/overrides.ts';
 import { adviceIfMoved } from '../pick/advice.ts';
 import type { OperatorFacts } from '../pick/facts.ts';
 import { assessLoss, highestHeldIndex } from '../pick/loss.ts';
-import type { PickOutcome } from '../pick/pick-outcome.ts';
+import { clusterSurveys, type PickOutcome } from '../pick/pick-outcome.ts';
 import { proveFrom } from '../pick/proof.ts';
 import type { Survey } from '../pick/survey.ts';
 
@@ -21,11 +21,6 @@ export class NoSourceError extends InspectorError {
 
 /** Returns whether the operator overrode a rule. If so, the call also records the override in the plan. */
 export type UseOverride = (rule: PlanOverride) => boolean;
-
-/** The surveyed members of the chosen cluster. Members of other clusters are left out. */
-export function clusterSurveys({ ranking, surveys }: PickOutcome): Survey[] {
-  return ranking.order.flatMap((candidate) => surveys.find((survey) => survey.member === candidate.member) ?? []);
-}
 
 /**
  * @param findUser Finds the process that has a member's directory open on this machine.

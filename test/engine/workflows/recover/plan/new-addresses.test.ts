@@ -6,7 +6,7 @@ import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.t
 import { planAt } from '../../../../../src/engine/workflows/recover/plan/copies.ts';
 import { lintPlan } from '../../../../../src/engine/workflows/recover/plan/lint.ts';
 import { makePlan, addressesById } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
-import { clusterSurveys } from '../../../../../src/engine/workflows/recover/plan/refusals.ts';
+import { clusterSurveys } from '../../../../../src/engine/workflows/recover/pick/pick-outcome.ts';
 import { disk } from '../build.ts';
 import { evidenceAt, removeDisks, THREE, writeDisk } from '../made-disks.ts';
 import { FakeTarget, surveyed } from './plan-builder.ts';
