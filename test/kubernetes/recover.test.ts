@@ -5,7 +5,8 @@ import { Operator } from './operator.ts';
 
 const WORKLOADS: [ProductName, WorkloadOptions][] = [
   ['etcd', { tls: true }],
-  ['vault', {}],
+  // It has no retry_join, and its certificate does not name the address that it advertises.
+  ['vault', { tls: true }],
   ['consul', {}],
 ];
 

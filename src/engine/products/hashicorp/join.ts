@@ -15,7 +15,7 @@ import {
 import { firstSetting, joinItems, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
-import { joinAddress, splitAddress } from '../../system/route.ts';
+import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
@@ -198,7 +198,7 @@ async function vaultIdentity(server: ServerDescription): Promise<ConfiguredIdent
 async function joinVault(
   server: InstalledServer,
   own: Connection,
-  { connection }: JoinedCluster,
+  { connection, list }: JoinedCluster,
 ): Promise<string | null> {
   const leader = parseAs(LEADER, await ask('vault', connection, '/v1/sys/leader'));
   if (leader === null) return 'the cluster names no active node';
@@ -213,9 +213,9 @@ async function joinVault(
     if (answer === null) return 'it does not answer the request to join';
     if (answer.status === 200) return null;
     const reason = parseAs(ERRORS, answer)?.errors.join('; ') ?? `HTTP ${answer.status}`;
-    return `it cannot join ${leader.leaderaddress}: ${reason}`;
+    return `it cannot join ${leader.leaderaddress}: ${reason}. Its log has the cause`;
   };
-  const problem = await join({});
+  let problem = await join({});
   if (problem === null || !leader.leaderaddress.startsWith('https:')) return problem;
   // The active node may want a client certificate, or have a certificate for another name. The key of the joining
   // server only goes back to that server.
@@ -226,10 +226,16 @@ async function joinVault(
       return file === null || own.tls === null ? null : await server.readFile(file);
     }),
   );
-  return await join({
-    ...(certificate != null && key != null && { leader_client_cert: certificate, leader_client_key: key }),
-    ...(connection.serverName != null && { leader_tls_servername: connection.serverName }),
-  });
+  const client = certificate != null && key != null && { leader_client_cert: certificate, leader_client_key: key };
+  // The Helm chart advertises the IP address of the pod, which no certificate names. The other names are that of the
+  // node's cluster address, and those under which this tool has verified the members.
+  const peer = list.members.find(({ isLeader }) => isLeader)?.addresses ?? [];
+  const hosts = [leader.leaderaddress, ...peer, ...connection.endpoints].map((address) => hostOf(addressOf(address)));
+  for (const name of new Set([connection.serverName ?? [], hosts].flat())) {
+    problem = await join({ ...client, leader_tls_servername: name });
+    if (problem === null) break;
+  }
+  return problem;
 }
 
 const vault: JoinRules = {
