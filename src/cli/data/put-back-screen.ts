@@ -1,7 +1,8 @@
+import { type Command, formatCommand } from '../../engine/model/command.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import { describeStateAsOf, type StateAsOf } from '../../engine/model/state-as-of.ts';
 import type { PutBackAction, UndoAction } from '../../engine/workflows/keys/put-back.ts';
-import { capitals, head, listing, paragraphs, rest, shortList } from '../render/screen.ts';
+import { capitals, head, listing, paragraphs, rest, shortList, unwrapped } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
 
 const SHOWN_KEYS = 20;
@@ -20,11 +21,13 @@ export interface PutBackData {
     source?: string;
     index?: number | null;
     revision?: number | null;
+    /** Set for a key that is `present` because it was written again after a delete. */
+    isRecreated?: true;
   }[];
 }
 
 /** In the order in which they are shown. */
-const MEANINGS: Readonly<Record<PutBackAction | UndoAction, string>> = {
+const MEANINGS: Readonly<Record<PutBackAction | UndoAction | 'newer', string>> = {
   create: 'missing from the cluster',
   overwrite: 'with another value in the cluster',
   delete: 'created by the restore',
@@ -35,6 +38,7 @@ const MEANINGS: Readonly<Record<PutBackAction | UndoAction, string>> = {
   unproven: 'skipped: the last write is only in the log, and may have failed (see --include)',
   'deleted-earlier': 'skipped: already deleted before the others (see --include)',
   'being-deleted': 'skipped: the sources hold no version from before the deletion began',
+  newer: 'left alone: written again after a delete (see --until)',
   present: 'already in the cluster',
   undone: 'already as before the restore',
 };
@@ -44,13 +48,13 @@ export function countChanges({ keys }: Pick<PutBackData, 'keys'>): number {
   return keys.filter(({ action }) => CHANGES.includes(action)).length;
 }
 
-export function* putBackLines(data: PutBackData, style: Style): Lines {
+export function* putBackLines(data: PutBackData, style: Style, undo?: Command): Lines {
   const { state, keys, clusterId, journal, asOf } = data;
   const summary = `${countChanges(data)} of ${counted(keys.length, 'key')}${state === 'preview' ? ' would change' : ' changed'}`;
   yield* head(style, capitals(state), summary, clusterId === null ? '' : `cluster ${clusterId}`);
   if (asOf !== undefined) yield* paragraphs(style, [['from', `the state as of ${describeStateAsOf(asOf)}`]]);
   for (const [action, meaning] of Object.entries(MEANINGS)) {
-    const own = keys.filter((each) => each.action === action);
+    const own = keys.filter((each) => (each.isRecreated ? 'newer' : each.action) === action);
     if (own.length === 0) continue;
     yield* paragraphs(style, [[action, `${counted(own.length, 'key')} ${meaning}`]]);
     if (!style.verbose && (action === 'present' || action === 'undone')) continue;
@@ -61,4 +65,5 @@ export function* putBackLines(data: PutBackData, style: Style): Lines {
     yield* [...listing(style, rows), ...rest(style, own.length - SHOWN_KEYS)];
   }
   yield* paragraphs(style, [['journal', journal]]);
+  if (undo !== undefined) yield* paragraphs(unwrapped(style), [['to undo', formatCommand(undo)]]);
 }

@@ -120,9 +120,16 @@ of the selected keys.`;
       clusterId: target.clusterId,
       journal,
       ...(found.asOf && { asOf: found.asOf }),
-      keys: plan.keys.map(({ action, candidate: { change } }) => {
+      keys: plan.keys.map(({ action, candidate: { change, isRecreated } }) => {
         const { key, source, index, revision } = change;
-        return { key: keyText(key, this.globals.redact), action, source, index, revision };
+        return {
+          key: keyText(key, this.globals.redact),
+          action,
+          source,
+          index,
+          revision,
+          ...(action === 'present' && isRecreated && { isRecreated }),
+        };
       }),
     });
     const clusterId = target.clusterId ?? target.product;
@@ -145,9 +152,9 @@ of the selected keys.`;
         next: [resume],
       });
     });
-    return answer(report('restored', file), findings, [
-      command('kv restore', [], { undo: file, ...opened.connection }),
-    ]);
+    const undo = command('kv restore', [], { undo: file, ...opened.connection });
+    // Operators run whatever follows "Next", so the screen shows the undo under its own name.
+    return { ...answer(report('restored', file), findings, [undo], undo), nextSteps: [] };
   }
 
   private async findKeys(flags: RestoreFlags, target: Target, preview: ToolCommand<'kv restore'>) {
@@ -178,9 +185,9 @@ of the selected keys.`;
   }
 }
 
-function answer(data: PutBackData, findings: readonly Finding[], next: readonly Command[]) {
+function answer(data: PutBackData, findings: readonly Finding[], next: readonly Command[], undo?: Command) {
   const screen: Answer<PutBackData>['screen'] = (style) => [
-    ...putBackLines(data, style),
+    ...putBackLines(data, style, undo),
     ...findingLines(findings, style),
   ];
   return { data, findings, next, screen };

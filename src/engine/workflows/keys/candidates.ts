@@ -14,6 +14,8 @@ export interface Candidate {
   readonly object: StoredObject | null;
   /** When the key was created, as far as the sources show. */
   readonly createdAt: number;
+  /** Whether the sources show a delete of the key before this version. */
+  readonly isRecreated: boolean;
   /** When its deletion began, and when it was gone. Null if the sources do not show that. */
   doomedAt: number | null;
   deletedAt: number | null;
@@ -96,7 +98,14 @@ function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex |
     // An object is marked before it is deleted, and with that mark it would be deleted again.
     else if (object?.deletedAt != null && living !== undefined) living.doomedAt ??= moment;
     else if (content !== null)
-      candidates.set(key, { change, object, createdAt: living?.createdAt ?? moment, doomedAt: null, deletedAt: null });
+      candidates.set(key, {
+        change,
+        object,
+        isRecreated: living?.isRecreated ?? earlier !== undefined,
+        createdAt: living?.createdAt ?? moment,
+        doomedAt: null,
+        deletedAt: null,
+      });
   }
   return candidates;
 }
