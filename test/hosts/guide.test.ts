@@ -57,8 +57,9 @@ describe('the guide, on three hosts with etcd', function () {
     await Promise.all([bed().wipe(1), bed().wipe(2)]);
     await reader.type(GUIDE.readme, /recover run --host/);
     await reader.type(GUIDE.recover, /recover run --host/);
-    await reader.type(GUIDE.recover, /recover run --host.*--execute/);
+    const done = await reader.type(GUIDE.recover, /recover run --host.*--execute/);
     await assertWhole();
+    assert.match((await onLaptop(/To undo +(.*)/.exec(done)![1]!)).stdout, /^PREVIEW +undo/);
     assert.match(await reader.type(GUIDE.recover, /recover report/), /(?<!NOT |PARTLY )RECOVERED/);
   });
 
@@ -89,6 +90,17 @@ describe('the guide, on three hosts with etcd', function () {
     for (const command of [/sudo tar/, /inspect history/, /kv restore/, /kv restore.*--execute/, /restore.*--replay/])
       await reader.type(GUIDE.getDataBack, command);
     await assertWhole();
+  });
+
+  it('names a key that was written again after the delete, and does not offer the undo as the next step', async () => {
+    await remove('/config/');
+    await bed().put('/config/limit', '200');
+    const { stdout } = await onLaptop(`${findCommand(GUIDE.readme, /kv restore/).line} --execute 2>&1`);
+    assert.match(stdout, /newer +1 key .*\n +\/config\/limit/);
+    assert.doesNotMatch(stdout, /^Next:/m);
+    assert.match((await onLaptop(/to undo +(.*)/.exec(stdout)![1]!)).stdout, /^PREVIEW +1 of 1 key/);
+    assert.deepEqual(await bed().readAll(1), { ...KEYS, '/config/limit': '200' });
+    await bed().put('/config/limit', KEYS['/config/limit']);
   });
 
   it('restarts one member at a time, and previews a replacement', async () => {

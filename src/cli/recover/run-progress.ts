@@ -57,7 +57,9 @@ export class RunProgress {
     this.timer = setTimeout(() => {
       const text = this.waitingFor ?? '';
       const shown = `${first.step} ${first.host} ${text}`;
-      if (shown !== this.lastShown) this.write(first, '...', text);
+      // With several steps at once, the text may be about any of their hosts.
+      const host = this.running.size > 1 && text !== '' ? null : first.host;
+      if (shown !== this.lastShown) this.write({ ...first, host }, '...', text);
       this.lastShown = shown;
       this.remindAfter(REMINDER_MS);
     }, ms).unref();

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { commandText } from '../../engine/model/command.ts';
 import { counted, showDuration, showList } from '../../engine/model/measure-words.ts';
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
 import { isBlockCommand } from '../../engine/workflows/recover/run/returning-voters.ts';
@@ -15,6 +16,8 @@ const ACTIONS: Readonly<Record<HostAction, string>> = {
   join: 'add it as a new member',
   missing: 'nothing until it is back',
 };
+
+const EDITS_STAY = 'The run makes the edits that prove necessary, and they stay.';
 
 const LABEL_WIDTH = 8;
 const labelled = (style: Style, ...row: Paragraph): string[] => paragraphs(style, [row], LABEL_WIDTH);
@@ -42,7 +45,7 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
   const lines = [
     ...labelled(style, 'Source', source),
     ...(isIdle ? [] : lossLines(report, style)),
-    ...labelled(style, 'Edits', edits),
+    ...labelled(style, 'Edits', edits.length === 0 ? null : [...edits, EDITS_STAY]),
     ...noteLines(report.risks, style),
     ...storedValueLines(report, style),
     ...labelled(style, 'Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad),
@@ -125,6 +128,8 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* noteLines([...report.risks, ...(isShort ? [shortage] : [])], style);
   yield* storedValueLines(report, style);
   yield* labelled(style, 'Report', path.join(caseDir, 'report.html'));
+  if (report.situation === 'recover' || report.situation === 'restore')
+    yield* labelled(unwrapped(style), 'To undo', commandText('recover undo', [], { case: caseDir }));
 }
 
 export function* runUndoLines(report: RunUndoReport, style: Style): Lines {

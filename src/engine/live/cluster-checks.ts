@@ -18,7 +18,7 @@ export function clusterChecks(list: MemberList): CheckLine[] {
     {
       name: 'members',
       ok: down.length === 0,
-      detail: down.length === 0 ? 'all are healthy' : `${down.join(', ')} down`,
+      detail: down.length === 0 ? `${list.members.length} listed, all are healthy` : `${down.join(', ')} down`,
     },
     {
       name: 'margin',

@@ -71,7 +71,7 @@ export const HOST_UNREACHABLE: Cause = {
 
 export const MAJORITY_LOST: Cause = {
   id: 'majority-lost',
-  summary: 'Too few voters are left to elect a leader',
+  summary: 'No leader can be elected, because too many voters are lost',
   check: 'Half of the voters or more are down, or have no usable data',
   repair:
     'Bring back every voter that still has its data. Otherwise recover from the best survivor, after reading the possible loss',
@@ -284,7 +284,9 @@ export const CERTIFICATE_WRONG: Cause = {
   id: 'certificate-wrong',
   summary: 'A certificate is missing or does not fit',
   check: 'It lacks a name, does not match its key, or comes from another authority than the other side trusts',
-  repair: 'Install a certificate of this cluster with the right names, and restart the server',
+  repair:
+    'If a log says that it is valid for other names, it belongs to the server that was called, so call that server ' +
+    'by one of them. Otherwise install a certificate of this cluster with the right names, and restart its server',
   returns: 'restart',
 };
 

@@ -123,7 +123,7 @@ describe('report: the loss as a time of day', () => {
     assert.equal(
       lossTimeWords('n1', { ...none, lastWritten: '2026-03-14T02:11:09.100Z' }),
       'Writes made after 2026-03-14 02:11:10 UTC are not on n1 (its files last changed then). ' +
-        'Earlier ones may be missing too, if n1 was behind the others.',
+        'The loss may begin much earlier, because elections change those files too, and n1 may have been behind.',
     );
     assert.equal(lossTimeWords('n1', none), null);
   });

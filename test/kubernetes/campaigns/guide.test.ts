@@ -42,6 +42,7 @@ describe('the guide for StatefulSets', function () {
     const shown = await reader.type(GUIDE.recover, /recover run --statefulset/);
     const findings = (text: string): string[] => text.replace(/log to \d+ +/, 'log to N ').split('\n\n', 2);
     assert.deepEqual(findings(shown), findings(findCommand(GUIDE.recover, /recover run --statefulset/).screen!));
+    assert.match(shown, /Have the unseal keys ready/);
     const next = /^Next: (.*)$/m.exec(shown)![1]!;
     assert.equal(next.replace(/\w+$/, ''), execute.replace(/\w+$/, ''));
 

@@ -89,7 +89,7 @@ function diagnoseFrom({ message, line, lineNumber, isPast }: Sighting): Diagnosi
     repair: cause.repair,
     unconfirmed: [
       ...(isPast ? ['A later line shows a server with a leader, so this may be over.'] : []),
-      `Only the log was read. This would confirm the cause: ${cause.check}.`,
+      `Only the log was read. With --host or --statefulset, doctor examines the servers. This would confirm the cause: ${cause.check}.`,
       ...others.map(describeAlternative),
     ],
   };

@@ -44,7 +44,10 @@ export function lossTimeWords(source: string, { safeBefore, newestEntry, lastWri
   const behind = `Earlier ones may be missing too, if ${source} was behind the others.`;
   if (newest !== null) return `Writes made after ${newest} are not on ${source} (${clock}). ${behind}`;
   if (lastWritten === null) return null;
-  return `Writes made after ${showTime(lastWritten, 'up')} are not on ${source} (its files last changed then). ${behind}`;
+  return (
+    `Writes made after ${showTime(lastWritten, 'up')} are not on ${source} (its files last changed then). ` +
+    `The loss may begin much earlier, because elections change those files too, and ${source} may have been behind.`
+  );
 }
 
 /** One or two sentences that give the loss as a time of day. Null if nothing is lost, or if the data has no times. */
