@@ -284,8 +284,8 @@ describe('architecture', () => {
     );
   });
 
-  it('finds servers only through their platform', () => {
-    const direct = /\bfindServer\b[^;]*\/find-server\.ts'/;
+  it('finds and changes servers only through their platform', () => {
+    const direct = /\b(?:findServer|changeSettings|undoSettingsChange)\b[^;]*\/(?:find-server|change-settings)\.ts'/;
     const wrong = all.filter(({ text }) => direct.test(text)).map(({ file }) => file);
     assert.deepEqual(wrong, [], 'import it from workflows/hosts/platforms.ts');
   });

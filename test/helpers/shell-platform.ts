@@ -1,11 +1,11 @@
 import { UsageError } from '../../src/engine/errors.ts';
 import { lockWithScripts } from '../../src/engine/hosts/script-lock.ts';
 import { shellQuote } from '../../src/engine/model/shell-quote.ts';
-import type { Transport } from '../../src/engine/hosts/transport.ts';
+import { type Platform, SERVERS_ON_LINUX } from '../../src/engine/workflows/hosts/platforms.ts';
 import { localHost } from './local-host.ts';
 
 /** A platform for tests. Each target `shell://<name>` is the `sh` of this machine, and no ssh is involved. */
-export const SHELL_PLATFORM: Transport = {
+export const SHELL_PLATFORM: Platform = {
   scheme: 'shell',
   open(target) {
     const name = /^shell:\/\/([\w-]+)$/.exec(target)?.[1];
@@ -18,4 +18,5 @@ export const SHELL_PLATFORM: Transport = {
   },
   lock: lockWithScripts,
   formatCommand: (_target, line) => `sh -c ${shellQuote(line)}`,
+  ...SERVERS_ON_LINUX,
 };

@@ -1,6 +1,9 @@
 import type { Host } from './host.ts';
 
-/** How the machines of a platform are named, opened and locked. It knows nothing about servers. */
+/**
+ * The part of a `Platform` that knows nothing about servers: how its machines are named, opened and locked. It is all
+ * that reading a path on a host needs.
+ */
 export interface Transport {
   /** Its targets begin with `<scheme>://`. Null for ssh, whose targets are plain names. */
   readonly scheme: string | null;

@@ -7,7 +7,7 @@ import { KUBERNETES } from './kubernetes/transport.ts';
 import { SSH } from './ssh.ts';
 import type { Transport } from './transport.ts';
 
-/** `workflows/hosts/platforms.ts` says how a server is found with each of them. */
+/** The compiler requires the other half of each in `workflows/hosts/platforms.ts`. */
 export const BUILT_IN_TRANSPORTS = {
   ssh: SSH,
   kubernetes: KUBERNETES,
@@ -20,7 +20,7 @@ const SCHEME = /^([a-z][a-z\d]*):\/\//;
 /** Any other word before `://` is a host, so `node1://var/lib/etcd` is a path with one slash too many. */
 const RESERVED_SCHEMES = ['kubernetes', 'docker', 'podman'];
 
-/** Lets a test reach hosts without ssh. Returns the function that removes the transport again. */
+/** For `registerPlatform`. Returns the function that removes the transport again. */
 export function registerTransport(transport: Transport): () => void {
   if ([...transports].some(({ scheme }) => scheme === transport.scheme))
     throw new Error(`the scheme ${transport.scheme} is registered already`);

@@ -12,6 +12,7 @@ import type { NewMember } from '../../live/membership-rules.ts';
 import type { MembershipChange } from '../../raft/core/configuration.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
 import { makeChangeId, planMembership } from '../membership/plan.ts';
+import { changeSettings } from './platforms.ts';
 import type { HostServer } from './find-server.ts';
 import { installedServer } from './installed-server.ts';
 import {
@@ -23,7 +24,6 @@ import {
   watchProcess,
 } from './start-server.ts';
 import { retryChange } from '../../live/retry-change.ts';
-import { changeSettings } from './change-settings.ts';
 
 export type { StartOptions };
 

@@ -5,7 +5,7 @@ import { PRODUCTS } from '../../products/index.ts';
 import { findLocalEndpoints } from '../connect/detect.ts';
 import { accessThroughHosts, type ClusterAccess, type OperatorCredentials } from './access.ts';
 import { LOCAL_HOST } from './local-server.ts';
-import { findServerOnMachine } from './platforms.ts';
+import { SERVERS_ON_LINUX } from './platforms.ts';
 import type { FoundServers } from './usable-servers.ts';
 
 /** Finds the one member that is installed on this machine. A product that listens on its usual port comes first. */
@@ -15,7 +15,7 @@ export async function findLocalMember(
 ): Promise<(FoundServers & { readonly access: ClusterAccess }) | null> {
   const [listening] = await findLocalEndpoints(asked);
   const kind = PRODUCTS.find(({ name, client }) => name === asked || client.localEndpoint === listening)?.name;
-  const server = await unlessFailed(findServerOnMachine(LOCAL_HOST, { kind }));
+  const server = await unlessFailed(SERVERS_ON_LINUX.findServer(LOCAL_HOST, { kind }));
   if (server === null) return null;
   // The package may have been installed only for its client, and the port may be a tunnel.
   const isInUse = async (): Promise<boolean> =>

@@ -1,22 +1,77 @@
+// The registry of platforms. A workflow finds and changes a server through these functions, whatever it runs on.
 import type { Host } from '../../hosts/host.ts';
-import { BUILT_IN_TRANSPORTS, transportOf } from '../../hosts/transports.ts';
+import type { Transport } from '../../hosts/transport.ts';
+import { BUILT_IN_TRANSPORTS, registerTransport, transportOf } from '../../hosts/transports.ts';
+import * as settingsFiles from './change-settings.ts';
 import type { HostServer } from './find-server.ts';
 import * as linuxHost from './find-server.ts';
 import { findServerInContainer, findServerOrContainer } from './find/container.ts';
 import { findServerInPod } from './find/pod.ts';
 
-/** Looks only at the units, static pods and processes of a machine, and not at its containers. */
-export const findServerOnMachine = linuxHost.findServer;
-
 /**
- * Finds the server of a machine, pod or container, whether it runs or not, and changes nothing. The server brings its
- * own `Service`, and the host on which its data can be read, which need not be the one that runs it.
- * @throws {HostError} If the host cannot be used.
- * @throws {UsageError} If there is no server, or there are several.
+ * A kind of place in which servers run, such as machines that ssh reaches. The server that it finds brings its own
+ * `Service`, and the host on which its data can be read, which need not be the one that runs it.
  */
-export function findServer(host: Host, hints: linuxHost.ServerHints): Promise<HostServer> {
-  const transport = transportOf(host.target);
-  if (transport === BUILT_IN_TRANSPORTS.kubernetes) return findServerInPod(host, hints);
-  if (transport === BUILT_IN_TRANSPORTS.containers) return findServerInContainer(host, hints);
-  return findServerOrContainer(findServerOnMachine, host, hints);
+export interface Platform extends Transport {
+  /**
+   * Finds the server of a target, whether it runs or not, and changes nothing.
+   * @throws {HostError} If the host cannot be used.
+   * @throws {UsageError} If there is no server, or there are several.
+   */
+  readonly findServer: (host: Host, hints: linuxHost.ServerHints) => Promise<HostServer>;
+  /**
+   * Changes the settings with which a server starts next, and keeps the first ones under `changeId`.
+   * @returns The files or objects that were changed.
+   * @throws {CheckFailedError} Before anything is written, if a setting cannot be changed.
+   */
+  readonly changeSettings: (
+    server: HostServer,
+    changeId: string,
+    changes: settingsFiles.SettingChanges,
+  ) => Promise<string[]>;
+  /** Brings back the settings from before a change. It does nothing if the change is unknown. */
+  readonly undoSettingsChange: (server: HostServer, changeId: string) => Promise<string[]>;
 }
+
+/** For a machine whose shell outlives the server, and which keeps the settings in files: units, static pods and scripts. */
+export const SERVERS_ON_LINUX: Omit<Platform, keyof Transport> = {
+  findServer: linuxHost.findServer,
+  changeSettings: settingsFiles.changeSettings,
+  undoSettingsChange: settingsFiles.undoSettingsChange,
+};
+
+const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
+  ssh: {
+    ...BUILT_IN_TRANSPORTS.ssh,
+    ...SERVERS_ON_LINUX,
+    findServer: (host, hints) => findServerOrContainer(linuxHost.findServer, host, hints),
+  },
+  kubernetes: { ...BUILT_IN_TRANSPORTS.kubernetes, ...SERVERS_ON_LINUX, findServer: findServerInPod },
+  containers: { ...BUILT_IN_TRANSPORTS.containers, ...SERVERS_ON_LINUX, findServer: findServerInContainer },
+};
+
+const platforms = new Map(Object.values(BUILT_IN).map((platform) => [platform.scheme, platform]));
+
+/** Adds a platform that is not built in. Returns the function that removes it again. */
+export function registerPlatform(platform: Platform): () => void {
+  const removeTransport = registerTransport(platform);
+  platforms.set(platform.scheme, platform);
+  return () => {
+    platforms.delete(platform.scheme);
+    removeTransport();
+  };
+}
+
+export function platformOf({ target }: Pick<Host, 'target'>): Platform {
+  const platform = platforms.get(transportOf(target).scheme);
+  if (platform === undefined) throw new Error(`${target} has a transport, but no platform`);
+  return platform;
+}
+
+export const findServer: Platform['findServer'] = (host, hints) => platformOf(host).findServer(host, hints);
+
+export const changeSettings: Platform['changeSettings'] = (server, changeId, changes) =>
+  platformOf(server.host).changeSettings(server, changeId, changes);
+
+export const undoSettingsChange: Platform['undoSettingsChange'] = (server, changeId) =>
+  platformOf(server.host).undoSettingsChange(server, changeId);

@@ -1,8 +1,7 @@
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import { type Host, HostError } from '../../hosts/host.ts';
-import { transportOf } from '../../hosts/transports.ts';
 import type { HostServer, ServerHints } from './find-server.ts';
-import { findServer } from './platforms.ts';
+import { findServer, platformOf } from './platforms.ts';
 
 /** A host that could not be logged in to (`HostError`), or on which no server was found (`UsageError`). */
 export interface UnusableHost {
@@ -39,7 +38,7 @@ export async function findServers(
       throw new HostError(
         host.name,
         'unreachable',
-        `${host.name} does not answer${transportOf(host.target).scheme === null ? ' over ssh' : ''} within ${Math.round(waitedMs / 100) / 10} s`,
+        `${host.name} does not answer${platformOf(host).scheme === null ? ' over ssh' : ''} within ${Math.round(waitedMs / 100) / 10} s`,
         'Check that it is on. If it is only slow, set RAFT_INSPECTOR_SSH_TIMEOUT to a number of seconds',
       );
     const tookMs = performance.now() - startedAt;

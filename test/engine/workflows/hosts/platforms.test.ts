@@ -5,13 +5,13 @@ import path from 'node:path';
 import { openHosts } from '../../../../src/cli/flags/hosts.ts';
 import { UsageError } from '../../../../src/engine/errors.ts';
 import { lockHosts } from '../../../../src/engine/hosts/lock.ts';
-import { openHost, registerTransport } from '../../../../src/engine/hosts/transports.ts';
+import { openHost } from '../../../../src/engine/hosts/transports.ts';
 import { parseHostPath } from '../../../../src/engine/places/host-path.ts';
 import { parsePlace } from '../../../../src/engine/places/place.ts';
 import { fetchCopy, hostOf, writeOnHost } from '../../../../src/engine/places/ssh.ts';
 import { examineHosts } from '../../../../src/engine/workflows/doctor/host/examine-remote.ts';
+import * as platforms from '../../../../src/engine/workflows/hosts/platforms.ts';
 import { findServers } from '../../../../src/engine/workflows/hosts/usable-servers.ts';
-import { changeSettings, undoSettingsChange } from '../../../../src/engine/workflows/hosts/change-settings.ts';
 import { configuredHosts } from '../../../helpers/configured-host.ts';
 import { SHELL_PLATFORM } from '../../../helpers/shell-platform.ts';
 
@@ -25,7 +25,7 @@ describe('platforms', () => {
     typeof value === 'function' ? (...args: unknown[]): unknown => called.add(name) && value(...args) : value,
   ]);
   let unregister: () => void;
-  before(() => (unregister = registerTransport(Object.fromEntries(entries) as typeof SHELL_PLATFORM)));
+  before(() => (unregister = platforms.registerPlatform(Object.fromEntries(entries) as platforms.Platform)));
   after(() => unregister());
   beforeEach(() => called.clear());
 
@@ -36,14 +36,14 @@ describe('platforms', () => {
     assert.deepEqual([server?.host.name, server?.data.dataDir], ['n1', files.at('data')]);
     const lock = await lockHosts(opened.hosts, 'alice');
     try {
-      await changeSettings(server!, 'c1', new Map([['initial-cluster-state', 'existing']]));
+      await platforms.changeSettings(server!, 'c1', new Map([['initial-cluster-state', 'existing']]));
       assert.match(files.read('etcd.env'), /^ETCD_INITIAL_CLUSTER_STATE=existing$/m);
-      await undoSettingsChange(server!, 'c1');
+      await platforms.undoSettingsChange(server!, 'c1');
       assert.equal(files.read('etcd.env'), FILES['etcd.env']);
     } finally {
       await lock.release();
     }
-    assert.deepEqual([...called], ['open', 'lock']);
+    assert.deepEqual([...called], ['open', 'findServer', 'lock', 'changeSettings', 'undoSettingsChange']);
   });
 
   it('gives advice that runs there', async () => {

@@ -11,7 +11,7 @@ import type { RunReport } from '../../../model/run-report.ts';
 import { productNamed } from '../../../products/index.ts';
 import { findDependents } from '../../hosts/dependents.ts';
 import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
-import { findServer } from '../../hosts/platforms.ts';
+import { findServer, undoSettingsChange } from '../../hosts/platforms.ts';
 import { operatorName } from '../plan/operator.ts';
 import type { RunJournal } from './journal.ts';
 import { liftBlocksOn } from './lift-blocks.ts';
@@ -21,7 +21,6 @@ import { RunCase } from './run-case.ts';
 import { openRecord, publisherOf, refuseNewerRecord } from './shared-case.ts';
 import { transportOf } from '../../../hosts/transports.ts';
 import { settleAll } from '../../../system/parallel.ts';
-import { undoSettingsChange } from '../../hosts/change-settings.ts';
 
 /** The answer of `recover undo` for a case of `recover run`. */
 export interface RunUndoReport {
