@@ -154,6 +154,7 @@ describe('the tool as shipped', function () {
     assert.equal(ran.code, 2);
     assert.equal(ran.stdout, '');
     assert.match(ran.stderr, /Did you mean: raft-inspector version/);
+    assert.match(runCli(['help', 'conection']).stderr, /Did you mean: raft-inspector connection/);
     const json = runCli(['verson', '--json']);
     assert.equal(json.code, 2);
     assert.deepEqual(JSON.parse(json.stdout).exit, { code: 2, name: 'usage' });

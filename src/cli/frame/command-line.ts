@@ -64,7 +64,7 @@ function nearestCommand(two: string, asked: string, ids: readonly string[]): str
   // A bare verb (`pick`) is the most common mistake: the topic is missing.
   const verb = names.find((name) => name.endsWith(` ${asked}`));
   const topics = names.filter((name) => name.includes(' ')).map((name) => name.split(' ')[0] ?? '');
-  return verb ?? nearest(two, names) ?? nearest(asked, [...new Set(topics), ...names]);
+  return verb ?? nearest(two, names) ?? nearest(asked, [...new Set(topics), ...names, ...FLAG_TOPIC_NAMES]);
 }
 
 /** The words before `--`: those after it are data. */

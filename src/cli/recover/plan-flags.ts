@@ -14,7 +14,7 @@ const { choice, count, text, texts } = flagsIn(helpGroup);
 
 /** The help of `--bump-revision`, here and in `snapshot restore`. */
 export const BUMP_SUMMARY =
-  'etcd: raise the revision by this much, so that watch clients resynchronize (default: 1000000000 for Kubernetes data; 0: never)';
+  'etcd: raise the revision by this much, so that watch clients resynchronize (default: 1000000000 for Kubernetes data that may lose writes; 0: never)';
 
 /** The operator's choices for a plan. They are the same for `recover plan` and `recover bootstrap`. */
 export const planFlags = {
