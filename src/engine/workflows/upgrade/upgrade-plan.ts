@@ -129,6 +129,7 @@ export async function preflight(
   const steps = checkVersionChange(cluster.kind, from, to, worksAs);
   obstacles.push(...steps);
   addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(versions, from, to));
+  checks.push(...checkRollback(cluster.kind, list.members, to));
   for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, refusals(connection)[name]);
   const claim = await readClaim(cluster, timeoutMs);
   if (claim !== null)
@@ -140,6 +141,14 @@ export async function preflight(
   // A cluster without a leader cannot answer, and is refused anyway.
   if (checkCluster === null || list.leader === null) return { checks, obstacles };
   return joinPreflights({ checks, obstacles }, await checkCluster({ cluster, list, step: { from, to }, timeoutMs }));
+}
+
+/** Warns if the plan takes back a half-finished upgrade. It cannot refuse, since nothing shows which members have led. */
+export function checkRollback(kind: LiveCluster['kind'], members: MemberList['members'], to: string): CheckLine[] {
+  const newer = members.flatMap(({ version }) => (version && compareVersions(version, to) > 0 ? version : []));
+  if (newer[0] === undefined || newer.length === members.length) return [];
+  const { isClosed, explanation } = judgeWayBack(kind, to, newer[0], newer.length, members.length);
+  return isClosed ? [{ name: 'rollback', ok: null, detail: `from ${newer[0]}, it is ${explanation}` }] : [];
 }
 
 /** A plan may be made with fewer rights than its run needs, so this only warns. The run refuses before it stops a member. */

@@ -1,0 +1,18 @@
+import assert from 'node:assert/strict';
+import { checkRollback } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+
+describe('a plan for a half-upgraded cluster', () => {
+  const check = (kind: 'vault' | 'etcd', older: string, newer: string, to: string) =>
+    checkRollback(kind, [older, older, newer].map((version) => ({ version })) as never, to);
+
+  it('warns before it takes Vault back', () => {
+    const [warning] = check('vault', '1.20.4', '1.21.4', '1.20.4');
+    assert.equal(warning?.ok, null);
+    assert.match(warning.detail, /1\.21\.4.*only a snapshot/);
+  });
+
+  it('does not warn if it goes on, or if the product can go back', () => {
+    assert.deepEqual(check('vault', '1.20.4', '1.21.4', '1.21.4'), []);
+    assert.deepEqual(check('etcd', '3.4.23', '3.5.16', '3.4.23'), []);
+  });
+});
