@@ -127,8 +127,9 @@ class Trial {
     this.isServing = true;
     await this.phase('check', async () => [null, await this.check(copy, running, rules)]);
     const unread = this.checks.filter(({ isUnread }) => isUnread === true).map(({ name }) => name);
+    const proven = this.isStateKnown ? 'serves the state of the snapshot' : 'runs on the snapshot and the log after it';
     return unread.length === 0
-      ? { verdict: 'pass', detail: `${prepared.software} serves the state of the snapshot` }
+      ? { verdict: 'pass', detail: `${prepared.software} ${proven}` }
       : {
           verdict: 'unverifiable',
           detail: `${prepared.software} runs on the snapshot. Not checked: ${showList(unread)}`,
@@ -231,14 +232,19 @@ class Trial {
     });
   }
 
+  /** If the server applies a replayed log itself, there is no state to compare its own with. */
+  private get isStateKnown(): boolean {
+    const { entries = 0, isAppliedBeforehand = true } = this.replay?.report ?? {};
+    return entries === 0 || isAppliedBeforehand;
+  }
+
   private async check(copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {
     const { cluster, server, variables, checkWrite } = running;
     const options = callOptions(copy);
-    const { entries = 0, isAppliedBeforehand = true, to = 0 } = this.replay?.report ?? {};
     const checks = await (
-      entries === 0 || isAppliedBeforehand
+      this.isStateKnown
         ? rules.checkState(copy, running, options)
-        : this.checkLog(running, to, options)
+        : this.checkLog(running, this.replay?.report.to ?? 0, options)
     ).catch(async (error: unknown) => [await guarded('state', () => Promise.reject(error as Error))]);
     checks.push(await guarded('write', () => checkWrite?.(options) ?? writeCheck('rehearsal', cluster, () => options)));
     if (cluster.alarms !== undefined)
