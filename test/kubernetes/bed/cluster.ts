@@ -190,6 +190,8 @@ export class Cluster {
 
   /** Ends the cluster and the laptop, and removes their files. */
   async stop(): Promise<void> {
+    if (this.isRunning && initOf(path.join(this.directory, 'node')) === null)
+      console.error(`The node has ended by itself.${this.logs()}`);
     if (this.isRunning) sendSignal(this.pid, 'SIGKILL');
     await waitFor('the cluster to be removed', () => !fs.existsSync(this.directory), 60_000, 20);
   }
