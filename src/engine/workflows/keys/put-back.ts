@@ -19,7 +19,7 @@ const WAVE_PAUSE_MS = 2000;
 const CALL_MS = 15_000;
 const READS_AT_ONCE = 16;
 
-/** Only `create` and `overwrite` change the cluster. docs/getting-data-back.md explains the others. */
+/** Only `create` and `overwrite` change the cluster. docs/guide/5-get-data-back.md explains the others. */
 export type PutBackAction =
   | 'create'
   | 'overwrite'
