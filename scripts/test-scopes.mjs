@@ -38,16 +38,21 @@ export const SLOW = [
   ...named('commands/', 'encrypted-members', 'not-permitted', 'pick-replay', 'recover-verify'),
   ...named('cli/', 'commands-end', 'host-paths', 'remote-files', 'supervise', 'without-proc'),
   // The scripts for hosts and the steps of runbooks, which start thousands of real processes.
-  ...named('engine/workflows/recover/apply/', 'on-host', 'partial-copy'),
+  ...named('engine/workflows/recover/apply/', 'on-host', 'partial-copy', 'between-runs'),
   ...named('engine/hosts/', 'data', 'command-service'),
-  ...named('engine/workflows/', 'hosts/change-settings', 'runbook/run-runbook'),
+  ...named('engine/workflows/', 'hosts/change-settings', 'hosts/find-server', 'runbook/run-runbook'),
   // Campaigns of drawn or very large inputs.
   ...named('', 'sim/determinism', 'fuzz/campaign', 'engine/workflows/snapshot/hostile-archives'),
   ...named('repository/', 'model'),
+  ...named('sim/', 'planted-bugs', 'guests', 'histories', 'second-life'),
+  ...named('engine/raft/', 'runtime/snapshots', 'runtime/snapshot-transfer', 'native/pages/lmdb-file'),
+  // Many runs on copies of whole data directories.
+  ...named('commands/', 'json-reference', 'zip-archives'),
+  ...named('engine/products/etcd/', 'disk/server-start', 'disk/damage', 'recover/apply-undo'),
   // The embedded engine on real sockets and processes.
   /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,
   ...named('engine/raft/adapters/', 'grpc-security', 'grpc-transport'),
-  ...named('engine/products/embedded/recover/', 'salvage'),
+  ...named('engine/products/embedded/recover/', 'salvage', 'salvage-histories'),
 ];
 
 /** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
