@@ -1,8 +1,9 @@
 import path from 'node:path';
-import { commandText } from '../../engine/model/command.ts';
+import { formatCommand } from '../../engine/model/command.ts';
 import { counted, showDuration, showList } from '../../engine/model/measure-words.ts';
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
 import { isBlockCommand } from '../../engine/workflows/recover/run/returning-voters.ts';
+import { undoRunCommand } from '../../engine/workflows/recover/run/run-case.ts';
 import type { RunUndoReport, UndoneHost } from '../../engine/workflows/recover/run/undo.ts';
 import { capitals, hang, head, type Paragraph, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
@@ -129,7 +130,7 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* storedValueLines(report, style);
   yield* labelled(style, 'Report', path.join(caseDir, 'report.html'));
   if (report.situation === 'recover' || report.situation === 'restore')
-    yield* labelled(unwrapped(style), 'To undo', commandText('recover undo', [], { case: caseDir }));
+    yield* labelled(unwrapped(style), 'To undo', formatCommand(undoRunCommand(caseDir)));
 }
 
 export function* runUndoLines(report: RunUndoReport, style: Style): Lines {

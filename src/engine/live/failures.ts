@@ -36,6 +36,14 @@ export const unlessUnreachable = <T>(call: Promise<T>) => unlessRejected(Unreach
 /** Resolves to null if the call fails with an expected error. A bug is passed on. */
 export const unlessFailed = <T>(call: Promise<T>) => unlessRejected(InspectorError, call);
 
+/** Resolves to the error if the call fails with an expected one. A bug is passed on. */
+export function resultOrError<T>(call: Promise<T>): Promise<T | InspectorError> {
+  return call.catch((error: unknown) => {
+    if (error instanceof InspectorError) return error;
+    throw error;
+  });
+}
+
 /** The advice for each rule under which a cluster refuses a request. */
 const HINTS: Readonly<Partial<Record<RuleId, string>>> = {
   'change-pending': 'One change at a time: wait until member list shows no pending change, then run it again',

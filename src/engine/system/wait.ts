@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 
 /** A source of time. Tests pass one that runs on virtual time. */
@@ -83,4 +84,16 @@ export async function retry<T>(
   const done = await waitUntil(async (leftMs) => ({ result: await attempt(leftMs) }), options);
   // The check above never returns null, so `waitUntil` either returns its result or throws.
   return (done as { result: T }).result;
+}
+
+/** Rejects as soon as the signal is aborted, without waiting for the work. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(signal.reason as Error);
+    // One signal may end the connections to all members.
+    setMaxListeners(0, signal);
+    signal.addEventListener('abort', giveUp, { once: true });
+    if (signal.aborted) giveUp();
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', giveUp));
+  });
 }

@@ -15,7 +15,7 @@ import {
 import { firstSetting, joinItems, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
-import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
+import { hostOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
@@ -34,10 +34,6 @@ async function ask(
     if (answer !== null) return answer;
   }
   return null;
-}
-
-function hostOf(address: string): string {
-  return splitAddress(address).host;
 }
 
 /** The first of these settings, unless it is a wildcard or a template that only the server can resolve. */
@@ -230,7 +226,7 @@ async function joinVault(
   // The Helm chart advertises the IP address of the pod, which no certificate names. The other names are that of the
   // node's cluster address, and those under which this tool has verified the members.
   const peer = list.members.find(({ isLeader }) => isLeader)?.addresses ?? [];
-  const hosts = [leader.leaderaddress, ...peer, ...connection.endpoints].map((address) => hostOf(addressOf(address)));
+  const hosts = [leader.leaderaddress, ...peer, ...connection.endpoints].map(hostOf);
   for (const name of new Set([connection.serverName ?? [], hosts].flat())) {
     problem = await join({ ...client, leader_tls_servername: name });
     if (problem === null) break;

@@ -12,7 +12,7 @@ import {
   RTO_TITLE,
 } from '../../report/words.ts';
 import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
-import { listFacts, plainTile } from '../steps/report-parts.ts';
+import { listFacts, plainTile } from '../../report/parts.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {

@@ -18,7 +18,7 @@ import { missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
 import { orElse } from '../../system/or-else.ts';
 import { operatorName } from '../recover/plan/operator.ts';
-import { listFacts } from '../steps/report-parts.ts';
+import { listFacts } from '../../report/parts.ts';
 
 /** The measurements of a run. An objective counts as missed if its value is null, which means not measured. */
 export type Measured = Readonly<Record<DrillObjective['name'], number | null>>;

@@ -6,7 +6,7 @@ import { asSentence, showDuration, showSize, showTime } from '../../model/measur
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { SnapshotRehearsal } from '../../model/verify-report.ts';
 import { operatorName } from '../recover/plan/operator.ts';
-import { listFacts } from '../steps/report-parts.ts';
+import { listFacts } from '../../report/parts.ts';
 
 const VERDICTS = { pass: 'pass', fail: 'fail', unverifiable: 'could-not-run' } as const;
 

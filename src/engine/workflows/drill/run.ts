@@ -30,7 +30,7 @@ import { pageOfDrill } from './page.ts';
 import { renderHtml } from '../../report/html.ts';
 import { renderJunit } from '../../report/junit.ts';
 import { renderMarkdown } from '../../report/markdown.ts';
-import { untilAborted } from '../steps/calls.ts';
+import { untilAborted } from '../../system/wait.ts';
 import { checkDrill } from './check-drill.ts';
 import { type Acted, buildRecord, type Outcome } from './record.ts';
 import { makeDirectory, RECORD_FILE } from './history.ts';

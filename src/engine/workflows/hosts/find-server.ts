@@ -18,7 +18,7 @@ import { commandProgram, type Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
 import { shellScript } from '../../system/shell-script.ts';
-import { resultOrError } from '../steps/calls.ts';
+import { resultOrError } from '../../live/failures.ts';
 import {
   type Candidate,
   type Candidates,

@@ -3,7 +3,7 @@ import { isGlobalAddress } from '../../live/client-listener.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
 import { joinAddress, type Route } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
-import { untilAborted } from '../steps/calls.ts';
+import { untilAborted } from '../../system/wait.ts';
 
 /** The part of a host that carries connections. */
 export type Gateway = Pick<Host, 'name' | 'run' | 'forward' | 'reach' | 'container'>;

@@ -8,8 +8,8 @@ import type { CheckLine } from '../../model/check-line.ts';
 import { commandText, type ConnectionFlags, helpText } from '../../model/command.ts';
 import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
-import { unlessFailed } from '../../live/failures.ts';
-import { resultOrError, withConnection } from '../steps/calls.ts';
+import { unlessFailed, resultOrError } from '../../live/failures.ts';
+import { withConnection } from '../../live/with-connection.ts';
 import { readClaim } from './claim.ts';
 import { asPlanned, checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
 

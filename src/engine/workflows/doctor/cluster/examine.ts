@@ -25,7 +25,7 @@ import {
 } from './probes.ts';
 import { possibleVoters } from '../../../live/election.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
-import { resultOrError } from '../../steps/calls.ts';
+import { resultOrError } from '../../../live/failures.ts';
 import type { RemoteHostReport } from '../host/examine-remote.ts';
 
 export interface Examination {

@@ -16,8 +16,8 @@ import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from './survey.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
-import { isDenied } from '../../../live/failures.ts';
-import { resultOrError, withConnection } from '../../steps/calls.ts';
+import { isDenied, resultOrError } from '../../../live/failures.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 
 /** The reply of one endpoint when it is asked alone. */
 export type EndpointReply =

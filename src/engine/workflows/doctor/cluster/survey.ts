@@ -7,7 +7,7 @@ import { type LiveMember, type MemberList, toleranceOf } from '../../../live/mem
 import { sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
-import { resultOrError } from '../../steps/calls.ts';
+import { resultOrError } from '../../../live/failures.ts';
 import { parseHost } from './host-commands.ts';
 
 /** One row of the survey: what an endpoint says about itself, or a host on which no server could be asked. */

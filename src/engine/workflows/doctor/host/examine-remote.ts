@@ -23,7 +23,7 @@ import {
 } from './remote-facts.ts';
 import { hostMachine, NOT_READ, observeServer, readHostData } from './remote-member.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
-import { resultOrError } from '../../steps/calls.ts';
+import { resultOrError } from '../../../live/failures.ts';
 import { examineContainer } from './examine-container.ts';
 import { failsToStart } from './server-checks.ts';
 

@@ -11,7 +11,7 @@ import type { ApplyWorld } from '../../recover/apply/world.ts';
 import { DRILL_PREFIX, parseMarks } from '../traffic.ts';
 import { ClusterStage } from './stage.ts';
 import type { ConnectionFlags } from '../../../model/command.ts';
-import { withConnection } from '../../steps/calls.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 
 /** A member may start an election after this long without contact with a leader. */
 const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;

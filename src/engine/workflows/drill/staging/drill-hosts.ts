@@ -4,7 +4,7 @@ import { measureData, setDataAside, undoDataChange } from '../../../hosts/data.t
 import type { Host } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { unlessFailed } from '../../../live/failures.ts';
+import { unlessFailed, resultOrError } from '../../../live/failures.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { RunReport, Situation } from '../../../model/run-report.ts';
 import { waitUntil } from '../../../system/wait.ts';
@@ -20,7 +20,7 @@ import type { HostDrillJournal } from './host-journal.ts';
 import { removeDrillKeys } from './staging-keys.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 import { settleAll } from '../../../system/parallel.ts';
-import { resultOrError, withConnection } from '../../steps/calls.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 
 const ASK_MS = 5000;
 const START_MS = 180_000;

@@ -6,7 +6,7 @@ import type { LossVerdict } from '../../../model/pick-report.ts';
 import { calledIn, formerMemberId, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { APPLIED, type ReportHost, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
-import { listFacts, plainTile } from '../../steps/report-parts.ts';
+import { listFacts, plainTile } from '../../../report/parts.ts';
 import { lossTimeWords } from '../pick/loss-time.ts';
 import { canBeAsked, ownTools } from '../plan-product.ts';
 import { keepsVoters } from '../targets.ts';

@@ -8,7 +8,7 @@ import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { isFile } from '../../../system/file-source.ts';
-import { listFacts, plainTile } from '../../steps/report-parts.ts';
+import { listFacts, plainTile } from '../../../report/parts.ts';
 import { planIn, readPlanText } from '../case/case-files.ts';
 import { VERIFICATION_FILE } from '../case/case-results.ts';
 import { type CaseRecord, hashArtefacts, readCase, RUN_PAGE } from './case-record.ts';

@@ -12,7 +12,7 @@ import { findDependents } from '../../hosts/dependents.ts';
 import { joinHost, startServers } from '../../hosts/join.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
-import { withConnection } from '../../steps/calls.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 import { NO_JOURNAL } from '../../membership/step-journal.ts';
 import { type Course, hostsWith } from './course.ts';
 import { liftBlocks } from './lift-blocks.ts';

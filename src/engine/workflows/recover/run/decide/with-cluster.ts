@@ -75,7 +75,7 @@ function judgeHost(
   }
   const disk = notes.disks.get(host);
   if (disk === undefined) return 'rejoin';
-  const judged = judgeDisk(disk, asOfReading(notes, disk, cluster));
+  const judged = judgeDisk(disk, withCurrentPosition(notes, disk, cluster));
   return typeof judged !== 'string' && notes.kept !== null ? 'rejoin' : judged;
 }
 
@@ -83,7 +83,7 @@ function judgeHost(
  * The disks are read after the survey, and a supervisor such as the kubelet may start a stopped member in between. So
  * the cluster is asked again before such a disk counts as ahead of it.
  */
-function asOfReading(
+function withCurrentPosition(
   notes: Deliberation,
   { host, evidence: { report } }: ReadDisk,
   cluster: ServingCluster,

@@ -1,4 +1,4 @@
-import type { ReportPage, ReportTile } from '../../model/report-page.ts';
+import type { ReportPage, ReportTile } from '../model/report-page.ts';
 
 /** Lists the facts that are known, in the order in which they are given. */
 export function listFacts(facts: Record<string, string | null | undefined>): ReportPage['facts'] {
