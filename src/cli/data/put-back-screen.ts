@@ -38,7 +38,7 @@ const MEANINGS: Readonly<Record<PutBackAction | UndoAction | 'newer', string>> =
   unproven: 'skipped: the last write is only in the log, and may have failed (see --include)',
   'deleted-earlier': 'skipped: already deleted before the others (see --include)',
   'being-deleted': 'skipped: the sources hold no version from before the deletion began',
-  newer: 'left alone: written again after a delete (see --until)',
+  newer: 'left alone: written again after a delete (see --until and --overwrite)',
   present: 'already in the cluster',
   undone: 'already as before the restore',
 };

@@ -5,7 +5,7 @@ import { percentile } from '../../../src/engine/workflows/bench/measures.ts';
 /** A start and an end, in milliseconds since 1970. */
 export type Span = readonly [from: number, to: number];
 
-/** Trimming leaves no time stamp. It begins when the file is renamed, and takes about half of this. */
+/** Trimming leaves no time stamp. It begins when the file is renamed, and is assumed to end within this time. */
 const TRIM_MS = 1000;
 
 /** A write counts for the first of these that it overlaps. */

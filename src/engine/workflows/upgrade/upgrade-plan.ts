@@ -148,7 +148,7 @@ export function checkRollback(kind: LiveCluster['kind'], members: MemberList['me
   const newer = members.flatMap(({ version }) => (version && compareVersions(version, to) > 0 ? version : []));
   if (newer[0] === undefined || newer.length === members.length) return [];
   const { isClosed, explanation } = judgeWayBack(kind, to, newer[0], newer.length, members.length);
-  return isClosed ? [{ name: 'rollback', ok: null, detail: `from ${newer[0]}, it is ${explanation}` }] : [];
+  return isClosed ? [{ name: 'rollback', ok: null, detail: `the way back from ${newer[0]} is ${explanation}` }] : [];
 }
 
 /** A plan may be made with fewer rights than its run needs, so this only warns. The run refuses before it stops a member. */

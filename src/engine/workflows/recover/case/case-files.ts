@@ -97,7 +97,7 @@ export function refuseSeveralCases(cases: readonly string[]): void {
   const last = cases.toSorted((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs).at(-1);
   throw new UsageError(
     `there are several cases here: ${cases.join(', ')}`,
-    `Choose one. The last to change was --case ${last}`,
+    `Choose one, such as the most recent: --case ${last}`,
   );
 }
 
