@@ -8,7 +8,7 @@ import { compareEtcdMember } from './etcd-truth.ts';
 import { dividedCases } from '../helpers/scope.ts';
 
 describe('corpus: etcd members against the servers’ own libraries', () => {
-  for (const name of dividedCases(memberCases('etcd'), 16)) {
+  for (const name of dividedCases(memberCases('etcd'), 6)) {
     it(name, () => {
       const truth = new TruthComparison(name, truthOf(name));
       const readings = new Map(membersOf(name).map((member) => [member, readMember(name, member)]));

@@ -8,7 +8,7 @@ import { corpusCases, truthOf, unpackMember, type Truth } from '../../../../help
 import { dividedCases } from '../../../../helpers/scope.ts';
 
 const cases = corpusCases().filter((name) => name.startsWith('etcd/'));
-const members = dividedCases(cases, 12).flatMap((name) =>
+const members = dividedCases(cases, 5).flatMap((name) =>
   Object.entries<Truth>(truthOf(name).members ?? {}).map(([member, truth]) => ({ name, member, truth })),
 );
 
