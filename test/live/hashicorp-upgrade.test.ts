@@ -46,6 +46,11 @@ describe('live: a rolling upgrade between versions', function () {
       const { forecast } = await run<UpgradeReport>('upgrade', 'run', file);
       const sealed = forecast?.warnings.filter((warning) => warning.includes('is sealed after its start'));
       assert.deepEqual([forecast?.obstacles, sealed?.length], [[], product === 'vault' ? 1 : 0]);
+      if (product === 'vault') {
+        await cli('upgrade', 'run', file, '--execute', '--step', '--json');
+        const back = await run('upgrade', 'plan', '--to', from, ...words, '-o', path.join(root, 'back.json'));
+        assert.match(JSON.stringify(back), /the way back from \S+ is closed once an upgraded node was active/);
+      }
       const { state, members, wayBack, longestGapMs } = await run<UpgradeReport>('upgrade', 'run', file, '--execute');
       assert.equal(state, 'done');
       console.log(`    ${product} ${from} to ${to}: longest gap ${longestGapMs} ms`);

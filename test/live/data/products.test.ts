@@ -5,6 +5,7 @@ import { chance } from '../../crash/recorded.ts';
 import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
+import { hashicorpBinary } from '../../helpers/hashicorp-servers.ts';
 import { sampled } from '../../helpers/scope.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { RunningShipper } from './shipper.ts';
@@ -64,6 +65,16 @@ for (let seed = FIRST; seed <= LAST; seed++)
         await store?.end();
       });
 
+      if (product === 'consul')
+        it('does not claim to have compared the state after the server has applied a log', () => {
+          const { binary } = hashicorpBinary(product) as { binary: string };
+          assert.match(
+            tool(['snapshot', 'rehearse', '--repo', at('repo'), '--history', at('drills'), '--binary', binary]).data
+              .detail,
+            /runs on the snapshot and the log after it/,
+          );
+        });
+
       if (product !== 'nomad' && product !== 'vault') {
         it('lists the keys of a snapshot, and shows a value only when asked', () => {
           const listing = tool(['inspect', 'keys', at('night.snap'), '--prefix', 'app/']);
@@ -87,6 +98,8 @@ for (let seed = FIRST; seed <= LAST; seed++)
           const last = history.data.changes.at(-1);
           assert.deepEqual([last.op, last.index > index], ['delete', true]);
           assert.doesNotMatch(JSON.stringify(history), /secret-/);
+          const latest = tool(['kv', 'restore', '--prefix', 'app/', '--source', ...sources, ...store.words]);
+          assert.equal(latest.data.keys.find(({ key }: Keys) => key === rewritten).isRecreated, true);
 
           const words = [
             'kv',
