@@ -95,12 +95,15 @@ describe('the guide, on three hosts with etcd', function () {
   it('names a key that was written again after the delete, and does not offer the undo as the next step', async () => {
     await remove('/config/');
     await bed().put('/config/limit', '200');
-    const { stdout } = await onLaptop(`${findCommand(GUIDE.readme, /kv restore/).line} --execute 2>&1`);
-    assert.match(stdout, /newer +1 key .*\n +\/config\/limit/);
-    assert.doesNotMatch(stdout, /^Next:/m);
-    assert.match((await onLaptop(/to undo +(.*)/.exec(stdout)![1]!)).stdout, /^PREVIEW +1 of 1 key/);
-    assert.deepEqual(await bed().readAll(1), { ...KEYS, '/config/limit': '200' });
-    await bed().put('/config/limit', KEYS['/config/limit']);
+    try {
+      const { stdout } = await onLaptop(`${findCommand(GUIDE.readme, /kv restore/).line} --execute 2>&1`);
+      assert.match(stdout, /newer +1 key [^/]*\/config\/limit/);
+      assert.doesNotMatch(stdout, /^Next:/m);
+      assert.match((await onLaptop(/to undo +(.*)/.exec(stdout)![1]!)).stdout, /^PREVIEW +1 of 1 key/);
+      assert.deepEqual(await bed().readAll(1), { ...KEYS, '/config/limit': '200' });
+    } finally {
+      await bed().put('/config/limit', KEYS['/config/limit']);
+    }
   });
 
   it('restarts one member at a time, and previews a replacement', async () => {
