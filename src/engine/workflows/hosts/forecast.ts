@@ -51,12 +51,13 @@ export async function forecastServer(
   return { ...all, obstacles: [...new Map(all.obstacles.map((error) => [error.message, error])).values()] };
 }
 
-async function orObstacle(forecast: Promise<Partial<Forecast>> | undefined): Promise<Partial<Forecast>> {
+/** Turns a failure to look ahead into an obstacle, unless the host itself has failed. */
+export async function orObstacle(forecast: Promise<Partial<Forecast>> | undefined): Promise<Forecast> {
   try {
-    return (await forecast) ?? {};
+    return mergeForecasts([(await forecast) ?? {}]);
   } catch (error) {
     if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-    return { obstacles: [error] };
+    return { ...CLEAR_FORECAST, obstacles: [error] };
   }
 }
 

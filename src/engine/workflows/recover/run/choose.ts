@@ -1,9 +1,8 @@
-import { InspectorError } from '../../../errors.ts';
+import type { InspectorError } from '../../../errors.ts';
 import { readNetwork } from '../../../hosts/addresses.ts';
-import { HostError } from '../../../hosts/host.ts';
-import { CLEAR_FORECAST, type Forecast } from '../../../model/forecast.ts';
+import type { Forecast } from '../../../model/forecast.ts';
 import type { Replay } from '../../replay/plan.ts';
-import { forecastServer } from '../../hosts/forecast.ts';
+import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
 import type { Course } from './course.ts';
 import type { Decision } from './decide/decision.ts';
@@ -148,12 +147,4 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
   private host(name: string): SurveyedHost {
     return this.sources.survey.hosts.find((host) => host.name === name) as SurveyedHost;
   }
-}
-
-/** A refusal is one obstacle among others. After a lost connection, nothing is known. */
-function orObstacle(forecast: Promise<Forecast>): Promise<Forecast> {
-  return forecast.catch((error: unknown) => {
-    if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-    return { ...CLEAR_FORECAST, obstacles: [error] };
-  });
 }
