@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import type { OperatorFacts } from '../pick/facts.ts';
@@ -6,7 +7,7 @@ import { compareDisks, type SurveyedDisk } from '../pick/open-survey.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
 import { examine } from '../pick/pick.ts';
 import { makePlan, type PlanRequest } from '../plan/make-plan.ts';
-import type { Decision } from './decide/decision.ts';
+import { type Decision, withDoubts } from './decide/decision.ts';
 import type { About, AnswerTo, DiskFacts, HostFacts } from './decide/facts.ts';
 import { isOutvoted } from './decide/judge.ts';
 import { recordedMember } from './decide/members.ts';
@@ -116,4 +117,17 @@ export function describeLoss({ disks, outcome }: HostsPick<RankedDisk>): RunRepo
     verdict: verdict === 'unknown' ? 'possible' : verdict,
     lines: time === null ? [statement] : [statement, time],
   };
+}
+
+/** The loss to record, once the servers are stopped and their disks have been ranked again. */
+export function lossAfterStop(
+  confirmed: Pick<Decision, 'loss' | 'doubts'>,
+  previewed: HostsPick<RankedDisk> | null,
+  stopped: HostsPick<RankedDisk>,
+): RunReport['loss'] {
+  // Stopping a server touches its files, so the preview has the earlier time for the same log.
+  const isSame = (['verdict', 'safeTo', 'inDoubt', 'missing'] as const).every((field) =>
+    isDeepStrictEqual(previewed?.outcome.report.loss[field], stopped.outcome.report.loss[field]),
+  );
+  return isSame ? confirmed.loss : withDoubts(describeLoss(stopped), confirmed.doubts);
 }

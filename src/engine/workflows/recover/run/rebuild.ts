@@ -30,7 +30,7 @@ import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
 import { dataOf, type HostDisk, partialCopyFor, readDisks } from './disks.ts';
-import { describeLoss, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
+import { lossAfterStop, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
 import type { Rebuild } from './journal.ts';
 import { serversOn } from './decide/judge.ts';
 import { readRebuildPlan } from './old-members.ts';
@@ -68,8 +68,7 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
 
       if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
       const decided: Rebuild | null = begun ?? restored;
-      const prepared =
-        decided === null ? await prepareRecovery(steps, course, source, pick?.disks ?? []) : { rebuild: decided };
+      const prepared = decided === null ? await prepareRecovery(steps, course, source, pick) : { rebuild: decided };
       const plan = await readRebuildPlan(steps.runCase.directory, prepared.rebuild);
       return { ...prepared, plan, isBegun: begun !== null };
     },
@@ -204,10 +203,10 @@ async function prepareRecovery(
   steps: Steps,
   course: Course,
   source: SurveyedHost,
-  previewed: readonly Pick<HostDisk, 'host'>[],
+  previewed: HostsPick | null,
 ): Promise<Prepared & { rebuild: Rebuild }> {
   const { runCase, options, journal } = steps;
-  const hosts = previewed.map(({ host }) => ({ ...host, isRunning: false }));
+  const hosts = (previewed?.disks ?? []).map(({ host }) => ({ ...host, isRunning: false }));
   const disks: HostDisk[] = [];
   await settleAll(
     hosts.map((host, at) =>
@@ -222,9 +221,7 @@ async function prepareRecovery(
     ),
   );
   const pick = pickAmong(disks);
-  const stopped = describeLoss(pick);
-  // Stopping a server touches its files, so the preview has the earlier time for the same log.
-  const loss = stopped.lines[0] === course.loss.lines[0] ? course.loss : stopped;
+  const loss = lossAfterStop(course, previewed, pick);
   const isWorse = loss.verdict !== course.loss.verdict && loss.verdict !== 'none';
   if (pick.outcome.report.source !== source.name || isWorse)
     throw new DriftError(

@@ -36,12 +36,18 @@ export interface Decision {
   /** With a rebuild, the voters of the old cluster that the run neither stops nor keeps. */
   readonly oldVoters: OldVoters | null;
   readonly loss: RunReport['loss'];
+  /** With `recover`, the part of `loss` that comes from the hosts' history, and that no ranking of disks shows. */
+  readonly doubts: RunReport['loss'];
   readonly risks: readonly string[];
   /** With `conflict`, what a person has to decide. */
   readonly conflict: InspectorError | null;
 }
 
 export const NO_LOSS: RunReport['loss'] = { verdict: 'none', lines: [] };
+
+export function withDoubts(loss: RunReport['loss'], doubts: Decision['doubts']): RunReport['loss'] {
+  return { verdict: loss.verdict === 'none' ? doubts.verdict : loss.verdict, lines: [...loss.lines, ...doubts.lines] };
+}
 
 /** A decision that changes nothing, with fields to be filled in. */
 export const NO_CHANGE = {
@@ -54,6 +60,7 @@ export const NO_CHANGE = {
   rival: null,
   oldVoters: null,
   loss: NO_LOSS,
+  doubts: NO_LOSS,
   risks: [],
   conflict: null,
 } as const satisfies Partial<Decision>;

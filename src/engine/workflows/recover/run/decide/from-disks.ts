@@ -4,7 +4,7 @@ import { serversOf } from '../../../../model/snapshot-file.ts';
 import { quorumOf } from '../../../../raft/core/types.ts';
 import { NoSourceError } from '../../plan/refusals.ts';
 import { noteMoves } from './addresses.ts';
-import { type Decision, names, NO_CHANGE } from './decision.ts';
+import { type Decision, names, NO_CHANGE, withDoubts } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { BackupFacts, HostFacts, RankingFacts } from './facts.ts';
 import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, isOutvoted, serversOn } from './judge.ts';
@@ -218,13 +218,15 @@ function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk): Decis
   const { name } = source.host;
   checkSourceIdentity(notes, source);
   checkOtherVoters(notes, source);
+  const doubts = findDoubts(notes, ranking, source);
   return {
     ...NO_CHANGE,
     situation: 'recover',
     summary: `${whyRecover(notes, ranking)}, and ${name} holds the most data.`,
     hosts: notes.aroundSource(name, 'recover'),
     source: name,
-    loss: withDroppedTail(notes, ranking, source, qualifyLoss(notes, ranking, source)),
+    loss: withDroppedTail(notes, ranking, source, withDoubts(ranking.loss, doubts)),
+    doubts,
   };
 }
 
@@ -242,19 +244,18 @@ function whyRecover(notes: Deliberation, { disks, outcome }: Ranking): string {
 }
 
 /** The proof that nothing is lost assumes that each disk holds what its member last wrote. */
-function qualifyLoss(notes: Deliberation, { disks, outcome, loss }: Ranking, source: ReadDisk): Decision['loss'] {
+function findDoubts(notes: Deliberation, { disks, outcome }: Ranking, source: ReadDisk): Decision['doubts'] {
   const moved = disks.filter(({ host }) => notes.moves.has(host));
   const isCopy = findOriginals(notes, source).length > 0;
   const isStale = isOutvoted(disks, outcome.report.quorum.voters);
-  const doubts = [
+  const lines = [
     isStale && 'That is not proven, because other disks are older copies. What only their members had is lost.',
     moved.length > 0 &&
       (isCopy
         ? 'That is not proven, because a disk at a new address is a copy of a member that still runs.'
         : 'If a disk at a new address is a copy, later writes on the original are lost. Keep that machine switched off.'),
   ].filter((line) => line !== false);
-  const verdict = loss.verdict === 'none' && (isStale || isCopy) ? 'possible' : loss.verdict;
-  return { verdict, lines: [...loss.lines, ...doubts] };
+  return { verdict: isStale || isCopy ? 'possible' : 'none', lines };
 }
 
 /** This tool keeps the whole log of the source. An installer forces a new cluster, which cuts it at the commit index. */
