@@ -143,7 +143,9 @@ export function* runUndoLines(report: RunUndoReport, style: Style): Lines {
     { header: 'HOST', cell: ({ host }) => host },
     { header: state === 'preview' ? 'AFTERWARDS' : 'NOW', cell: describe },
   ]);
-  const lost = 'Writes that the new cluster has accepted leave with its data, which is set aside on each host.';
+  const lost =
+    'The undo takes back all writes that the new cluster has accepted. They remain only in the data that is set ' +
+    'aside on each host. You agree to this with --override data-moved-on.';
   yield* paragraphs(style, [
     ['Loss', state === 'preview' && mayHaveWrites ? lost : null, style.caution],
     ['Set aside', hosts.flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`))],
