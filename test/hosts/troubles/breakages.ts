@@ -17,6 +17,8 @@ export interface Breakage {
   readonly asksEndpoints?: true;
   /** The part of the repair that is a decision of the operator, and so is printed as a sentence. */
   readonly byHand?: (bed: Bed) => Promise<unknown>;
+  /** A check of the cluster that has to fail, although the member list alone looks healthy. */
+  readonly fails?: string;
 }
 
 const ALL = ['etcd', 'vault', 'consul', 'nomad'] as const;
@@ -125,6 +127,13 @@ async function changeKeyring(bed: Bed): Promise<void> {
       () => true,
     ),
   );
+}
+
+async function dropFromConsul(bed: Bed): Promise<void> {
+  await waitFor('its removal', async () => {
+    await callApi(bed, 1, `agent/force-leave/${bed.name(3)}`, {});
+    await bed.installer.checkHealth(bed, [1, 2]);
+  });
 }
 
 export const BREAKAGES: readonly Breakage[] = [
@@ -357,13 +366,15 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'gossip-key',
     title: 'its keyring has another key, and the cluster has dropped it',
     products: ['consul'],
-    async make(bed) {
-      await changeKeyring(bed);
-      await waitFor('its removal', async () => {
-        await callApi(bed, 1, `agent/force-leave/${bed.name(3)}`, {});
-        await bed.installer.checkHealth(bed, [1, 2]);
-      });
-    },
+    make: (bed) => changeKeyring(bed).then(() => dropFromConsul(bed)),
+    fails: 'members',
+  },
+  {
+    cause: 'keyring-damaged',
+    title: 'its keyring is empty, and the cluster has dropped it',
+    products: ['consul'],
+    make: (bed) => whileStopped('truncate -s 0 $data/serf/local.keyring', FAILED)(bed).then(() => dropFromConsul(bed)),
+    fails: 'members',
   },
   {
     cause: 'keyring-damaged',

@@ -60,7 +60,7 @@ export function useHealingBed(product: BedOptions['product'], more: Partial<BedO
 /** @param meanwhile Further checks of the broken cluster. */
 export async function breakAndRepair(
   bed: Bed,
-  { cause, title, make, byHand, asksEndpoints }: Breakage,
+  { cause, title, make, byHand, asksEndpoints, fails }: Breakage,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   const product = bed.installer.name;
@@ -78,6 +78,9 @@ export async function breakAndRepair(
   assert.equal(data?.diagnosis?.cause, cause, said);
   assert.notEqual(exit.code, 0, said);
   assert.notEqual(next.length, 0, said);
+  if (fails !== undefined)
+    assert.deepEqual([exit.code, data.checks.find(({ name }) => name === fails)?.ok], [3, false], said);
+  if (!asksEndpoints) assert.doesNotMatch(JSON.stringify(data), /<hosts>/);
   await meanwhile?.();
   await byHand?.(bed);
   for (const line of next) await type(bed, line);

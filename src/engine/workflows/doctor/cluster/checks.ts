@@ -369,6 +369,11 @@ export function basicChecks(list: MemberList, replies: readonly EndpointReply[],
         `${check.detail} according to the others, but it does not answer`,
         'If the commit check fails too, a new leader will be elected shortly',
       );
+    // Without a leader no member receives entries, so an answer does not show that it works.
+    if (list.leader === null && check.ok === true) {
+      if (check.name === 'members') return good('members', `${list.members.length} listed, all answer`);
+      if (check.name === 'margin') return notKnown('margin', 'there is no leader');
+    }
     // Without a leader, the checks that follow give the advice.
     const fix = check.ok === true || list.leader === null ? undefined : fixes[check.name];
     const detail =

@@ -249,25 +249,17 @@ export interface DoctorReport {
 
 export function buildReport(
   kind: string,
-  { list, checks: asked, cures, endpoints }: Examination,
-  {
-    diagnosis,
-    hosts,
-    corrected,
-  }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts'>> & { corrected?: DoctorCheck | undefined },
+  { list, cures, endpoints }: Examination,
+  { diagnosis, hosts, checks }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts' | 'checks'>>,
   isDone: boolean,
 ): DoctorReport {
-  const checks = asked.map((check) => (check.ok === true && check.name === corrected?.name ? corrected : check));
   const state = overallState(checks);
-  // Its own advice is to examine the hosts.
-  const isExplained = ({ name, fix }: DoctorCheck): boolean =>
-    name === 'members' && fix !== undefined && hosts.length > 0;
   return {
     state: state === 'well' && isDone ? 'done' : state,
     kind,
     clusterId: list.clusterId,
     diagnosis,
-    checks: checks.map((check) => (isExplained(check) ? { ...check, fix: 'Follow the diagnosis' } : check)),
+    checks,
     ...(hosts.length > 0 && { hosts }),
     ...(endpoints && { endpoints }),
     steps: cures.map((cure) => ({

@@ -7,8 +7,10 @@ import { knownReply } from './probes.ts';
 import { type EndpointRow, hasTold, isRunning } from './survey.ts';
 import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
 
+/** The advice of a check contains this until the hosts are known. */
+export const RECOVER_ON_HOSTS = commandText('recover run', [], { host: placeholder('hosts') });
 /** The way on when members do not come back. */
-export const IF_LOST = `If they are lost, see what a recovery would do: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
+export const IF_LOST = `If they are lost, see what a recovery would do: ${RECOVER_ON_HOSTS}`;
 
 /** The way on when a majority has new addresses. It continues a sentence. */
 export function movedAdvice({ health }: Product, moves: readonly Word[] = [unquoted('<member>=<host:port>')]): string {

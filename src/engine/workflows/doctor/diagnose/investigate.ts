@@ -8,8 +8,7 @@ import {
   type ToolCommand,
   withFlags,
 } from '../../../model/command.ts';
-import { MEMBER_REMOVED } from '../../../model/causes.ts';
-import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
+import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback, parseHost } from '../cluster/host-commands.ts';
@@ -19,12 +18,13 @@ import type { RemoteHostReport } from '../host/examine-remote.ts';
 import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type Verdict } from './diagnose.ts';
 import type { Patient } from './facts.ts';
+import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
   readonly hosts: readonly RemoteHostReport[];
-  /** Takes the place of a check that has passed, and that the hosts contradict. */
-  readonly corrected?: DoctorCheck | undefined;
+  /** The checks of the cluster, corrected by what the hosts show. */
+  readonly checks: readonly DoctorCheck[];
 }
 
 export interface Subject extends Pick<Surveyed, 'hosts'> {
@@ -56,21 +56,12 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
   const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
+  const diagnosed = { ...verdict, patients, recover, hasLeader: list?.leader != null };
   return {
     ...verdict,
-    hosts: reports,
-    corrected: list?.leader == null ? undefined : correctMembers(verdict, patients),
+    hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),
+    checks: found instanceof NoListError ? [] : reconcileClusterChecks(found.checks, diagnosed),
   };
-}
-
-/** The member list hides a server that receives entries but fails requests, and one that autopilot has dropped. */
-function correctMembers({ diagnosis }: Verdict, patients: readonly Patient[]): DoctorCheck | undefined {
-  // A spare host and a retired member do not make the cluster unhealthy.
-  if (diagnosis === null || diagnosis.cause === MEMBER_REMOVED.id) return undefined;
-  const failing = patients.find(
-    ({ host, server, isBlank }) => diagnosis.servers.includes(host) && server?.isRunning === true && !isBlank,
-  );
-  return failing && wrong('members', `${failing.host} is running, but does not serve this cluster`, '');
 }
 
 function nextInCluster(

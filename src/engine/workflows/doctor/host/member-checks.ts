@@ -8,7 +8,7 @@ import type {
   StoredMember,
 } from '../../../live/host-checks.ts';
 import { probeHttp } from '../../../live/probes.ts';
-import { commandText, placeholder } from '../../../model/command.ts';
+import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
 import { causedBy, type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import type { ServerSettings } from '../../../places/from.ts';
@@ -88,7 +88,7 @@ export async function identifyData(dataDir: string): Promise<{ store: string | n
 }
 
 function damageAdvice(otherwise: string): string {
-  const replace = `This replaces the member, or recovers the last one: ${commandText('recover run', [], { host: placeholder('hosts') })}`;
+  const replace = `This replaces the member, or recovers the last one: ${RECOVER_ON_HOSTS}`;
   return otherwise === '' ? replace : `${otherwise.replace(/\.$/, '')}. ${replace}`;
 }
 

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { command } from '../../../../src/engine/model/command.ts';
+import { good, overallState, unread, warning, wrong } from '../../../../src/engine/model/doctor-check.ts';
+import { IF_LOST } from '../../../../src/engine/workflows/doctor/cluster/outage.ts';
+import {
+  reconcileClusterChecks,
+  reconcileHostChecks,
+} from '../../../../src/engine/workflows/doctor/diagnose/reconcile.ts';
+
+const FOLLOW = 'Follow the diagnosis';
+const RUNNING = { isRunning: true };
+const CRASHED = { isRunning: false, lastRun: { hasFailed: true } };
+/** What the servers answer after autopilot has dropped one of three. */
+const DROPPED = [good('members', ''), warning('margin', '', 'Add members'), unread('endpoints', '')];
+
+function diagnosed(cause: string, patient: object, more: object = {}) {
+  return {
+    diagnosis: { cause, servers: ['c'] },
+    patients: [{ host: 'c', isBlank: false, brokenLinks: [], ...patient }],
+    hasLeader: true,
+    recover: command('recover run', [], { host: 'a,b,c' }),
+    ...more,
+  } as never;
+}
+
+describe('the checks of doctor beside its diagnosis', () => {
+  it('fail for a dropped server that runs or crashes, and do not advise adding a member', () => {
+    for (const server of [RUNNING, CRASHED]) {
+      const checks = reconcileClusterChecks(DROPPED, diagnosed('gossip-key', { server }));
+      assert.deepEqual([overallState(checks), checks[1]?.fix], ['ill', FOLLOW]);
+    }
+  });
+
+  it('do not fail for a spare host, a removed member or a server that was stopped', () => {
+    const cases = {
+      'never-joined': { server: RUNNING, isBlank: true },
+      'member-removed': { server: CRASHED },
+      stopped: { server: { isRunning: false } },
+    };
+    for (const [cause, patient] of Object.entries(cases))
+      assert.equal(overallState(reconcileClusterChecks(DROPPED, diagnosed(cause, patient))), 'unverified', cause);
+  });
+
+  it('keep their advice if no host was examined', () => {
+    assert.deepEqual(reconcileClusterChecks(DROPPED, diagnosed('member-down', {}, { patients: [] })), DROPPED);
+  });
+
+  it('do not pass the links when a connection was seen to fail', () => {
+    const patient = { server: RUNNING, brokenLinks: ['no answer'] };
+    const check = (hasLeader: boolean) =>
+      reconcileClusterChecks([good('links', '')], diagnosed('cut-off', patient, { hasLeader }));
+    assert.deepEqual(check(false), [wrong('links', 'no answer', FOLLOW)]);
+    assert.deepEqual(check(true), [warning('links', 'no answer', FOLLOW)]);
+  });
+
+  it('name the hosts in their commands', () => {
+    const [check] = reconcileClusterChecks(
+      [wrong('majority', '', IF_LOST)],
+      diagnosed('majority-lost', { server: null }),
+    );
+    assert.match(check?.fix ?? '', /recover run --host a,b,c$/);
+  });
+
+  it('advise a new identity only if that is the cause', () => {
+    const advice = (cause: string) =>
+      reconcileHostChecks('c', [wrong('identity', '', 'Write its id')], diagnosed(cause, { server: RUNNING }))[0]?.fix;
+    assert.deepEqual([advice('gossip-key'), advice('wrong-identity')], [FOLLOW, 'Write its id']);
+  });
+});
