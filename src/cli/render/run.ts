@@ -145,7 +145,7 @@ export function* runUndoLines(report: RunUndoReport, style: Style): Lines {
   ]);
   const lost =
     'The undo takes back all writes that the new cluster has accepted. They remain only in the data that is set ' +
-    'aside on each host. You agree to this with --override data-moved-on.';
+    'aside on each host. To accept this, add --override data-moved-on.';
   yield* paragraphs(style, [
     ['Loss', state === 'preview' && mayHaveWrites ? lost : null, style.caution],
     ['Set aside', hosts.flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`))],

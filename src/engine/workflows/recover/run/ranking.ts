@@ -126,8 +126,12 @@ export function lossAfterStop(
   stopped: HostsPick<RankedDisk>,
 ): RunReport['loss'] {
   // Stopping a server touches its files, so the preview has the earlier time for the same log.
-  const isSame = (['verdict', 'safeTo', 'inDoubt', 'missing'] as const).every((field) =>
-    isDeepStrictEqual(previewed?.outcome.report.loss[field], stopped.outcome.report.loss[field]),
-  );
+  const isSame = previewed !== null && isDeepStrictEqual(extentOfLoss(previewed), extentOfLoss(stopped));
   return isSame ? confirmed.loss : withDoubts(describeLoss(stopped), confirmed.doubts);
+}
+
+/** Leaves out the reasoning, which changes as soon as a server no longer runs. */
+function extentOfLoss({ outcome }: HostsPick<RankedDisk>) {
+  const { why: _why, proof: _proof, ...extent } = outcome.report.loss;
+  return extent;
 }

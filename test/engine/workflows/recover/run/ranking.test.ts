@@ -7,14 +7,14 @@ const CONFIRMED = {
   doubts: { verdict: 'possible', lines: [DOUBT] },
 } as const;
 
-function ranked(safeTo: number, verdict = 'none') {
-  const loss = { verdict, safeTo, statement: `Safe to ${safeTo}.` };
+function ranked(safeTo: number, verdict = 'none', why = 'a is stopped') {
+  const loss = { verdict, safeTo, why, statement: `Safe to ${safeTo}.` };
   return { disks: [], outcome: { report: { source: 'a', loss } } } as never;
 }
 
 describe('the loss that recover run records after stopping the servers', () => {
   it('is the confirmed one if the disks show the same', () => {
-    assert.deepEqual(lossAfterStop(CONFIRMED, ranked(40), ranked(40)), CONFIRMED.loss);
+    assert.deepEqual(lossAfterStop(CONFIRMED, ranked(40, 'none', 'a is running'), ranked(40)), CONFIRMED.loss);
   });
 
   it('keeps the doubts of the preview if the disks show more', () => {
