@@ -138,7 +138,7 @@ export const WRONG_OWNER: Cause = {
   id: 'wrong-owner',
   summary: 'The server may not use its own files',
   check: 'They belong to another user than the one that runs the server',
-  repair: 'Give the files to the user that runs the server, and start it. In a pod, set fsGroup',
+  repair: "Give the files to the server's user, and start the server. In a pod, set fsGroup",
   returns: 'restart',
 };
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { CUT_OFF } from '../../../../src/engine/model/causes.ts';
 import { command } from '../../../../src/engine/model/command.ts';
 import { good, overallState, unread, warning, wrong } from '../../../../src/engine/model/doctor-check.ts';
 import { IF_LOST } from '../../../../src/engine/workflows/doctor/cluster/outage.ts';
@@ -7,7 +8,7 @@ import {
   reconcileHostChecks,
 } from '../../../../src/engine/workflows/doctor/diagnose/reconcile.ts';
 
-const FOLLOW = 'Follow the diagnosis';
+const FOLLOW = 'Follow the diagnosis first. If this remains:';
 const RUNNING = { isRunning: true };
 const CRASHED = { isRunning: false, lastRun: { hasFailed: true } };
 /** What the servers answer after autopilot has dropped one of three. */
@@ -15,19 +16,20 @@ const DROPPED = [good('members', ''), warning('margin', '', 'Add members'), unre
 
 function diagnosed(cause: string, patient: object, more: object = {}) {
   return {
-    diagnosis: { cause, servers: ['c'] },
+    diagnosis: { cause, servers: ['c'], unconfirmed: cause === 'gossip-key' ? ['Only the log shows this cause.'] : [] },
     patients: [{ host: 'c', isBlank: false, brokenLinks: [], ...patient }],
     hasLeader: true,
+    joinsByItself: true,
     recover: command('recover run', [], { host: 'a,b,c' }),
     ...more,
   } as never;
 }
 
 describe('the checks of doctor beside its diagnosis', () => {
-  it('fail for a dropped server that runs or crashes, and do not advise adding a member', () => {
+  it('fail for a dropped server that runs or crashes, and put the repair before adding a member', () => {
     for (const server of [RUNNING, CRASHED]) {
       const checks = reconcileClusterChecks(DROPPED, diagnosed('gossip-key', { server }));
-      assert.deepEqual([overallState(checks), checks[1]?.fix], ['ill', FOLLOW]);
+      assert.deepEqual([overallState(checks), checks[1]?.fix], ['ill', `${FOLLOW} Add members`]);
     }
   });
 
@@ -41,6 +43,11 @@ describe('the checks of doctor beside its diagnosis', () => {
       assert.equal(overallState(reconcileClusterChecks(DROPPED, diagnosed(cause, patient))), 'unverified', cause);
   });
 
+  it('do not fail for a former member that crashes, if starting would not make it a member', () => {
+    const found = diagnosed('certificate-expired', { server: CRASHED }, { joinsByItself: false });
+    assert.equal(overallState(reconcileClusterChecks(DROPPED, found)), 'unverified');
+  });
+
   it('keep their advice if no host was examined', () => {
     assert.deepEqual(reconcileClusterChecks(DROPPED, diagnosed('member-down', {}, { patients: [] })), DROPPED);
   });
@@ -49,8 +56,8 @@ describe('the checks of doctor beside its diagnosis', () => {
     const patient = { server: RUNNING, brokenLinks: ['no answer'] };
     const check = (hasLeader: boolean) =>
       reconcileClusterChecks([good('links', '')], diagnosed('cut-off', patient, { hasLeader }));
-    assert.deepEqual(check(false), [wrong('links', 'no answer', FOLLOW)]);
-    assert.deepEqual(check(true), [warning('links', 'no answer', FOLLOW)]);
+    assert.deepEqual(check(false), [wrong('links', 'no answer', CUT_OFF.repair)]);
+    assert.deepEqual(check(true), [warning('links', 'no answer', CUT_OFF.repair)]);
   });
 
   it('name the hosts in their commands', () => {
@@ -61,9 +68,13 @@ describe('the checks of doctor beside its diagnosis', () => {
     assert.match(check?.fix ?? '', /recover run --host a,b,c$/);
   });
 
-  it('advise a new identity only if that is the cause', () => {
+  it('postpone the advice about an identity only if a cause from the log explains it', () => {
     const advice = (cause: string) =>
       reconcileHostChecks('c', [wrong('identity', '', 'Write its id')], diagnosed(cause, { server: RUNNING }))[0]?.fix;
-    assert.deepEqual([advice('gossip-key'), advice('wrong-identity')], [FOLLOW, 'Write its id']);
+    assert.deepEqual(['gossip-key', 'wrong-identity', 'wrong-owner'].map(advice), [
+      `${FOLLOW} Write its id`,
+      'Write its id',
+      'Write its id',
+    ]);
   });
 });

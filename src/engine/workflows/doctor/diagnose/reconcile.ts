@@ -1,5 +1,5 @@
 // Each check sees only a part of the cluster. This module keeps them from contradicting the diagnosis, which sees all.
-import { ADDRESS_CHANGED, MEMBER_REMOVED, WRONG_IDENTITY } from '../../../model/causes.ts';
+import { CUT_OFF, MEMBER_REMOVED } from '../../../model/causes.ts';
 import { type Command, formatCommand } from '../../../model/command.ts';
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
@@ -11,30 +11,35 @@ export interface Diagnosed {
   readonly diagnosis: Diagnosis | null;
   readonly patients: readonly Patient[];
   readonly hasLeader: boolean;
+  /** Whether a server of this product becomes a member merely by starting. */
+  readonly joinsByItself: boolean;
   /** The preview of `recover run` on all hosts of the cluster. */
   readonly recover: Command;
 }
 
 const FOLLOW = 'Follow the diagnosis';
 /** These checks of the cluster notice that a server is missing, and can only guess why. */
-const SYMPTOMS = ['members', 'margin', 'endpoints', 'term'];
+const SYMPTOMS = ['margin', 'endpoints', 'term'];
 /** These checks of a host also fail when the cluster has dropped a running server because of another fault. */
 const SYMPTOMS_ON_HOST = ['serving', 'identity'];
-const CAUSES_IN_IDENTITY = [WRONG_IDENTITY.id, ADDRESS_CHANGED.id];
 
 export function reconcileClusterChecks(checks: readonly DoctorCheck[], found: Diagnosed): readonly DoctorCheck[] {
   if (found.patients.length === 0) return checks;
   const corrections = [...correctMembers(found), ...correctLinks(found)];
-  const corrected = checks.map((check) => corrections.find(({ name }) => check.ok && name === check.name) ?? check);
-  // The advice of `members` is to examine the hosts, which has been done.
-  return reviseAdvice(corrected, faultyServers(found).length > 0 ? SYMPTOMS : ['members'], found);
+  const corrected = checks.map((check) => {
+    if (check.ok === true) return corrections.find(({ name }) => name === check.name) ?? check;
+    // Its own advice is to examine the hosts, which has been done.
+    return check.name === 'members' && check.fix !== undefined ? { ...check, fix: FOLLOW } : check;
+  });
+  return reviseAdvice(corrected, faultyServers(found).length > 0 ? SYMPTOMS : [], found);
 }
 
 export function reconcileHostChecks(host: string, checks: readonly DoctorCheck[], found: Diagnosed): DoctorCheck[] {
   const isDropped = faultyServers(found).some(
     (each) => each.host === host && each.server?.isRunning === true && each.member === undefined,
   );
-  const isExplained = isDropped && found.hasLeader && !CAUSES_IN_IDENTITY.includes(found.diagnosis?.cause ?? '');
+  // A cause from the log is preferred to a failed check only if it explains that check.
+  const isExplained = isDropped && found.hasLeader && found.diagnosis?.unconfirmed.length !== 0;
   return reviseAdvice(checks, isExplained ? SYMPTOMS_ON_HOST : [], found);
 }
 
@@ -48,18 +53,22 @@ function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string
   return checks.map((check) => {
     if (check.fix === undefined || check.fixCommand !== undefined) return check;
     const completed = check.fix.replaceAll(RECOVER_ON_HOSTS, () => formatCommand(found.recover));
-    return { ...check, fix: explained.includes(check.name) ? FOLLOW : completed };
+    return {
+      ...check,
+      fix: explained.includes(check.name) ? `${FOLLOW} first. If this remains: ${completed}` : completed,
+    };
   });
 }
 
 /**
  * The member list hides a server that receives entries but fails requests, and one that autopilot has dropped. A spare
- * host, or a server that was stopped in an orderly way, does not make the cluster unhealthy.
+ * host, or a stopped server that may have been retired, does not make the cluster unhealthy.
  */
 function correctMembers(found: Diagnosed): DoctorCheck[] {
   return faultyServers(found).flatMap(({ host, server, isBlank }) => {
     if (!found.hasLeader || server === null || isBlank) return [];
-    if (failsToStart(server)) return wrong('members', `the server on ${host} fails to start`, FOLLOW);
+    if (found.joinsByItself && failsToStart(server))
+      return wrong('members', `the server on ${host} fails to start`, FOLLOW);
     return server.isRunning ? wrong('members', `${host} is running, but does not serve this cluster`, FOLLOW) : [];
   });
 }
@@ -67,5 +76,5 @@ function correctMembers(found: Diagnosed): DoctorCheck[] {
 /** A server goes on reporting a connection for some time after a firewall has begun to drop its packets. */
 function correctLinks({ patients, hasLeader }: Diagnosed): DoctorCheck[] {
   const [first] = patients.flatMap(({ brokenLinks }) => brokenLinks);
-  return first === undefined ? [] : [(hasLeader ? warning : wrong)('links', first, FOLLOW)];
+  return first === undefined ? [] : [(hasLeader ? warning : wrong)('links', first, CUT_OFF.repair)];
 }
