@@ -69,7 +69,8 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
       ['rehearse', 'done'],
       partial.said,
     );
-    assert.match(partial.data.risks.join(' '), /notes of the restore/);
+    assert.match(partial.data.risks.join(' '), /No host shows where the old voters .* are\./);
+    assert.doesNotMatch(partial.data.risks.join(' '), /force-new-cluster/, 'the run starts the server itself');
 
     const other = await recoverRun(bed, ['--snapshot', 'second.db']);
     assert.equal(other.code, 2, other.said);
