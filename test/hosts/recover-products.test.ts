@@ -46,6 +46,27 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
       },
     );
 
+    if (product === 'native')
+      it('asks for the certificate of a new id before it removes the old member, and only once', async () => {
+        await bed().wipe(2);
+        await write('fifth', 1);
+        const { confirm, risks } = await run(bed());
+        const [, id] = /gets the id (\S+), and has no certificate for it/.exec(risks.join(' ')) ?? [];
+        const refused = await bed().cli(['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', confirm]);
+        assert.equal(refused.code, 2, refused.stderr);
+        assert.ok(refused.stderr.includes(`raft-inspector://staging/member/${id}`), refused.stderr);
+        assert.match((await run(bed())).summary, /with 2 of 3 voters/);
+
+        const { caseDir, events } = await recover(bed(), 'replace');
+        assert.ok(events.some(({ detail }) => detail?.startsWith(`voter ${id};`)));
+        // This is the journal of a run that was killed just before it noted the end of the join.
+        assert.equal((await bed().laptop(`sed -i '/"event":"joined"/,$d' ${caseDir}/run.ndjson`)).code, 0);
+        const continued = await run(bed());
+        assert.deepEqual([continued.situation, continued.risks], ['replace', []]);
+        assert.equal((await run(bed(), '--execute', '--confirm', continued.confirm)).state, 'done');
+        await assertSurvivesRestart([2]);
+      });
+
     if (product === 'consul' || product === 'nomad')
       it('without hosts, member add prints a command that joins another datacenter or region', async () => {
         await Promise.all(bed().members.map((n) => bed().stopService(n)));

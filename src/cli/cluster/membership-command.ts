@@ -142,6 +142,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const { plan, onHosts } = planned;
       if (plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
       refuseObstacles(onHosts?.forecast.obstacles ?? []);
+      if (flags.execute === true && onHosts?.forecast.refusal) refuseObstacles([onHosts.forecast.refusal]);
       const preview = previewAnswer(planned, list);
       const consent = await consentTo({
         ...flags,

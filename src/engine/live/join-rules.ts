@@ -1,7 +1,11 @@
+import { UsageError } from '../errors.ts';
 import type { MemberId } from '../raft/core/types.ts';
 import type { Connection } from './connection.ts';
 import type { MemberList } from './member-list.ts';
 import type { NewMember } from './membership-rules.ts';
+
+/** A new member id has no certificate, and none can be issued. */
+export class MissingCertificateError extends UsageError {}
 
 /** A server on its host, as the rules of a product see it. All paths are paths on that host. */
 export interface InstalledServer {

@@ -109,11 +109,11 @@ describe('joining hosts', function () {
       const words = ['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', confirm];
       const [flag = '', unseal] = ownFlags(bed());
       const failed = await bed().cli(
-        [...words, flag, `echo secret; [ $RAFT_INSPECTOR_HOST = vault-3 ] && ${unseal}`],
+        [...words, flag, `echo key-in-output; [ $RAFT_INSPECTOR_HOST = vault-3 ] && ${unseal}`],
         narrow,
       );
       assert.match(failed.stderr, /--unseal-command failed with exit code 1 for vault-1/);
-      assert.doesNotMatch(failed.stdout + failed.stderr, /secret/);
+      assert.doesNotMatch(failed.stdout + failed.stderr, /key-in-output/);
       const { code, stderr } = await bed().cli([...words, ...ownFlags(bed())], narrow);
       assert.equal(code, 0, stderr);
       await bed().waitHealthy();
@@ -124,21 +124,16 @@ describe('joining hosts', function () {
   describe('the embedded engine', () => {
     const bed = useBed({ product: 'native' });
 
-    it('names the certificate that is missing, and continues with --ca-key', async () => {
-      await bed().put('key', 'value');
-      await bed().wipe(2);
-      const { confirm, risks } = await run(bed());
-      assert.match(risks.join(' '), /gets a new id, and needs a certificate/);
-      const words = ['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', confirm];
-      assert.match((await bed().cli(words)).stderr, /raft-inspector:\/\/staging\/member\/native-2-g1/);
-      const { code, stderr } = await bed().cli([...words, ...ownFlags(bed())]);
-      assert.equal(code, 0, stderr);
-      await assertSurvivesRestart(bed(), [2]);
-    });
-
     it('replaces a member in its place under the id that the operator chose', async () => {
+      await bed().put('key', 'value');
       await bed().wipe(3);
       const words = ['member', 'replace', 'native-3', 'spare', `${bed().address(3)}:7000`, ...bed().hostFlags()];
+      const preview = await bed().cli([...words, '--json']);
+      assert.equal(preview.code, 0, preview.stderr);
+      assert.match(preview.stdout, /gets the id spare, and has no certificate for it/);
+      const refused = await bed().cli([...words, '--execute', '--confirm', 'staging']);
+      assert.equal(refused.code, 2, refused.stderr);
+      assert.match((await run(bed())).summary, /with 2 of 3 voters/);
       const { code, stdout, stderr } = await bed().cli([
         ...words,
         ...ownFlags(bed()),

@@ -1,7 +1,14 @@
 import { X509Certificate } from 'node:crypto';
 import path from 'node:path/posix';
 import { UsageError } from '../../errors.ts';
-import type { InstalledServer, Issuing, JoinRules, NewSettings, ServerDescription } from '../../live/join-rules.ts';
+import {
+  type InstalledServer,
+  type Issuing,
+  type JoinRules,
+  MissingCertificateError,
+  type NewSettings,
+  type ServerDescription,
+} from '../../live/join-rules.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { reissueMember } from '../../raft/adapters/certificates.ts';
@@ -116,7 +123,7 @@ async function certificateSettings(
         ];
   }
   if (authorityKey === undefined || present == null || prepared !== null)
-    throw new UsageError(
+    throw new MissingCertificateError(
       `the member on ${server.host} gets the id ${id}, and has no certificate for it`,
       `Run the command again with --ca-key <file>. Or issue a certificate for ${uri}, put it in ${file} on ` +
         `${server.host} (with a new key in ${id}.key next to it), and run the command again`,

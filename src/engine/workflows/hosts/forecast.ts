@@ -2,8 +2,15 @@ import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
 import { HostError } from '../../hosts/host.ts';
 import { findUnwritable, type PlannedWrite } from '../../hosts/unwritable.ts';
-import type { DraftedSettings, InstalledServer, Issuing, KnownCluster } from '../../live/join-rules.ts';
+import {
+  type DraftedSettings,
+  type InstalledServer,
+  type Issuing,
+  type KnownCluster,
+  MissingCertificateError,
+} from '../../live/join-rules.ts';
 import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../model/forecast.ts';
+import { asSentence } from '../../model/measure-words.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
 import { fixedSettingsError, sourceOf } from './change-settings.ts';
 import type { HostServer } from './find-server.ts';
@@ -57,6 +64,12 @@ export async function orObstacle(forecast: Promise<Partial<Forecast>> | undefine
     return mergeForecasts([(await forecast) ?? {}]);
   } catch (error) {
     if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
+    if (error instanceof MissingCertificateError)
+      return {
+        ...CLEAR_FORECAST,
+        refusal: error,
+        warnings: [`${asSentence(error.message)} ${asSentence(error.hint)}`],
+      };
     return { ...CLEAR_FORECAST, obstacles: [error] };
   }
 }

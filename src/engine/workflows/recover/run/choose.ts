@@ -1,5 +1,6 @@
 import type { InspectorError } from '../../../errors.ts';
 import { readNetwork } from '../../../hosts/addresses.ts';
+import type { MemberList } from '../../../live/member-list.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
@@ -10,6 +11,7 @@ import type { About, AnswerTo } from './decide/facts.ts';
 import { type HostDisk, readDisks } from './disks.ts';
 import { forecastRebuild } from './forecast-rebuild.ts';
 import { gatherFacts, type Sources, type Answering, decideWith, askAboutVoters } from './gather.ts';
+import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import { type HostsPick, Rankings } from './ranking.ts';
@@ -34,6 +36,13 @@ function withProcedure(chosen: Chosen, sources: Sources): Chosen {
   if (owner === undefined) return chosen;
   const { procedure, obstacles } = leaveToInstaller(owner, chosen, chosen.forecast.obstacles, sources);
   return { ...chosen, course: { ...chosen.course, procedure }, forecast: { ...chosen.forecast, obstacles } };
+}
+
+/** The earlier member of a host is removed before it joins, which uses up its id. A join that is continued keeps its id. */
+function listAtJoin(list: MemberList, joiner: SurveyedHost, isContinued: boolean): MemberList {
+  const own = list.members.filter((member) => isConfiguredAs(joiner, member)).map(({ id }) => id);
+  const members = list.members.filter(({ id }) => !own.includes(id));
+  return { ...list, members, removedIds: isContinued ? list.removedIds : [...list.removedIds, ...own] };
 }
 
 /** Answers the questions of a decision from the hosts, and keeps what it has opened for the steps. */
@@ -99,10 +108,7 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
   server({ host, change, joins }: About<'server'>): Promise<Forecast> {
     const joiner = this.host(host);
     const list = joins === undefined ? undefined : this.host(joins).view?.list;
-    // Its own earlier member is removed before it joins.
-    const cluster = list && {
-      list: { ...list, members: list.members.filter((each) => !isConfiguredAs(joiner, each)) },
-    };
+    const cluster = list && { list: listAtJoin(list, joiner, isUnderWay(this.sources.runCase, joiner)) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
     return orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster));
   }

@@ -70,7 +70,7 @@ function mayJoinBesideOthers({ server: { product, service } }: SurveyedHost): bo
 }
 
 /** Whether an interrupted run has started this server as a new member. It may be a voter by now. */
-function isUnderWay({ journal }: Steps, host: SurveyedHost): boolean {
+export function isUnderWay({ journal }: Pick<Steps, 'journal'>, host: SurveyedHost): boolean {
   return journal.rejoin(host.name)?.stage === 'joining' && (host.isRunning || !host.hasFiles);
 }
 

@@ -201,7 +201,8 @@ class Run {
   }
 
   private async execute({ survey, course, pick, forecast, preview }: Assessment): Promise<RunReport> {
-    if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
+    const obstacle = forecast.obstacles[0] ?? forecast.refusal;
+    if (obstacle !== undefined) throw obstacle;
     const { runCase, options } = this;
     runCase.open();
     const { journal } = runCase;
