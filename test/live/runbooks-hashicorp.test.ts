@@ -18,13 +18,16 @@ for (const product of ['nomad', 'vault'] as const)
     let servers: HashicorpServers | undefined;
     let agent: RestartAgent | undefined;
     let [binary, older] = ['', ''];
+    const variable = `${product.toUpperCase()}_BINARY`;
     before(function () {
       const [old, recent] = [olderBinary(product), hashicorpBinary(product)];
       if ('missing' in old) return skipWithout(this, old.missing);
       if ('missing' in recent) return skipWithout(this, recent.missing);
       [binary, older] = [recent.binary, old.binary];
+      process.env[variable] = binary; // for the rehearsal
       ensureBuilt();
     });
+    after(() => delete process.env[variable]);
     beforeEach(() => (root = fs.realpathSync(temporaryDirectory('raft-inspector-runbooks-'))));
     afterEach(async () => {
       agent?.end();
@@ -92,7 +95,7 @@ for (const product of ['nomad', 'vault'] as const)
       await renderAndRun(['--replace', nameOf(0), ...by, ...cluster, '--hook-start', hook], {
         'stop-old': () => trio.stop(0),
       });
-      await assertVoters(cluster, [1, 2, 3], 1);
+      await assertVoters(cluster.with(1, trio.endpoints.slice(1).join(',')), [1, 2, 3], 1);
     });
 
     itWhenLong('a recovery, from the last survivor back to three servers', async () => {
