@@ -126,7 +126,7 @@ async function saveSnapshot(stage: ServerStage): Promise<SavedSnapshot> {
   const fromMs = stage.nowMs();
   await stage.recorder.step(commandText('snapshot save', [], { output: SNAPSHOT_FILE }), () =>
     stage.live(async (cluster) => {
-      const offer = await cluster.takeSnapshot({ timeoutMs: CALL_MS });
+      const offer = await stage.until('a snapshot', () => cluster.takeSnapshot({ timeoutMs: CALL_MS }), CALL_MS);
       // The restore verifies the file.
       await saveStream(file, await withTime(offer.chunks(), new Date()), () => Promise.resolve());
     }),
