@@ -87,7 +87,7 @@ export class AddressBook {
   /**
    * Asks all members at once, and resolves at the first answer that names a leader, or when all have answered or
    * failed.
-   * @throws {CallError} The first failure, when no member answered.
+   * @throws {CallError} When no member answered. The failure of one that may be running comes before that of one that is down.
    */
   async discover(deadline: Deadline, attemptMs: number): Promise<void> {
     const errors: CallError[] = [];
@@ -102,6 +102,7 @@ export class AddressBook {
     if (errors.length === asked.length)
       throw (
         errors.find(({ rule }) => rule !== 'unreachable' && rule !== 'timeout') ??
+        errors.find(({ isMismatch, isSilent }) => isMismatch || isSilent) ??
         errors[0] ??
         new CallError('failed', 'unreachable', 'no endpoint was given')
       );

@@ -157,7 +157,10 @@ export class RaftClient {
   /** The leader's status where it answers, else that of any member. */
   async status({ timeoutMs }: CallTime): Promise<NodeStatus> {
     const deadline = new Deadline(this.pace, timeoutMs);
-    await this.discovered(deadline);
+    await this.discovered(deadline).catch((error: unknown) => {
+      // On a slow link the connection may need more than one attempt. `onAny` goes on trying.
+      if (!(error instanceof CallError && error.isSilent)) throw error;
+    });
     const { leader } = this.addressBook;
     if (leader !== null) {
       try {

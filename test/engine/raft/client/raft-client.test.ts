@@ -258,6 +258,15 @@ describe('client', () => {
     assert.ok(c.calls.includes('propose'));
   });
 
+  it('gets a status over a connection that takes longer than one attempt, while another member is down', async () => {
+    const proxy = await proxyTo(a);
+    const client = clientOf([c, proxy], { attemptMs: 300 });
+    await c.stop();
+    proxy.hold();
+    setTimeout(() => proxy.resume(), 800);
+    assert.equal((await client.status({ timeoutMs: 20_000 })).leader, 'a');
+  });
+
   it('tells the status whole, of the leader or of each', async () => {
     const client = clientOf([b]);
     const { uptimeMs, ...status } = await client.status({ timeoutMs: 2_000 });
