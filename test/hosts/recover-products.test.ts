@@ -50,7 +50,8 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
       it('asks for the certificate of a new id before it removes the old member, and only once', async () => {
         await bed().wipe(2);
         await write('fifth', 1);
-        const { confirm, risks } = await run(bed());
+        const { confirm, risks, edits } = await run(bed());
+        assert.ok(edits?.[0]?.settings.includes('tls.cert'));
         const [, id] = /gets the id (\S+), and has no certificate for it/.exec(risks.join(' ')) ?? [];
         const refused = await bed().cli(['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', confirm]);
         assert.equal(refused.code, 2, refused.stderr);

@@ -142,7 +142,6 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const { plan, onHosts } = planned;
       if (plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
       refuseObstacles(onHosts?.forecast.obstacles ?? []);
-      if (flags.execute === true && onHosts?.forecast.refusal) refuseObstacles([onHosts.forecast.refusal]);
       const preview = previewAnswer(planned, list);
       const consent = await consentTo({
         ...flags,
@@ -319,7 +318,8 @@ async function findHostChange(
 ): Promise<MemberChangeOnHosts | null> {
   if (joining === undefined || hosts === null) return null;
   const { planOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
-  const change = await planOnHosts(joining, leaving ?? null, list, { ...hosts, ...joinOptions(flags) });
+  const options = { ...hosts, ...joinOptions(flags), isPreview: flags.execute !== true };
+  const change = await planOnHosts(joining, leaving ?? null, list, options);
   if (change !== null || (!namesHosts(flags) && joining.address !== undefined)) return change;
   const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);
   if (unusable !== undefined) throw unusable.error;

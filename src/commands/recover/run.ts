@@ -152,6 +152,7 @@ and 9 if there is no data to recover from.`;
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
       dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true || isContained(opened),
+      isPreview: flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
       instruct: (step) => {

@@ -12,8 +12,6 @@ export interface DraftedEdit {
 export interface Forecast {
   /** Each would make the change fail, so nothing is changed while there is one. */
   readonly obstacles: readonly InspectorError[];
-  /** An obstacle that a preview only warns of, because a script may give the key that removes it only with --execute. */
-  readonly refusal?: InspectorError;
   /** What the operator should know before confirming, as sentences. */
   readonly warnings: readonly string[];
   readonly edits: readonly DraftedEdit[];
@@ -22,9 +20,7 @@ export interface Forecast {
 export const CLEAR_FORECAST: Forecast = { obstacles: [], warnings: [], edits: [] };
 
 export function mergeForecasts(forecasts: readonly Partial<Forecast>[]): Forecast {
-  const refusal = forecasts.find((each) => each.refusal !== undefined)?.refusal;
   return {
-    ...(refusal && { refusal }),
     obstacles: forecasts.flatMap(({ obstacles = [] }) => obstacles),
     warnings: [...new Set(forecasts.flatMap(({ warnings = [] }) => warnings))],
     edits: forecasts.flatMap(({ edits = [] }) => edits),

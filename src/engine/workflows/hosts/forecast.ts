@@ -28,6 +28,12 @@ export type ServerChange = 'restart' | 'first' | 'join';
 /** The cluster that a server is going to join, without the members that are removed before that. */
 export type ExpectedCluster = Pick<KnownCluster, 'list' | 'wanted'>;
 
+export interface ForecastOptions extends Issuing {
+  readonly isOnlyMember?: boolean;
+  /** Set if no change follows. A missing certificate is then a warning, because a script may give the key only later. */
+  readonly isPreview?: boolean;
+}
+
 /** Enough for a note, a journal, or the copy of a file with settings. */
 const SMALL_BYTES = 64 * 1024;
 
@@ -39,15 +45,22 @@ const SMALL_BYTES = 64 * 1024;
 export async function forecastServer(
   server: HostServer,
   change: ServerChange,
-  issuing: Issuing & { readonly isOnlyMember?: boolean },
+  issuing: ForecastOptions,
   cluster?: ExpectedCluster,
 ): Promise<Forecast> {
   const { host, service, nextStart } = server;
   if (server.owner !== undefined) return { ...CLEAR_FORECAST, obstacles: [server.owner.refuse()] };
   if (service.kind === 'unknown') return { ...CLEAR_FORECAST, obstacles: [unknownServiceError(host, service.title)] };
+  const draft = host.container === undefined ? forecastWrites : forecastContainer;
+  const withStandIns = async (error: unknown): Promise<Forecast> => {
+    const mayGetKey = issuing.isPreview === true && issuing.authorityKey === undefined;
+    if (!(error instanceof MissingCertificateError && mayGetKey)) throw error;
+    const warnings = [`${asSentence(error.message)} ${asSentence(error.hint)}`];
+    return mergeForecasts([{ warnings }, await draft(server, change, issuing, undefined)]);
+  };
   const parts = await Promise.all([
     orObstacle(service.forecast?.()),
-    orObstacle((host.container === undefined ? forecastWrites : forecastContainer)(server, change, issuing, cluster)),
+    orObstacle(draft(server, change, issuing, cluster).catch(withStandIns)),
     orObstacle(
       change === 'restart'
         ? forecastStart(server, issuing.isOnlyMember)
@@ -64,12 +77,6 @@ export async function orObstacle(forecast: Promise<Partial<Forecast>> | undefine
     return mergeForecasts([(await forecast) ?? {}]);
   } catch (error) {
     if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-    if (error instanceof MissingCertificateError)
-      return {
-        ...CLEAR_FORECAST,
-        refusal: error,
-        warnings: [`${asSentence(error.message)} ${asSentence(error.hint)}`],
-      };
     return { ...CLEAR_FORECAST, obstacles: [error] };
   }
 }

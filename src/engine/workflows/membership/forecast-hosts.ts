@@ -2,14 +2,13 @@
 import { RefusedError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
 import { measureData } from '../../hosts/data.ts';
-import type { Issuing } from '../../live/join-rules.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { ClusterAccess } from '../hosts/access.ts';
 import type { HostServer } from '../hosts/find-server.ts';
-import { forecastServer } from '../hosts/forecast.ts';
+import { type ForecastOptions, forecastServer } from '../hosts/forecast.ts';
 import { ASK_MS } from '../hosts/start-server.ts';
 
 /** The servers that a change concerns. */
@@ -40,7 +39,11 @@ export interface HeldData {
 }
 
 /** @param list The members that the new one is going to find. */
-export async function forecastHosts(servers: ChangedServers, list: MemberList, issuing: Issuing): Promise<Forecast> {
+export async function forecastHosts(
+  servers: ChangedServers,
+  list: MemberList,
+  options: ForecastOptions,
+): Promise<Forecast> {
   const { server, leaving, member, access, isUnderWay } = servers;
   const look = async (each: HostServer): Promise<HeldData> => {
     const { files, bytes, freeBytes } = await measureData(each.data);
@@ -51,7 +54,7 @@ export async function forecastHosts(servers: ChangedServers, list: MemberList, i
   };
   const wanted = { id: member.id, name: member.name };
   const [joining, stopping, own, others] = await Promise.all([
-    forecastServer(server, isUnderWay ? 'restart' : 'join', issuing, { list, wanted }),
+    forecastServer(server, isUnderWay ? 'restart' : 'join', options, { list, wanted }),
     leaving === null ? null : forecastLeaving(leaving),
     look(server),
     Promise.all(servers.members.map(look)),

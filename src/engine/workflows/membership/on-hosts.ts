@@ -20,6 +20,7 @@ import { type ChangedServers, forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
 import { type MembershipReport, runMembership, type StepJournal, type StepReport, takeSteps } from './run.ts';
 import { NO_JOURNAL } from './step-journal.ts';
+import type { ForecastOptions } from '../hosts/forecast.ts';
 
 /** A member that the operator named. Its address may be left to the settings of its host. */
 export interface NamedMember {
@@ -55,11 +56,7 @@ export async function planOnHosts(
   named: NamedMember,
   old: string | null,
   list: MemberList,
-  {
-    servers,
-    access,
-    authorityKey,
-  }: { servers: readonly HostServer[]; access: ClusterAccess; authorityKey: string | undefined },
+  { servers, access, ...options }: ForecastOptions & { servers: readonly HostServer[]; access: ClusterAccess },
 ): Promise<MemberChangeOnHosts | null> {
   const all = await Promise.all(servers.map(async (server) => ({ server, ...(await configuredIdentity(server)) })));
   const found =
@@ -113,7 +110,7 @@ export async function planOnHosts(
     oldBytes,
     blockedOn: await findBlocks({ server, address: member.address }, parts.members),
     severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
-    forecast: await forecastHosts(parts, { ...list, members: staying }, { authorityKey }),
+    forecast: await forecastHosts(parts, { ...list, members: staying }, options),
   };
 }
 

@@ -108,7 +108,8 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
   server({ host, change, joins }: About<'server'>): Promise<Forecast> {
     const joiner = this.host(host);
     const list = joins === undefined ? undefined : this.host(joins).view?.list;
-    const cluster = list && { list: listAtJoin(list, joiner, isUnderWay(this.sources.runCase, joiner)) };
+    const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
+    const cluster = list && { list: listAtJoin(list, joiner, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
     return orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster));
   }

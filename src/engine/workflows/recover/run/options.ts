@@ -45,6 +45,8 @@ export interface RunOptions {
   readonly unsealCommand?: string | undefined;
   /** Issues certificates for members that get a new id. */
   readonly authorityKey?: string | undefined;
+  /** Set if `execute` is not going to be called. */
+  readonly isPreview?: boolean;
   /** Set if `execute` follows without a question. The hosts are then locked before they are surveyed. */
   readonly isConfirmed?: boolean;
   /** Set if the caller holds the lock on the hosts. */

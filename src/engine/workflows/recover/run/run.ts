@@ -201,8 +201,7 @@ class Run {
   }
 
   private async execute({ survey, course, pick, forecast, preview }: Assessment): Promise<RunReport> {
-    const obstacle = forecast.obstacles[0] ?? forecast.refusal;
-    if (obstacle !== undefined) throw obstacle;
+    if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
     const { runCase, options } = this;
     runCase.open();
     const { journal } = runCase;
