@@ -225,7 +225,12 @@ export class Cluster {
   private logs(): string {
     const node = path.join(this.directory, 'node');
     const servers = fs.existsSync(`${node}/log`) ? fs.readdirSync(`${node}/log`).map((name) => `log/${name}`) : [];
-    const tailOf = (file: string): string => readOrEmpty(`${node}/${file}`).split('\n').slice(-6).join('\n');
+    const tailOf = (file: string): string => {
+      const lines = readOrEmpty(`${node}/${file}`).split('\n');
+      // A Go program that crashes names the cause at the start of its stack trace.
+      const crash = lines.findIndex((line) => /^(panic|fatal error): /.test(line));
+      return (crash < 0 ? lines.slice(-6) : lines.slice(crash, crash + 30)).join('\n');
+    };
     return ['console', ...servers].map((file) => `\n-- ${file}\n${tailOf(file)}`).join('');
   }
 

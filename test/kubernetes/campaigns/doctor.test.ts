@@ -8,6 +8,13 @@ describe('doctor --statefulset', function () {
   const bed = useKubernetes('etcd', 'vault');
   afterEach(() => bed()?.removeWorkloads());
 
+  it('removes its helpers without crashing the kubelet, however often it runs', async () => {
+    const operator = await Operator.deploy(bed(), 'vault');
+    for (let round = 0; round < 12; round++)
+      await Promise.all([operator.succeed('doctor'), operator.succeed('doctor')]);
+    await operator.assertNothingLeft();
+  });
+
   for (const product of ['etcd', 'vault'] as const)
     it(`finds the pod of ${product} that has lost its data, and leaves no helper behind`, async () => {
       const operator = await Operator.deploy(bed(), product);

@@ -24,6 +24,8 @@ const START_MS = 180_000;
 /** For this long, a node may take to notice a pod, the scheduler to find a node, or a volume to be attached again. */
 const PATIENCE_MS = 30_000;
 const EXEC_MS = 60_000;
+/** A helper ends within this time, unless its node is off. */
+const END_MS = 3000;
 const NOBODY = 65_534;
 const POLLING = { intervalMs: 100, maxIntervalMs: 500 } as const;
 const IMAGE_FAULTS = ['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName'];
@@ -89,7 +91,7 @@ export class Helper {
   private async deleteCreated(): Promise<void> {
     this.node = undefined;
     for (const name of this.created) {
-      await this.workload.api.delete('pods', name, { gracePeriodSeconds: 0 });
+      await deleteHelper(this.workload, name);
       this.created.delete(name);
     }
     this.watcher?.end('done\n');
@@ -237,6 +239,17 @@ export class Helper {
     for (const emitter of [child, input]) emitter.on('error', () => undefined).unref();
     return input;
   }
+}
+
+/**
+ * Force frees the quota at once, and works on a node that is off. It comes last, because a kubelet 1.34 without
+ * `cgroupsPerQOS` can crash if a pod that is still running disappears.
+ */
+async function deleteHelper({ api }: Workload, name: string): Promise<void> {
+  await api.delete('pods', name);
+  const hasEnded = async () => statusOf(await api.get('pods', name), HELPER_CONTAINER)?.state?.running === undefined;
+  await waitUntil(hasEnded, { ...POLLING, timeoutMs: END_MS });
+  await api.delete('pods', name, { gracePeriodSeconds: 0 });
 }
 
 /** Ends the helpers of another command, and waits until none of their scripts can run any more. */
