@@ -47,10 +47,11 @@ export const SLOW = [
   ...named('sim/', 'planted-bugs', 'guests', 'histories', 'second-life'),
   ...named('engine/raft/', 'runtime/snapshots', 'runtime/snapshot-transfer', 'native/pages/lmdb-file'),
   // Many runs on copies of whole data directories.
-  ...named('commands/', 'json-reference', 'zip-archives', 'upgrade-plan'),
+  ...named('commands/', 'json-reference', 'zip-archives', 'upgrade-plan', 'recover-plan', 'recover-apply'),
   ...named('', 'one-verdict/every-command'),
   ...named('engine/workflows/', 'recover/restore/restore', 'snapshot/lying-around', 'doctor/host/settings'),
   ...named('engine/products/etcd/', 'disk/server-start', 'disk/damage', 'disk/cases', 'recover/apply-undo'),
+  ...named('engine/products/etcd/disk/db/', 'corpus'),
   // The embedded engine on real sockets and processes.
   /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,
   ...named('engine/raft/adapters/', 'grpc-security', 'grpc-transport'),
