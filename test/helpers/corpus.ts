@@ -31,7 +31,8 @@ const CACHE = process.env['RAFT_INSPECTOR_CORPUS_CACHE'] ?? path.join(os.tmpdir(
 
 /**
  * Unpacks a case once (system tar: the archives are sparse) and returns its directory: one folder per member, or the
- * snapshot files. Treat it as read-only: other tests share it; use `copyMember` to damage a copy.
+ * snapshot files. Other tests share it, so treat it as read-only. Use `copyMember` to damage a member or to recover from
+ * it, because `recover apply` refuses a source that another test has open.
  */
 export function unpackCase(name: string): string {
   const source = path.join(CORPUS, name);

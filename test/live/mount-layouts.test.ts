@@ -169,7 +169,9 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     run('snapshot', 'restore', snapshot, '--into', link, '--execute');
     const { fence } = run<FenceReport>('recover', 'fence', dataDir, '--execute').data;
     assert.equal(fence, path.join(dataDir, '.raft-inspector/fenced-2'));
-    const plan = run<RecoveryPlan>('recover', 'plan', unpackMember('etcd/quorum-loss-3516', 'n1')).data;
+    const source = path.join(root, 'n1');
+    execFileSync('cp', ['-a', '--sparse=always', unpackMember('etcd/quorum-loss-3516', 'n1'), source]);
+    const plan = run<RecoveryPlan>('recover', 'plan', source).data;
     run('recover', 'apply', '--into', link, ...confirmed(plan));
     assert.deepEqual(fs.readdirSync(dataDir).sort(), ['.raft-inspector', 'lost+found', 'member']);
   });

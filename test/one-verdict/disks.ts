@@ -61,6 +61,13 @@ function ownCopy(name: string): string {
   return target;
 }
 
+/** The same for a member that lies unpacked in fixtures/, which is copied to `target`. */
+export function unshared(directory: string, target: string): string {
+  if (!directory.startsWith(`${FIXTURES}/`)) return directory;
+  execFileSync('cp', ['-r', '--sparse=always', directory, target]);
+  return target;
+}
+
 function placeBelow(name: string, member: string): string {
   return path.relative(unpackCase(name), placeOf(name, member));
 }

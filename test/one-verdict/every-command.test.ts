@@ -17,7 +17,7 @@ import type { Evidence } from '../../src/engine/model/evidence.ts';
 import type { Finding } from '../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import { answerOf } from '../helpers/answer.ts';
-import { fixtureDisks } from './disks.ts';
+import { fixtureDisks, unshared } from './disks.ts';
 import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -120,11 +120,12 @@ describe('one verdict on a disk', function () {
         it(`recover plan of ${label} alone, and what apply makes of it`, async () => {
           const file = path.join(scratch, `${name.replaceAll('/', '-')}-${label}.json`);
           const { assessment, report } = judged.get(label) as Judged;
-          let { error } = await answerOf(RecoverPlan, [place, '-o', file]);
+          const source = `${label}=${unshared(pathOf(place), `${file}.source`)}`;
+          let { error } = await answerOf(RecoverPlan, [source, '-o', file]);
           if (report.health === 'unreadable') assert.notEqual(error, null);
           if (error instanceof RefusedError && error.rule === 'quorum-present') {
             assert.equal(assessment.isWhole, true, error.message);
-            ({ error } = await answerOf(RecoverPlan, [place, '-o', file, '--override', 'quorum-present']));
+            ({ error } = await answerOf(RecoverPlan, [source, '-o', file, '--override', 'quorum-present']));
           }
           if (error !== null) return;
           const into = path.join(scratch, `${name.replaceAll('/', '-')}-${label}`);

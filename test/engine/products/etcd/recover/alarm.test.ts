@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { isolationMissing } from '../../../../helpers/without-network.ts';
@@ -24,7 +25,9 @@ describe('etcd data with the alarm CORRUPT', function () {
   it('is recovered', function () {
     skipWithout(this, isolationMissing());
     const files = ['--case', path.join(root, 'case')];
-    const planned = runCli(['recover', 'plan', source, ...files]);
+    const copy = path.join(root, 'cp-1');
+    execFileSync('cp', ['-r', '--sparse=always', source, copy]);
+    const planned = runCli(['recover', 'plan', copy, ...files]);
     assert.equal(planned.code, 0, planned.stdout + planned.stderr);
     const into = ['--into', path.join(root, 'new'), '--execute', '--confirm', 'd21680603183b0ce'];
     const { code, stderr, stdout } = runCli(['recover', 'apply', ...files, ...into]);
