@@ -1,6 +1,6 @@
 /** `quick` in `npm test`, and `slow` in `npm run test:slow`. It is empty when files are named, and in `npm run test:long`. */
 const scope = process.env['RAFT_INSPECTOR_SCOPE'] ?? '';
-const isSample = scope !== '';
+export const isSample = scope !== '';
 
 function spread<T>(cases: readonly T[], count: number): T[] {
   if (cases.length <= count) return [...cases];

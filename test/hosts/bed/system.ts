@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../../helpers/cli.ts';
+import { isSample } from '../../helpers/scope.ts';
 import { BOOT_DIRECTORY, type Disk } from './disk.ts';
 
 export const LOGIN_USER = 'ops';
@@ -23,6 +24,9 @@ UsePAM no
 PrintMotd no
 Subsystem sftp internal-sftp
 `;
+
+/** CI opens so many connections that it uses a cheaper key exchange. Campaigns and benchmarks keep OpenSSH's default. */
+const KEY_EXCHANGE = isSample ? 'KexAlgorithms curve25519-sha256\n' : '';
 
 const EARLY = '[Unit]\nDefaultDependencies=no\n';
 /** All that systemd starts besides the product. The targets are empty, and exist because units refer to them. */
@@ -68,7 +72,7 @@ export function installHostSystem(disk: Disk, hostKey: SshKeys, userKey: SshKeys
   for (const name of [home, `${home}/.ssh`]) disk.mkdir(name, { mode: 0o700, owner: LOGIN_USER });
   disk.write(`${home}/.ssh/authorized_keys`, userKey.publicKey, { owner: LOGIN_USER });
   disk.write('/etc/ssh/ssh_host_ed25519_key', hostKey.privateKey, { mode: 0o600 });
-  disk.write('/etc/ssh/sshd_config', SSHD_CONFIG);
+  disk.write('/etc/ssh/sshd_config', KEY_EXCHANGE + SSHD_CONFIG);
 
   const defaults = 'Defaults env_reset, use_pty, secure_path="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"';
   disk.write('/etc/sudoers', `${defaults}\nroot ALL=(ALL:ALL) ALL\n@includedir /etc/sudoers.d\n`, { mode: 0o440 });
