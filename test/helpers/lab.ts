@@ -142,7 +142,7 @@ export class TestLab {
     );
   }
 
-  /** Waits until all running members have applied the same index and agree on the state. */
+  /** Waits until all running members answer, have applied the same index and agree on the state. */
   settled(timeoutMs = PATIENCE_MS): Promise<LabStatus> {
     return until(
       'equal members',
@@ -150,7 +150,7 @@ export class TestLab {
         const status = await this.status();
         const shown = new Set(
           status.members
-            .filter((member) => member.state === 'running')
+            .filter((member) => member.state === 'running' || member.state === 'silent')
             .map((member) => `${member.appliedIndex} ${member.stateHash} ${member.leader}`),
         );
         return shown.size === 1 && status.leader !== null ? status : null;

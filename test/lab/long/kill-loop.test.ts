@@ -66,15 +66,18 @@ describe(`lab: kill -9 at random moments under load, ${KILLS} times, RAFT_INSPEC
         }
       }
       await load.stop();
-      await lab.settled(30_000);
+      const { members } = await lab.settled(30_000);
+      assert.deepEqual(
+        members.filter(({ state }) => state !== 'running'),
+        [],
+        `a member has ended: ${JSON.stringify(members.map(({ ended }) => ended))}`,
+      );
       await load.verify(30_000);
       console.error(
         `      ${load.acked.size} acknowledged, ${load.unknown.size} unknown, ${load.failed.size} failed; ` +
           `killed: ${counts.leader} leaders, ${counts.follower} followers, ${counts.all} times all`,
       );
       assert.ok(load.acked.size > KILLS * 20);
-      const { members } = await lab.status();
-      assert.equal(new Set(members.map((member) => member.stateHash)).size, 1, 'equal state');
       await lab.order({ kind: 'kill', ids: members.map((member) => member.id), signal: 'SIGTERM' });
       const states = await Promise.all(members.map((member) => lab.member(member.id)));
       assert.deepEqual(
