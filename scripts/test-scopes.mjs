@@ -48,10 +48,12 @@ export const SLOW = [
   ...named('engine/raft/', 'runtime/snapshots', 'runtime/snapshot-transfer', 'native/pages/lmdb-file'),
   // Many runs on copies of whole data directories.
   ...named('commands/', 'json-reference', 'zip-archives', 'upgrade-plan', 'recover-plan', 'recover-apply'),
-  ...named('', 'one-verdict/every-command'),
+  ...named('commands/', 'recover-bootstrap', 'recover-several', 'secrets-in-files'),
+  ...named('', 'one-verdict/every-command', 'corpus/cli', 'corpus/hashicorp', 'docs/step-by-step'),
   ...named('engine/workflows/', 'recover/restore/restore', 'snapshot/lying-around', 'doctor/host/settings'),
   ...named('engine/products/etcd/', 'disk/server-start', 'disk/damage', 'disk/cases', 'recover/apply-undo'),
-  ...named('engine/products/etcd/disk/db/', 'corpus'),
+  ...named('engine/products/etcd/', 'disk/db/corpus', 'disk/db/mvcc', 'recover/unknown-start'),
+  ...named('engine/workflows/recover/apply/', 'families', 'undo-etcd'),
   // The embedded engine on real sockets and processes.
   /^test\/(lab|engine\/library|engine\/raft\/gateway)\//,
   ...named('engine/raft/adapters/', 'grpc-security', 'grpc-transport'),
