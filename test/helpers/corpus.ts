@@ -4,7 +4,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import zlib from 'node:zlib';
-import { temporaryDirectory, temporaryDirectoryBeside } from './temporary-directory.ts';
+import { copyOf } from './read-cases.ts';
+import { temporaryDirectoryBeside } from './temporary-directory.ts';
 
 /** The captured data directories, in the repository. */
 export const CORPUS = path.resolve(import.meta.dirname, '../../fixtures/corpus');
@@ -68,7 +69,5 @@ export function unpackMember(name: string, member: string): string {
 
 /** A private copy of a member's directory to damage, holes kept; the caller removes it. */
 export function copyMember(name: string, member: string): string {
-  const parent = temporaryDirectory('raft-inspector-copy-');
-  execFileSync('cp', ['-r', '--sparse=always', unpackMember(name, member), parent]);
-  return path.join(parent, member);
+  return copyOf(unpackMember(name, member));
 }

@@ -54,8 +54,7 @@ export function readCase(name: string, member: string): string {
 }
 
 /** A private copy, holes kept; the caller removes its parent. */
-export function copyOf(directory: string): string {
-  const parent = temporaryDirectory('raft-inspector-copy-');
+export function copyOf(directory: string, parent = temporaryDirectory('raft-inspector-copy-')): string {
   execFileSync('cp', ['-r', '--sparse=always', directory, parent]);
   return path.join(parent, path.basename(directory));
 }

@@ -9,6 +9,7 @@ import type { FenceReport } from '../../src/engine/workflows/recover/apply/fence
 import { ensureBuilt, type Envelope, ROOT, runJson, type RunOptions } from '../helpers/cli.ts';
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
+import { copyOf } from '../helpers/read-cases.ts';
 import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -169,8 +170,7 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     run('snapshot', 'restore', snapshot, '--into', link, '--execute');
     const { fence } = run<FenceReport>('recover', 'fence', dataDir, '--execute').data;
     assert.equal(fence, path.join(dataDir, '.raft-inspector/fenced-2'));
-    const source = path.join(root, 'n1');
-    execFileSync('cp', ['-a', '--sparse=always', unpackMember('etcd/quorum-loss-3516', 'n1'), source]);
+    const source = copyOf(unpackMember('etcd/quorum-loss-3516', 'n1'), root);
     const plan = run<RecoveryPlan>('recover', 'plan', source).data;
     run('recover', 'apply', '--into', link, ...confirmed(plan));
     assert.deepEqual(fs.readdirSync(dataDir).sort(), ['.raft-inspector', 'lost+found', 'member']);

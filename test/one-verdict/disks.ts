@@ -7,7 +7,8 @@ import { detectReader } from '../helpers/readers.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { memberCases, membersOf, placeOf } from '../corpus/case-reading.ts';
 import { ROOT } from '../helpers/cli.ts';
-import { temporaryDirectoryBeside } from '../helpers/temporary-directory.ts';
+import { copyOf } from '../helpers/read-cases.ts';
+import { temporaryDirectory, temporaryDirectoryBeside } from '../helpers/temporary-directory.ts';
 
 /** Disks that belong together: what an operator would name on one command line. */
 export interface DiskCase {
@@ -61,11 +62,8 @@ function ownCopy(name: string): string {
   return target;
 }
 
-/** The same for a member that lies unpacked in fixtures/, which is copied to `target`. */
-export function unshared(directory: string, target: string): string {
-  if (!directory.startsWith(`${FIXTURES}/`)) return directory;
-  execFileSync('cp', ['-r', '--sparse=always', directory, target]);
-  return target;
+export function copyIfShared(directory: string, scratch: string): string {
+  return directory.startsWith(`${FIXTURES}/`) ? copyOf(directory, temporaryDirectory('source-', scratch)) : directory;
 }
 
 function placeBelow(name: string, member: string): string {

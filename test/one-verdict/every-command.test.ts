@@ -17,7 +17,7 @@ import type { Evidence } from '../../src/engine/model/evidence.ts';
 import type { Finding } from '../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import { answerOf } from '../helpers/answer.ts';
-import { fixtureDisks, unshared } from './disks.ts';
+import { copyIfShared, fixtureDisks } from './disks.ts';
 import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -120,7 +120,7 @@ describe('one verdict on a disk', function () {
         it(`recover plan of ${label} alone, and what apply makes of it`, async () => {
           const file = path.join(scratch, `${name.replaceAll('/', '-')}-${label}.json`);
           const { assessment, report } = judged.get(label) as Judged;
-          const source = `${label}=${unshared(pathOf(place), `${file}.source`)}`;
+          const source = `${label}=${copyIfShared(pathOf(place), scratch)}`;
           let { error } = await answerOf(RecoverPlan, [source, '-o', file]);
           if (report.health === 'unreadable') assert.notEqual(error, null);
           if (error instanceof RefusedError && error.rule === 'quorum-present') {

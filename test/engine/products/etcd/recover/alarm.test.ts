@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { isolationMissing } from '../../../../helpers/without-network.ts';
 import { runCli } from '../../../../helpers/cli.ts';
-import { readCase } from '../../../../helpers/read-cases.ts';
+import { copyOf, readCase } from '../../../../helpers/read-cases.ts';
 import { skipWithout } from '../../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
@@ -25,9 +24,7 @@ describe('etcd data with the alarm CORRUPT', function () {
   it('is recovered', function () {
     skipWithout(this, isolationMissing());
     const files = ['--case', path.join(root, 'case')];
-    const copy = path.join(root, 'cp-1');
-    execFileSync('cp', ['-r', '--sparse=always', source, copy]);
-    const planned = runCli(['recover', 'plan', copy, ...files]);
+    const planned = runCli(['recover', 'plan', copyOf(source, root), ...files]);
     assert.equal(planned.code, 0, planned.stdout + planned.stderr);
     const into = ['--into', path.join(root, 'new'), '--execute', '--confirm', 'd21680603183b0ce'];
     const { code, stderr, stdout } = runCli(['recover', 'apply', ...files, ...into]);
