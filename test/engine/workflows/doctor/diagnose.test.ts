@@ -140,6 +140,15 @@ describe('the diagnosis of doctor', () => {
     assert.equal(decide(gone, gone, SERVES)[0], 'host-unreachable a,b');
   });
 
+  it('does not call a member cut off because it has missed one request', () => {
+    const member = { id: 'c', healthy: false, clientUrls: ['https://c:2379'], matchIndex: null };
+    assert.equal(third({ ...SERVES, member })[0], 'no-answer c');
+    assert.equal(third({ ...WAITS, member })[0], 'cut-off c');
+    assert.equal(third({ ...SERVES, member, brokenLinks: ['a does not reach it'] })[0], 'cut-off c');
+    assert.equal(third({ ...SERVES, member: { ...member, matchIndex: 40 } })[0], 'cut-off c');
+    assert.equal(third({ ...SERVES, member: { id: 'c', isLeader: true, matchIndex: null } })[0], 'no-answer c');
+  });
+
   it('does not replace a server that its settings keep out of the cluster', () => {
     const checks = [wrong('identity', 'its data does not list it', '')];
     assert.deepEqual(third({ ...WAITS, checks, log: 'tls: bad certificate\n'.repeat(5) }), [

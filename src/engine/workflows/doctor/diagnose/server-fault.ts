@@ -160,7 +160,10 @@ function fromState(patient: Patient, { isRunning, state }: ServerFacts, list: Me
   if (told !== undefined) return { cause: told, evidence, command: told === causes.SEALED ? unseal : null };
   // Without a leader, this server may only be waiting for the others.
   if (list === null || state === null || state.state === 'denied') return null;
-  if (state.isMute === true || state.state === 'silent' || state.state === 'closed')
+  // A member that gave no index when it was asked, and has answered since, may well be in contact with its peers.
+  const wasAskedItself = member !== undefined && (member.isLeader || member.clientUrls !== undefined);
+  const hasMissedRequest = wasAskedItself && member.matchIndex === null && state.state === 'serving';
+  if (hasMissedRequest || state.isMute === true || state.state === 'silent' || state.state === 'closed')
     return { cause: causes.NO_ANSWER, evidence, unconfirmed: ['A time-out does not show whether the server works.'] };
   const unconfirmed = [
     'No connection between the peer addresses was seen to fail. The server may still be catching up.',
