@@ -79,7 +79,7 @@ export async function breakAndRepair(
   assert.notEqual(exit.code, 0, said);
   assert.notEqual(next.length, 0, said);
   if (fails !== undefined)
-    assert.deepEqual([exit.code, data.checks.find(({ name }) => name === fails)?.ok], [3, false], said);
+    assert.deepEqual([exit.code, data.checks?.find(({ name }) => name === fails)?.ok], [3, false], said);
   if (!asksEndpoints) assert.doesNotMatch(JSON.stringify(data), /<hosts>/);
   await meanwhile?.();
   await byHand?.(bed);
