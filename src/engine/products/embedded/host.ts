@@ -1,4 +1,5 @@
 import { type HostRules, type ServerProfile, serverProgram, typedValue } from '../../model/host-rules.ts';
+import { CALM, FAST, TICK_MS } from '../../raft/core/settings.ts';
 
 const server: ServerProfile = {
   kind: 'native',
@@ -15,7 +16,12 @@ const server: ServerProfile = {
   usualPorts: [],
   logDirectory: null,
   wrongModeEffect: null,
-  timing: { wantedSyncMs: 10, worstSyncMs: 100, heartbeatMs: 100, electionMs: 1000 },
+  timing: {
+    wantedSyncMs: 10,
+    worstSyncMs: 100,
+    heartbeatMs: FAST.heartbeatTicks * TICK_MS,
+    electionMs: FAST.electionMinTicks * TICK_MS,
+  },
   installation: {
     manifests: [],
     usualSettings: ['/etc/raft-member/member.yaml', '/etc/raft-inspector/node.yaml', '/etc/raft-inspector/member.yaml'],
@@ -41,6 +47,8 @@ export const host: HostRules = {
     ca: ['ca'],
     cert: ['cert'],
     key: ['key'],
+    heartbeatMs: ['heartbeat-ms'],
+    electionMs: ['election-min-ms'],
   },
   lists: [],
   switches: ['join'],
@@ -48,6 +56,10 @@ export const host: HostRules = {
     // The file lists the other members too, but `member` is this one.
     for (const [name, value] of document.readBlock('member')) if (!settings.has(name)) settings.set(name, value);
     for (const [name, value] of document.readBlock('tls', ['ca', 'cert', 'key'])) settings.set(name, value);
+    for (const [name, value] of document.readBlock('timing')) settings.set(name, value);
+    if (settings.get('timing') !== 'calm') return;
+    settings.set('heartbeat-ms', String(CALM.heartbeatTicks * TICK_MS));
+    settings.set('election-min-ms', String(CALM.electionMinTicks * TICK_MS));
   },
   completeSettings: () => {},
   bootstrap: () => null,

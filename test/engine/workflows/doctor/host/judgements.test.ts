@@ -8,6 +8,7 @@ import {
   judgeResources,
   type ResourceFacts,
 } from '../../../../../src/engine/workflows/doctor/host/resources.ts';
+import { addSettings } from '../../../../../src/engine/places/from/documents.ts';
 import { SERVER_PROFILES } from '../../../../../src/engine/places/from/launch.ts';
 
 const GIB = 1024 ** 3;
@@ -35,6 +36,19 @@ describe('what doctor makes of a host', () => {
       detail: 'not known: the disk is full',
       isUnknown: true,
     });
+  });
+
+  it('the disk of an embedded member is measured by the timing in its configuration', () => {
+    const timingOf = (timing: unknown) => {
+      const { worstSyncMs, heartbeatMs, electionMs } = raftTiming(
+        profile('native'),
+        addSettings(new Map(), { timing }, 'member.yaml'),
+      );
+      return [worstSyncMs, heartbeatMs, electionMs];
+    };
+    assert.deepEqual(timingOf('fast'), [100, 50, 150]);
+    assert.deepEqual(timingOf('calm'), [500, 500, 1500]);
+    assert.deepEqual(timingOf({ heartbeatMs: 200, electionMinMs: 800, electionMaxMs: 1600 }), [200, 200, 800]);
   });
 
   it('room, files and kind of the file system', () => {
