@@ -83,6 +83,10 @@ export class MemberLog implements NodeObserver {
     this.log.write('info', 'state replaced by a snapshot', { index, stateHash });
   }
 
+  snapshotSkipped(problem: string): void {
+    this.log.write('warn', 'the newest snapshot is damaged, so the older one was used. Check the disk', { problem });
+  }
+
   chainBroken(problem: string): void {
     this.log.write('warn', 'an older snapshot is damaged, so this one is written in full. Check the disk', { problem });
   }
@@ -141,6 +145,7 @@ export async function openTelemetry(
     applied: (entry) => traces?.applied(entry),
     restored: (index, stateHash) => events.restored(index, stateHash),
     chainBroken: (problem) => events.chainBroken(problem),
+    snapshotSkipped: (problem) => events.snapshotSkipped(problem),
     refused(rule, from) {
       events.refused(rule, from);
       metrics?.refused(rule);

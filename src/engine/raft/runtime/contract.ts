@@ -45,6 +45,8 @@ export interface NodeObserver {
   restored?(index: number, stateHash: string): void;
   /** An increment was due, but its base does not verify: a full snapshot is written instead. */
   chainBroken?(problem: string): void;
+  /** The newest snapshot does not verify, and the member has started from the older one. */
+  snapshotSkipped?(problem: string): void;
   /** A refused envelope: which rule, from whom. */
   refused?(rule: string, from: string): void;
 }

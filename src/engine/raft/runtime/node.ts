@@ -63,7 +63,7 @@ export class RaftNode implements NodeApi {
   static async start(ports: NodePorts, options: NodeOptions, observer: NodeObserver = {}): Promise<RaftNode> {
     const stored = await ports.storage.open();
     checkStored(stored);
-    const appliedIndex = await openMachine(ports, stored);
+    const appliedIndex = await openMachine(ports, stored, observer);
     await ports.snapshots.keepOnly(stored.snapshots.map((snapshot) => snapshot.id));
     const node = new RaftNode(ports, options, observer, stored, appliedIndex);
     await ports.transport.start(node.receive.bind(node), (from) => node.driver.disconnected(from));

@@ -2,7 +2,7 @@ import type { Start } from '../core/start.ts';
 import type { LogIndex } from '../core/types.ts';
 import { StorageDamagedError } from '../ports/damage.ts';
 import type { NamedSnapshot, StoredState } from '../ports/storage.ts';
-import type { NodeOptions, NodePorts } from './contract.ts';
+import type { NodeObserver, NodeOptions, NodePorts } from './contract.ts';
 
 /** Checks a member's own data before it runs. @throws {StorageDamagedError} Nothing is repaired. */
 export function checkStored(stored: StoredState): void {
@@ -35,7 +35,7 @@ export function checkStored(stored: StoredState): void {
  * reaches it.
  * @throws {StorageDamagedError} When neither can be used, or the machine is ahead of the log.
  */
-export async function openMachine(ports: NodePorts, stored: StoredState): Promise<LogIndex> {
+export async function openMachine(ports: NodePorts, stored: StoredState, observer?: NodeObserver): Promise<LogIndex> {
   const { appliedIndex } = await ports.machine.open();
   const last = lastStoredIndex(stored);
   if (appliedIndex > last)
@@ -50,6 +50,7 @@ export async function openMachine(ports: NodePorts, stored: StoredState): Promis
     if (snapshot.index < stored.log.base.index) continue;
     try {
       await restoreFrom(ports, snapshot);
+      for (const { message } of problems) observer?.snapshotSkipped?.(message);
       return snapshot.index;
     } catch (error) {
       if (!(error instanceof StorageDamagedError)) throw error;

@@ -269,7 +269,12 @@ describe('snapshots', () => {
     // Without its state the member needs a snapshot.
     for (const database of host.state.databases()) await host.state.transact([{ kind: 'drop', database }]);
     damage(files[0] ?? '');
-    await world.boot(victim);
+    const skipped: string[] = [];
+    await world.boot(victim, { snapshotSkipped: (problem) => skipped.push(problem) });
+    assert.deepEqual(
+      skipped.map((problem) => problem.includes(files[0]!)),
+      [true],
+    );
     await world.time.until('all are even', () => world.isEven());
     assert.deepEqual(world.violations, []);
     world.crash(victim);
