@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { CUT_OFF } from '../../../../src/engine/model/causes.ts';
+import { CUT_OFF, MEMBER_REMOVED, STOPPED } from '../../../../src/engine/model/causes.ts';
 import { command } from '../../../../src/engine/model/command.ts';
 import { good, overallState, unread, warning, wrong } from '../../../../src/engine/model/doctor-check.ts';
 import { IF_LOST } from '../../../../src/engine/workflows/doctor/cluster/outage.ts';
@@ -9,6 +9,7 @@ import {
 } from '../../../../src/engine/workflows/doctor/diagnose/reconcile.ts';
 
 const FOLLOW = 'Follow the diagnosis first. If this remains:';
+const HOST = { host: 'c', isBlank: false, brokenLinks: [] };
 const RUNNING = { isRunning: true };
 const CRASHED = { isRunning: false, lastRun: { hasFailed: true } };
 /** What the servers answer after autopilot has dropped one of three. */
@@ -17,7 +18,7 @@ const DROPPED = [good('members', ''), warning('margin', '', 'Add members'), unre
 function diagnosed(cause: string, patient: object, more: object = {}) {
   return {
     diagnosis: { cause, servers: ['c'], unconfirmed: cause === 'gossip-key' ? ['Only the log shows this cause.'] : [] },
-    patients: [{ host: 'c', isBlank: false, brokenLinks: [], ...patient }],
+    patients: [{ ...HOST, cause: cause === MEMBER_REMOVED.id ? MEMBER_REMOVED : { id: cause }, ...patient }],
     hasLeader: true,
     joinsByItself: true,
     recover: command('recover run', [], { host: 'a,b,c' }),
@@ -41,6 +42,15 @@ describe('the checks of doctor beside its diagnosis', () => {
     };
     for (const [cause, patient] of Object.entries(cases))
       assert.equal(overallState(reconcileClusterChecks(DROPPED, diagnosed(cause, patient))), 'unverified', cause);
+  });
+
+  it('fail for a dropped server also if the diagnosis names a harmless fault of another host', () => {
+    const patients = [
+      { ...HOST, cause: STOPPED, server: { isRunning: false } },
+      { ...HOST, host: 'b', cause: CUT_OFF, server: RUNNING },
+    ];
+    const [members] = reconcileClusterChecks(DROPPED, diagnosed('stopped', {}, { patients }));
+    assert.deepEqual([members?.ok, members?.detail], [false, 'b is running, but does not serve this cluster']);
   });
 
   it('do not fail for a former member that crashes, if starting would not make it a member', () => {

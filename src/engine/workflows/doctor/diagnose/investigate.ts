@@ -19,6 +19,7 @@ import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type Verdict } from './diagnose.ts';
 import type { Patient } from './facts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
+import { findFault } from './server-fault.ts';
 
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
@@ -57,7 +58,8 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
   const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
   const joinsByItself = hosts?.servers[0]?.product.membership.joinsByItself === true;
-  const diagnosed = { ...verdict, patients, recover, joinsByItself, hasLeader: list?.leader != null };
+  const judged = patients.map((each) => ({ ...each, cause: findFault(each, list)?.cause }));
+  const diagnosed = { ...verdict, patients: judged, recover, joinsByItself, hasLeader: list?.leader != null };
   return {
     ...verdict,
     hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),

@@ -2,14 +2,14 @@
 import { CUT_OFF, MEMBER_REMOVED } from '../../../model/causes.ts';
 import { type Command, formatCommand } from '../../../model/command.ts';
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
-import type { Diagnosis } from '../../../model/troubles.ts';
+import type { Cause, Diagnosis } from '../../../model/troubles.ts';
 import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
 import { failsToStart } from '../host/server-checks.ts';
 import type { Patient } from './facts.ts';
 
 export interface Diagnosed {
   readonly diagnosis: Diagnosis | null;
-  readonly patients: readonly Patient[];
+  readonly patients: readonly (Patient & { readonly cause: Cause | undefined })[];
   readonly hasLeader: boolean;
   /** Whether a server of this product becomes a member merely by starting. */
   readonly joinsByItself: boolean;
@@ -39,14 +39,15 @@ export function reconcileHostChecks(host: string, checks: readonly DoctorCheck[]
     (each) => each.host === host && each.server?.isRunning === true && each.member === undefined,
   );
   // A cause from the log is preferred to a failed check only if it explains that check.
-  const isExplained = isDropped && found.hasLeader && found.diagnosis?.unconfirmed.length !== 0;
+  const isFromLog = found.diagnosis?.servers.includes(host) === true && found.diagnosis.unconfirmed.length > 0;
+  const isExplained = isDropped && found.hasLeader && isFromLog;
   return reviseAdvice(checks, isExplained ? SYMPTOMS_ON_HOST : [], found);
 }
 
 /** A removed member may have been retired on purpose, so it is not a fault of the cluster. */
 function faultyServers({ diagnosis, patients }: Diagnosed): Patient[] {
-  if (diagnosis === null || diagnosis.cause === MEMBER_REMOVED.id) return [];
-  return patients.filter(({ host }) => diagnosis.servers.includes(host));
+  if (diagnosis === null || diagnosis.servers.length === 0) return [];
+  return patients.filter(({ cause }) => cause !== undefined && cause !== MEMBER_REMOVED);
 }
 
 function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string[], found: Diagnosed): DoctorCheck[] {
