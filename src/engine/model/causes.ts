@@ -33,8 +33,13 @@ export const NOT_EXECUTABLE: Cause = {
   check: 'The execute permission is missing, which is common after a download. SELinux and noexec have the same effect',
   repair: 'Make the program executable, and start the server. With SELinux, also run restorecon on it',
   returns: 'restart',
-  remedy: ({ program }, line) =>
-    program !== null && line.includes(` ${program}: `) ? shellCommand('chmod', 'a+rx', program) : null,
+  remedy({ program }, line) {
+    if (program === null || !line.includes(` ${program}: `)) return null;
+    return {
+      ...shellCommand('chmod', 'a+rx', program),
+      test: ['[ $((~0$(stat -L -c %a "$1") & 0555)) = 0 ]', program],
+    };
+  },
 };
 
 export const SUSPENDED: Cause = {
@@ -168,7 +173,8 @@ export const SETTINGS_UNREADABLE: Cause = {
     const file = path.posix.normalize(/open (\/[^:]+): permission denied/.exec(line)?.[1] ?? '');
     // Others can write to a log, so a path from it is trusted only if it is one of the server's own.
     const isOwn = settingsPaths.includes(file) || settingsPaths.includes(path.posix.dirname(file));
-    return isOwn && user !== null ? shellCommand('chown', '-h', user, file) : null;
+    if (!isOwn || user === null) return null;
+    return { ...shellCommand('chown', '-h', user, file), test: ['[ "$(stat -c %U "$1")" = "$2" ]', file, user] };
   },
 };
 

@@ -39,8 +39,8 @@ export interface RepairSite {
 }
 
 export type Remedy =
-  /** Runs as root. */
-  | ShellCommand
+  /** Runs as root. `test` is a script and its arguments, and succeeds if the command would change nothing. */
+  | (ShellCommand & { readonly test: readonly [script: string, ...args: string[]] })
   /** Lines to add to the section `[Service]` of its unit. */
   | { readonly unitLines: readonly string[] }
   /** Files below the data directory, which are the same on all servers. */

@@ -19,6 +19,8 @@ export interface Breakage {
   readonly byHand?: (bed: Bed) => Promise<unknown>;
   /** A check of the cluster that has to fail, although the member list alone looks healthy. */
   readonly fails?: string;
+  /** Set if the usual remedy is in place already, so that it must not be printed. */
+  readonly hasRemedy?: true;
 }
 
 const ALL = ['etcd', 'vault', 'consul', 'nomad'] as const;
@@ -106,8 +108,8 @@ export async function cutPeerPort(bed: Bed, verb: 'add' | 'del'): Promise<void> 
 export const MOVE_VAULT = `sed -i 's/:8201"/:8211"/; s/^  address = .*/&\\n  cluster_address = "0.0.0.0:8211"/' $settings/vault.hcl`;
 const setState = (state: string): string => `sed -i '/^ETCD_INITIAL_CLUSTER_STATE=/s/=.*/=${state}/' $settings`;
 
-const addToUnit = (line: string): string =>
-  `mkdir -p /etc/systemd/system/$unit.service.d; printf '[Service]\\n${line}\\n' >/etc/systemd/system/$unit.service.d/override.conf; systemctl daemon-reload`;
+const addToUnit = (line: string, name = 'override'): string =>
+  `mkdir -p /etc/systemd/system/$unit.service.d; printf '[Service]\\n${line}\\n' >/etc/systemd/system/$unit.service.d/${name}.conf; systemctl daemon-reload`;
 
 /** Runs a script among etcd's certificates, and lets the kubelet start etcd with them. */
 function withKubeadmFiles(script: string, logged: string) {
@@ -330,6 +332,17 @@ export const BREAKAGES: readonly Breakage[] = [
     make: whileStopped(addToUnit('LimitNOFILE=100'), FAILED),
   },
   {
+    cause: 'out-of-files',
+    title: 'a later drop-in lowers the limit again',
+    products: ['etcd'],
+    make: whileStopped(
+      `${addToUnit('LimitNOFILE=1048576', 'zz-out-of-files')}; ${addToUnit('LimitNOFILE=100', 'zzz')}`,
+      FAILED,
+    ),
+    hasRemedy: true,
+    byHand: (bed) => onHost(bed, 'rm /etc/systemd/system/$unit.service.d/zzz.conf; systemctl daemon-reload'),
+  },
+  {
     cause: 'no-mlock',
     title: 'it is set to lock its memory',
     products: ['vault'],
@@ -349,6 +362,14 @@ export const BREAKAGES: readonly Breakage[] = [
     title: 'its program was replaced by a download',
     products: ['etcd', 'nomad'],
     make: whileStopped('install -m 644 /usr/bin/$unit /usr/bin/new; mv /usr/bin/new /usr/bin/$unit', FAILED),
+  },
+  {
+    cause: 'not-executable',
+    title: 'its program is on a mount with noexec',
+    products: ['etcd'],
+    make: whileStopped('chmod 755 /usr/bin/$unit; mount --bind -o noexec /usr/bin/$unit /usr/bin/$unit', FAILED),
+    hasRemedy: true,
+    byHand: (bed) => onHost(bed, 'umount /usr/bin/$unit'),
   },
   {
     cause: 'settings-unreadable',

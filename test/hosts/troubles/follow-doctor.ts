@@ -60,7 +60,7 @@ export function useHealingBed(product: BedOptions['product'], more: Partial<BedO
 /** @param meanwhile Further checks of the broken cluster. */
 export async function breakAndRepair(
   bed: Bed,
-  { cause, title, make, byHand, asksEndpoints, fails }: Breakage,
+  { cause, title, make, byHand, asksEndpoints, fails, hasRemedy }: Breakage,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   const product = bed.installer.name;
@@ -80,6 +80,7 @@ export async function breakAndRepair(
   assert.notEqual(next.length, 0, said);
   if (fails !== undefined)
     assert.deepEqual([exit.code, data.checks?.find(({ name }) => name === fails)?.ok], [3, false], said);
+  if (hasRemedy) assert.deepEqual([next.length, /usual repair has been made/.test(said)], [1, true], said);
   if (!asksEndpoints) assert.doesNotMatch(JSON.stringify(data), /<hosts>/);
   await meanwhile?.();
   await byHand?.(bed);

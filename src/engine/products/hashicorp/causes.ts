@@ -49,9 +49,9 @@ export const ID_FILE_DAMAGED: Cause = {
   returns: 'restart',
   remedy({ product, settings, dataDir, vacantId }) {
     const file = `${dataDir}/${serverFile(product, settings, 'node-id')}`;
-    return vacantId === null || settings.has('node-id')
-      ? null
-      : shellCommand('printf', '%s', vacantId, unquoted('>'), file);
+    if (vacantId === null || settings.has('node-id')) return null;
+    const write = shellCommand('printf', '%s', vacantId, unquoted('>'), file);
+    return { ...write, test: ['[ "$(cat "$1")" = "$2" ]', file, vacantId] };
   },
 };
 

@@ -72,6 +72,12 @@ describe('the diagnosis of doctor', () => {
     assert.equal(next('/etc/etcd/../cron.d/a.yml'), RECOVER);
   });
 
+  it('does not print a remedy again that is in place', () => {
+    const site = { target: 'c', user: 'etcd', settingsPaths: ['/etc/etcd'] };
+    const log = 'open /etc/etcd/a.yml: permission denied';
+    assert.deepEqual(third({ site, log, hasRemedy: true }), ['settings-unreadable c', RECOVER]);
+  });
+
   it('does not restart a server that would then carry out the leftover of a recovery', () => {
     const [site, full] = [{ target: 'c', unit: 'etcd.service' }, wrong('open-files', 'all are in use', 'Raise it')];
     assert.match(third({ ...WAITS, site, checks: [full] })[1]!, /LimitNOFILE.* && restart$/);

@@ -30,6 +30,9 @@ type Ill = Fault & { readonly patient: Patient };
 /** A server with one of these cannot simply be started to vote again. */
 const LOSSES: readonly Cause[] = [causes.DATA_LOST, causes.NEVER_JOINED, causes.DATA_DAMAGED, causes.HOST_UNREACHABLE];
 
+const REMEDY_APPLIED =
+  'the usual repair has been made. If the server has been started since, something else has the same effect';
+
 /**
  * Chooses the one fault to repair first. Whatever brings a server back on its own data comes before a recovery, which
  * may lose writes. The result depends only on the facts.
@@ -63,6 +66,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const others = all.filter((each) => !same.includes(each));
   const evidence = [
     ...same.flatMap(evidenceOf),
+    ...same.filter(({ patient }) => patient.hasRemedy === true).map((each) => `${hostOf(each)}: ${REMEDY_APPLIED}`),
     ...others.map((each) => `${hostOf(each)} has another fault: ${each.cause.summary}`),
   ];
   const repair = same.every((each) => each.repair === first.repair) ? first.repair : undefined;

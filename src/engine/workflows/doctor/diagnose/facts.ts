@@ -26,6 +26,8 @@ export interface Patient {
   readonly site: RepairSite | null;
   /** A checksum of the files that a remedy would copy. Absent if no log suggests one, or if a file is missing. */
   readonly sharedFiles?: string | undefined;
+  /** Set if the remedy for its fault has been applied already. */
+  readonly hasRemedy?: boolean;
   readonly restart: Command | null;
   readonly unseal: Command | null;
 }

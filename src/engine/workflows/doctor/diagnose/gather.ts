@@ -20,6 +20,8 @@ import { hostsOfMembers } from '../cluster/survey.ts';
 import { type ExaminedHost, examineFound, type RemoteHostReport, unusableHost } from '../host/examine-remote.ts';
 import { isBlank, reportOf } from '../host/member-checks.ts';
 import type { Patient } from './facts.ts';
+import { remedyTest } from './remedy.ts';
+import { findFault } from './server-fault.ts';
 
 const LINK_MS = 3000;
 /** A host whose disk hangs must not keep the diagnosis back. */
@@ -41,7 +43,7 @@ export async function gatherPatients(
   const examined = await Promise.all(hosts.servers.map((server) => examineServer(server, hosts, list)));
   const unusable = hosts.unusable.map(({ host, error }) => ({ ...unusableHost(host, error), error }));
   const patients = [
-    ...(await Promise.all(examined.map((each) => toPatient(each, examined, hosts.access)))),
+    ...(await Promise.all(examined.map((each) => toPatient(each, examined, hosts.access, list)))),
     ...unusable.map((each) => ({
       ...withoutServer(each),
       member: list?.members.find(({ name }) => name === each.report.host),
@@ -89,12 +91,17 @@ function withoutServer({ report: { host, checks } }: ExaminedHost): Patient {
   return { ...nothing, host, checks, member: undefined, obstacle: 'other', isBlank: false, brokenLinks: [] };
 }
 
-async function toPatient(own: Examined, all: readonly Examined[], access: ClusterAccess): Promise<Patient> {
+async function toPatient(
+  own: Examined,
+  all: readonly Examined[],
+  access: ClusterAccess,
+  list: MemberList | null,
+): Promise<Patient> {
   const { facts, found, member } = own;
   if (facts === null) return { ...withoutServer(own), member };
   const isSealed = facts.server.state?.state === 'sealed';
   const line = isSealed ? await unlessFailed(unsealLine(found, access)) : null;
-  return {
+  const patient: Patient = {
     ...withoutServer(own),
     member,
     server: facts.server,
@@ -107,6 +114,10 @@ async function toPatient(own: Examined, all: readonly Examined[], access: Cluste
     restart: restartOf(found),
     unseal: line === null ? null : { line },
   };
+  const fault = findFault(patient, list);
+  const [script, ...args] = (fault && remedyTest(fault.cause, patient)) ?? [];
+  const tested = script === undefined ? null : await unlessFailed(found.host.run(script, args));
+  return { ...patient, hasRemedy: tested?.code === 0 };
 }
 
 function describeSite(

@@ -1,6 +1,7 @@
+import path from 'node:path';
 import { commandOn } from '../../../hosts/transports.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
-import type { Cause, RepairSite } from '../../../model/troubles.ts';
+import type { Cause, Remedy, RepairSite } from '../../../model/troubles.ts';
 import type { Patient } from './facts.ts';
 
 /**
@@ -14,12 +15,8 @@ export function remedyCommand(
   healthy: readonly Patient[],
   quorum: number,
 ): Command | null {
-  const { site, server } = patient;
-  const logged = server?.lastRun?.sightings.find(({ message }) => message.causes.includes(cause));
-  const remedy = site === null ? null : cause.remedy?.(site, logged?.line ?? '');
-  if (site === null || remedy == null) return null;
-  // A server that still runs after a fatal message has only failed to reload its settings.
-  if (logged?.message.weight === 'fatal' && server?.isRunning === true) return null;
+  const [{ site }, remedy] = [patient, findRemedy(cause, patient)];
+  if (site === null || remedy === null || patient.hasRemedy === true) return null;
   if ('line' in remedy) return commandOn(site.target, remedy);
   if ('copies' in remedy) {
     // Both sides of a mismatch log it, so only the files show which one differs.
@@ -32,11 +29,31 @@ export function remedyCommand(
     return source?.site == null ? null : copyFiles(remedy.copies, source.site, site);
   }
   if (site.unit === null) return null;
-  const directory = `/etc/systemd/system/${site.unit}.d`;
-  const text = shellCommand('printf', '%s\\n', '[Service]', ...remedy.unitLines).line;
-  // systemd reads these files in the order of their names, and the last value wins.
-  const write = `${text} | ${on(site, 'tee', `${directory}/zz-${cause.id}.conf`)}`;
-  return { line: [on(site, 'mkdir', '-p', directory), write, on(site, 'systemctl', 'daemon-reload')].join(' && ') };
+  const file = dropInPath(site.unit, cause);
+  const write = `${shellCommand('printf', '%s\\n', '[Service]', ...remedy.unitLines).line} | ${on(site, 'tee', file)}`;
+  const steps = [on(site, 'mkdir', '-p', path.posix.dirname(file)), write, on(site, 'systemctl', 'daemon-reload')];
+  return { line: steps.join(' && ') };
+}
+
+function findRemedy(cause: Cause, { site, server }: Patient): Remedy | null {
+  const logged = server?.lastRun?.sightings.find(({ message }) => message.causes.includes(cause));
+  // A server that still runs after a fatal message has only failed to reload its settings.
+  if (site === null || (logged?.message.weight === 'fatal' && server?.isRunning === true)) return null;
+  return cause.remedy?.(site, logged?.line ?? '') ?? null;
+}
+
+/** Returns a script and its arguments, which succeed on the host if the remedy has been applied already. */
+export function remedyTest(cause: Cause, patient: Patient): readonly [string, ...string[]] | null {
+  const [remedy, unit] = [findRemedy(cause, patient), patient.site?.unit];
+  if (remedy === null || 'copies' in remedy) return null;
+  if ('test' in remedy) return remedy.test;
+  const isLoaded = '[ -s "$1" ] && [ "$(systemctl show --value -p NeedDaemonReload -- "$2")" = no ]';
+  return unit == null ? null : [isLoaded, dropInPath(unit, cause), unit];
+}
+
+/** systemd reads these files in the order of their names, and the last value wins. */
+function dropInPath(unit: string, { id }: Cause): string {
+  return `/etc/systemd/system/${unit}.d/zz-${id}.conf`;
 }
 
 /** tar keeps the owner and the mode, shows nothing of the content, and leaves each replaced file under another name. */
