@@ -199,8 +199,7 @@ and 9 if there is no data to recover from.`;
             `  ${preview.clusterId === null ? 'The data has no cluster id. Confirm with' : 'Cluster id'}: ${preview.confirm}`,
           ],
         });
-    const recommended =
-      severe === null || (flags.statefulset ?? flags.container) !== undefined ? {} : { 'data-on-hosts': true };
+    const recommended = (flags.statefulset ?? flags.container) === undefined ? { 'data-on-hosts': true } : {};
     if (consent === 'preview')
       return {
         data: preview,
