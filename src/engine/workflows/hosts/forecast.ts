@@ -16,7 +16,7 @@ import { fixedSettingsError, sourceOf } from './change-settings.ts';
 import type { HostServer } from './find-server.ts';
 import { needsNote } from './find/source.ts';
 import { installedServer } from './installed-server.ts';
-import { checkNewIdentity } from './join.ts';
+import { checkNewIdentity, runsElsewhereError } from './join.ts';
 import { describeTrial, type Trial, tryChanges } from './settings/trial.ts';
 
 /**
@@ -103,6 +103,14 @@ async function forecastIdentity(
       `${foundIn} on ${host.name} does not say which program runs the server, so its new data cannot be created`,
       'Name the systemd unit with --from',
     );
+  if (change === 'join' && cluster !== undefined && cluster.wanted === undefined) {
+    // An id in a file is set aside with the data, so only the settings count.
+    const { id, name } = await (
+      await product.loadJoinRules()
+    ).identity({ ...installedServer(server), readFile: async () => null });
+    const twin = cluster.list.members.find((member) => member.healthy && (member.id === id || member.name === name));
+    if (twin !== undefined) throw runsElsewhereError(server, twin, 'name-in-use');
+  }
   // With a known cluster the new id is known too, and the draft shows whether it has a certificate.
   const risk = cluster === undefined ? await checkNewIdentity(server, issuing) : null;
   return { warnings: risk === null ? [] : [risk] };

@@ -109,6 +109,18 @@ export async function checkNewIdentity(server: HostServer, issuing: Issuing): Pr
   return (await server.product.loadJoinRules()).newIdentityRisk(installedServer(server), issuing);
 }
 
+export function runsElsewhereError(
+  { host, foundIn }: HostServer,
+  { name, addresses }: LiveMember,
+  rule: 'address-in-use' | 'name-in-use',
+): RefusedError {
+  return new RefusedError(
+    rule,
+    `the settings on ${host.name} describe the member ${name} at ${addresses.join(', ')}, which runs elsewhere`,
+    `Give the server its own name and address in ${foundIn} on ${host.name}`,
+  );
+}
+
 async function applySettings(server: HostServer, changeId: string, changes: NewSettings): Promise<string[]> {
   return changes.size === 0 ? [] : changeSettings(server, changeId, changes);
 }
@@ -226,7 +238,7 @@ class Join {
    * acknowledged entries on first data that is gone.
    */
   private async removeOld(): Promise<void> {
-    const { host, product } = this.server;
+    const { product } = this.server;
     const findOld = (list: MemberList): LiveMember[] =>
       this.findOwn(list).filter((member) => this.needsFirstData || !this.isUnstarted(member));
     // A leader needs a moment to notice that a server was stopped. Autopilot needs up to 40 s, so at this host's address
@@ -240,11 +252,7 @@ class Join {
     });
     for (const old of findOld(list)) {
       if (!isDown(old))
-        throw new RefusedError(
-          this.isAtAddress(old) ? 'address-in-use' : 'name-in-use',
-          `the settings on ${host.name} describe the member ${old.name} at ${old.addresses.join(', ')}, which runs elsewhere`,
-          `Give the server its own name and address in ${this.server.foundIn} on ${host.name}`,
-        );
+        throw runsElsewhereError(this.server, old, this.isAtAddress(old) ? 'address-in-use' : 'name-in-use');
       this.options.progress?.(`removing the old member ${old.name}`);
       // The plan refuses a removal that leaves no majority. A new leader has yet to hear from the others.
       const check = async (): Promise<unknown> => {

@@ -115,7 +115,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
       async unseal() {
         if (!hasKeys)
           throw new UnprovenError(
-            'it stayed sealed, so nothing was decrypted, read or written. To go on, add --unseal-command',
+            'it stayed sealed, so nothing was decrypted, read or written. To rehearse that too, add --unseal-command',
           );
         refuseUnisolated(isolation, isConfined, copy.overrides ?? []);
         await giveKeys(copy, server, variables, `${program} operator unseal -address=${url}`);

@@ -1,7 +1,8 @@
 import type { InspectorError } from '../../../errors.ts';
 import { readNetwork } from '../../../hosts/addresses.ts';
 import type { MemberList } from '../../../live/member-list.ts';
-import type { Forecast } from '../../../model/forecast.ts';
+import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
+import { showList } from '../../../model/measure-words.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
@@ -15,7 +16,7 @@ import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
 import { type HostsPick, Rankings } from './ranking.ts';
-import { askServer, isConfiguredAs, type SurveyedHost } from './survey.ts';
+import { askServer, findMember, isConfiguredAs, type SurveyedHost } from './survey.ts';
 
 export interface Chosen {
   readonly course: Course;
@@ -28,7 +29,22 @@ export interface Chosen {
 export async function chooseCourse(sources: Sources): Promise<Chosen> {
   const gatherer = new Gatherer(sources);
   const { decision, forecast } = await decideWith(gatherFacts(sources), gatherer);
-  return withProcedure({ ...gatherer.bind(decision), forecast }, sources);
+  const bound = gatherer.bind(decision);
+  const warnings = describeUnsealing(bound.course, sources);
+  return withProcedure({ ...bound, forecast: mergeForecasts([{ warnings }, forecast]) }, sources);
+}
+
+/** The people who hold the keys may have to be woken first. */
+function describeUnsealing({ hosts }: Course, { options: { unsealCommand } }: Sources): string[] {
+  const sealed = hosts.filter(
+    ({ host, action }) =>
+      action !== 'keep' && (action !== 'start' || host.view === null) && host.server.product.server?.startsSealed,
+  );
+  if (sealed.length === 0 || unsealCommand !== undefined) return [];
+  return [
+    `Have the unseal keys ready, unless you use auto-unseal: ${showList(sealed.map(({ host }) => host.name))} will ` +
+      'start sealed. The run prints what to type in another terminal, or you can give it --unseal-command.',
+  ];
 }
 
 function withProcedure(chosen: Chosen, sources: Sources): Chosen {
@@ -39,8 +55,18 @@ function withProcedure(chosen: Chosen, sources: Sources): Chosen {
 }
 
 /** The earlier member of a host is removed before it joins, which uses up its id. A join that is continued keeps its id. */
-function listAtJoin(list: MemberList, joiner: SurveyedHost, isContinued: boolean): MemberList {
-  const own = list.members.filter((member) => isConfiguredAs(joiner, member)).map(({ id }) => id);
+function listAtJoin(
+  list: MemberList,
+  joiner: SurveyedHost,
+  hosts: readonly SurveyedHost[],
+  isContinued: boolean,
+): MemberList {
+  const elsewhere = hosts.flatMap((host) =>
+    host === joiner || host.view === null ? [] : (findMember(list, host) ?? []),
+  );
+  const own = list.members
+    .filter((member) => isConfiguredAs(joiner, member) && !elsewhere.includes(member))
+    .map(({ id }) => id);
   const members = list.members.filter(({ id }) => !own.includes(id));
   return { ...list, members, removedIds: isContinued ? list.removedIds : [...list.removedIds, ...own] };
 }
@@ -109,7 +135,7 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
     const joiner = this.host(host);
     const list = joins === undefined ? undefined : this.host(joins).view?.list;
     const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
-    const cluster = list && { list: listAtJoin(list, joiner, isContinued) };
+    const cluster = list && { list: listAtJoin(list, joiner, this.sources.survey.hosts, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
     return orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster));
   }

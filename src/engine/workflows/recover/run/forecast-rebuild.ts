@@ -40,23 +40,12 @@ export async function forecastRebuild(
   const forecasts: Partial<Forecast>[] = [
     { warnings: hostsWith(course, 'recover', 'start').flatMap((host) => describeUnread(host, context)) },
     { warnings: course.hosts.flatMap(({ host }) => describeFetched(host, context)) },
-    { warnings: describeUnsealing(course, options) },
   ];
   if (pick !== null) {
     for (const host of hostsWith(course, 'recover')) forecasts.push(await forecastRecovery(host, pick, context));
     for (const host of hostsWith(course, 'restore')) forecasts.push(await forecastRestore(host, course, context));
   }
   return mergeForecasts(forecasts);
-}
-
-/** The people who hold the keys may have to be woken first. */
-function describeUnsealing({ hosts }: Course, { unsealCommand }: RunOptions): string[] {
-  const sealed = hosts.filter(({ host, action }) => action !== 'keep' && host.server.product.server?.startsSealed);
-  if (sealed.length === 0 || unsealCommand !== undefined) return [];
-  return [
-    `Have the unseal keys ready, unless you use auto-unseal: ${showList(sealed.map(({ host }) => host.name))} will ` +
-      'start sealed. The run prints what to type in another terminal, or you can give it --unseal-command.',
-  ];
 }
 
 function describeUnread(host: SurveyedHost, { runCase, options }: Context): string[] {
