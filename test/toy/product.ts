@@ -64,6 +64,7 @@ export const product: Product = {
     certificateNamesHost: false,
     addsMemberWhileOneIsDown: true,
     joinsNewerCluster: true,
+    clusterSetting: null,
     singleLearner: null,
   },
   server: null,

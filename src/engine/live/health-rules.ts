@@ -7,6 +7,8 @@ export interface HealthRules {
   readonly loadHostChecks: (() => Promise<HostChecks>) | null;
   /** If null, only the messages of the operating system are recognised in its log. */
   readonly loadLogRules: (() => Promise<LogRules>) | null;
+  /** The setting that names the cluster, and its default. Null if there is none. */
+  readonly clusterSetting: { readonly name: string; readonly usual: string } | null;
   /** Whether each request waits for every endpoint, so that members that are down should be left out. */
   readonly waitsForEveryEndpoint: boolean;
   /** Parses the page at `/metrics` of a member's client URL. Null if the product has no such page. */

@@ -221,6 +221,14 @@ export const BAD_SETTINGS: Cause = {
   returns: 'restart',
 };
 
+export const SETTINGS_DIFFER: Cause = {
+  id: 'settings-differ',
+  summary: 'The settings of the server name another cluster than those of the others',
+  check: 'It has never joined, and its datacenter or region differs from theirs',
+  repair: 'Give that setting the same value on all servers, and restart those that you changed',
+  returns: 'restart',
+};
+
 export const WRONG_VERSION: Cause = {
   id: 'wrong-version',
   summary: 'The program does not fit the version of the data',
@@ -291,8 +299,8 @@ export const CERTIFICATE_WRONG: Cause = {
   summary: 'A certificate is missing or does not fit',
   check: 'It lacks a name, does not match its key, or comes from another authority than the other side trusts',
   repair:
-    'If a log says that it is valid for other names, it belongs to the server that was called, so call that server ' +
-    'by one of them. Otherwise install a certificate of this cluster with the right names, and restart its server',
+    'If a name is missing, reissue the certificate of the server that was called, or call it by a name that it has. ' +
+    'If the authority is unknown, let the caller trust the one that issued the certificate. Restart what you changed',
   returns: 'restart',
 };
 
@@ -347,7 +355,7 @@ export const MEMBER_REMOVED: Cause = {
 
 export const WRONG_IDENTITY: Cause = {
   id: 'wrong-identity',
-  summary: 'The id of the server is missing, or is not the one in its data',
+  summary: 'The id of the server is missing, or is not its own',
   check:
     'The id in its settings or its id file is missing from the configuration in its data, or belongs to another member',
   repair: 'Give it back its id, or add it as a new member',

@@ -1,4 +1,5 @@
 // Ways to break a real server. Each is done to host 3 of a healthy cluster, unless it says otherwise.
+import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { issueMember } from '../../../src/engine/raft/adapters/certificates.ts';
 import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
@@ -138,6 +139,18 @@ async function dropFromConsul(bed: Bed): Promise<void> {
   });
 }
 
+/** Makes host 3 a new machine that the cluster does not know, runs the script, and starts its server. */
+function asNewServer(script: string, logged: RegExp) {
+  return async (bed: Bed): Promise<void> => {
+    await makeFollower(bed);
+    await bed.stopService(3);
+    await (bed.installer.name === 'consul' ? dropFromConsul(bed) : removeThird(bed));
+    await whileStopped(`${EMPTY}; ${script}`, logged)(bed);
+  };
+}
+
+const restartAfter = (script: string) => (bed: Bed) => onHost(bed, `${script}; systemctl restart --no-block $unit`);
+
 export const BREAKAGES: readonly Breakage[] = [
   { cause: 'stopped', title: 'it was stopped', products: ALL, make: whileStopped(':') },
   {
@@ -264,6 +277,20 @@ export const BREAKAGES: readonly Breakage[] = [
     byHand: (bed) => onHost(bed, 'rm $settings/extra.hcl'),
   },
   {
+    cause: 'bad-settings',
+    title: 'it is set to listen on a host name',
+    products: ['etcd'],
+    make: whileStopped(`cp $settings /run/settings; sed -i '/LISTEN_PEER/s#//[^:]*#//etcd-3#' $settings`, FAILED),
+    byHand: (bed) => onHost(bed, 'cat /run/settings >$settings'),
+  },
+  {
+    cause: 'read-only-disk',
+    title: 'its disk has become read-only',
+    products: ['consul'],
+    make: whileStopped('mount -o remount,bind,ro $data', FAILED),
+    byHand: (bed) => onHost(bed, 'mount -o remount,bind,rw $data'),
+  },
+  {
     cause: 'certificate-expired',
     title: 'its certificate has expired',
     products: ['etcd', 'consul'],
@@ -367,7 +394,7 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'not-executable',
     title: 'its program is on a mount with noexec',
     products: ['etcd'],
-    make: whileStopped('chmod 755 /usr/bin/$unit; mount --bind -o noexec /usr/bin/$unit /usr/bin/$unit', FAILED),
+    make: whileStopped('mount --bind -o noexec /usr/bin/$unit /usr/bin/$unit', FAILED),
     hasRemedy: true,
     byHand: (bed) => onHost(bed, 'umount /usr/bin/$unit'),
   },
@@ -418,6 +445,57 @@ export const BREAKAGES: readonly Breakage[] = [
       const tar = `sudo tar -C ${bed.installer.dataDir}`;
       await bed.laptop(`ssh ${bed.name(2)} ${tar} -cS member | ssh ${bed.name(3)} ${tar} -x`);
     },
+  },
+  {
+    cause: 'wrong-identity',
+    title: 'it is new, and has the node-id of another server',
+    products: ['consul'],
+    async make(bed) {
+      const id = await onHost(bed, 'cat $data/node-id', 1);
+      await asNewServer(`printf %s ${id} >$data/node-id; chown $unit $data/node-id`, /Consul agent running/)(bed);
+    },
+    fails: 'members',
+  },
+  {
+    cause: 'wrong-identity',
+    title: 'it is new, and has the node_id of another server',
+    products: ['vault'],
+    make: asNewServer(`sed -i '/node_id/s/vault-3/vault-1/' $settings/vault.hcl`, /Started vault/),
+    async byHand(bed) {
+      const preview = await bed.cli(['recover', 'run', ...bed.hostFlags()]);
+      assert.deepEqual([preview.code, preview.stderr.includes('name-in-use')], [4, true], preview.stderr);
+      await restartAfter(`sed -i '/node_id/s/vault-1/vault-3/' $settings/vault.hcl`)(bed);
+    },
+    fails: 'members',
+  },
+  {
+    cause: 'settings-differ',
+    title: 'it is new, and has another datacenter',
+    products: ['consul'],
+    make: asNewServer(`sed -i '/^datacenter/s/dc1/dc2/' $settings/consul.hcl`, /Consul agent running/),
+    byHand: restartAfter(`sed -i '/^datacenter/s/dc2/dc1/' $settings/consul.hcl`),
+    fails: 'members',
+  },
+  {
+    cause: 'bad-settings',
+    title: 'it is new, and has a path in leader_ca_cert',
+    products: ['vault'],
+    make: asNewServer(
+      `sed -i s/leader_ca_cert_file/leader_ca_cert/ $settings/vault.hcl`,
+      /failed to .*(challenge|join)/,
+    ),
+    byHand: restartAfter(`sed -i 's/leader_ca_cert =/leader_ca_cert_file =/' $settings/vault.hcl`),
+    fails: 'members',
+  },
+  {
+    cause: 'advertises-loopback',
+    title: 'its cluster_addr is that of the example',
+    products: ['vault'],
+    make: whileStopped(
+      `cp $settings/vault.hcl /run; sed -i '/^cluster_addr/s#//[^:]*#//127.0.0.1#' $settings/vault.hcl`,
+      /Started vault/,
+    ),
+    byHand: restartAfter('cat /run/vault.hcl >$settings/vault.hcl'),
   },
   {
     cause: 'key-wrong',

@@ -83,6 +83,7 @@ const product: Product = {
     certificateNamesHost: false,
     addsMemberWhileOneIsDown: true,
     joinsNewerCluster: true,
+    clusterSetting: null,
     singleLearner: null,
   },
   server: {

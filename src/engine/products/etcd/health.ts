@@ -13,6 +13,7 @@ export const health: HealthRules = {
   certificateNamesHost: true,
   addsMemberWhileOneIsDown: false,
   joinsNewerCluster: false,
+  clusterSetting: null,
   singleLearner: {
     since: '3.4',
     addVoterCommand: (name, address) =>

@@ -55,6 +55,14 @@ export const ID_FILE_DAMAGED: Cause = {
   },
 };
 
+export const ADVERTISES_LOOPBACK: Cause = {
+  id: 'advertises-loopback',
+  summary: 'The server gives the others a loopback address, at which they cannot reach it',
+  check: 'Its settings advertise such an address, and its join list names other machines',
+  repair: 'Advertise the address of the host on every server that has this setting, and restart those servers',
+  returns: 'restart',
+};
+
 export const NAME_CONFLICT: Cause = {
   id: 'name-conflict',
   summary: 'Two agents have the same name or the same id',

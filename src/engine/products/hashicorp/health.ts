@@ -2,6 +2,11 @@ import type { HealthRules } from '../../live/health-rules.ts';
 import type { HashicorpKind } from './live/api.ts';
 
 const FORKS: Readonly<Record<string, string>> = { Vault: 'OpenBao' };
+const CLUSTER_SETTINGS = {
+  consul: { name: 'datacenter', usual: 'dc1' },
+  nomad: { name: 'region', usual: 'global' },
+  vault: null,
+};
 
 /** @param title The name that the binary prints before its version. */
 export function healthRules(kind: HashicorpKind, title: string): HealthRules {
@@ -9,6 +14,7 @@ export function healthRules(kind: HashicorpKind, title: string): HealthRules {
   return {
     loadHostChecks: async () => (await import('./host-checks.ts')).hostChecks(kind),
     loadLogRules: async () => (await import('./log-messages.ts')).logRules[kind],
+    clusterSetting: CLUSTER_SETTINGS[kind],
     disarmCommand: null,
     movesAllVoters: true,
     waitsForEveryEndpoint: false,

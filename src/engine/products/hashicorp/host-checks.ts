@@ -9,13 +9,14 @@ import { commandText, placeholder, shellCommand, unquoted } from '../../model/co
 import { causedBy, type DoctorCheck, good, notKnown, warning, wrong } from '../../model/doctor-check.ts';
 import type { Finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
-import { idChoices, type MemberInfo, type MemberReport } from '../../model/member-report.ts';
+import { hasNeverJoined, idChoices, type MemberInfo, type MemberReport } from '../../model/member-report.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import { compareVersions } from '../../model/version.ts';
 import { splitAddress } from '../../system/route.ts';
 import { PROGRAM_NAMES } from './disk/program.ts';
 import { NETWORK_SETTINGS } from './host-certificates.ts';
+import { judgeJoinSettings } from './join-checks.ts';
 import { joinRules } from './join.ts';
 import type { HashicorpKind } from './live/api.ts';
 import { hostAdviceFor } from './recover/host-advice.ts';
@@ -37,9 +38,12 @@ const isAboutPeersFile = ({ rule }: Finding): boolean => rule.startsWith('peers-
 const isAboutIdFile = ({ rule }: Finding): boolean => rule === 'node-id-missing' || rule === 'node-id-unlisted';
 
 async function compare(kind: HashicorpKind, server: ConfiguredServer, data: StoredMember): Promise<Comparison> {
-  if (data === 'empty') return { checks: [], explained: [] };
-  if (data === 'unread') return { checks: await lookForPeersFile(kind, server), explained: [] };
+  const isBlank = data === 'empty' || (data !== 'unread' && hasNeverJoined(data.report));
+  const joining = judgeJoinSettings(kind, server.settings, isBlank);
+  if (data === 'empty') return { checks: joining, explained: [] };
+  if (data === 'unread') return { checks: [...joining, ...(await lookForPeersFile(kind, server))], explained: [] };
   const checks = [
+    ...joining,
     ...(await judgeIdentity(kind, server, data)),
     ...judgeLeftovers(kind, server, data),
     ...(await judgeVersion(kind, server, data.report)),

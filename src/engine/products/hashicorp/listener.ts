@@ -38,9 +38,17 @@ export function addListenerSettings(settings: Settings, { content }: Configurati
   const joins = records(content['storage']).flatMap((block) => records(block['raft']));
   add('listener.join', joins.flatMap((raft) => records(raft['retry_join'])).slice(0, 1), 0);
   for (const block of all) addRepeatedBlock(settings, 'listeners', { ...VAULT_DEFAULTS, ...block });
-  for (const block of joins.flatMap((raft) => records(raft['retry_join']).flatMap(separateBlocks)))
+  for (const block of joins.flatMap((raft) => records(raft['retry_join']).flatMap(separateBlocks))) {
     addRepeatedBlock(settings, 'joins', block);
+    // Only the name is kept, because a correct value may be a private key.
+    const misused = PEM_KEYS.find((key) => typeof block[key] === 'string' && /^\.?\/.*$/.test(block[key]));
+    if (misused !== undefined) settings.set(PATH_AS_PEM, misused);
+  }
 }
+
+const PEM_KEYS = ['leader_ca_cert', 'leader_client_cert', 'leader_client_key'];
+/** Names a key of retry_join that takes PEM text, and was given a path. */
+export const PATH_AS_PEM = 'joins.path-as-pem';
 
 /** The settings that are kept of each of Vault's listener and retry_join blocks. The first two tell blocks apart. */
 const REPEATED = {

@@ -140,6 +140,26 @@ describe('the diagnosis of doctor', () => {
     assert.deepEqual(decide({ state: 'denied', log: 'tls: bad certificate\n'.repeat(5) }), []);
   });
 
+  it('does not name the servers that only call one with a wrong certificate', () => {
+    const caller = { ...WAITS, log: 'certificate is valid for a, not c\n'.repeat(5) };
+    const checks = [wrong('certificate', 'not valid for c', 'Reissue it')];
+    assert.equal(decide(caller, caller, { ...caller, checks })[0], 'certificate-wrong c');
+  });
+
+  it('does not count an empty spare host as a lost voter', () => {
+    const voter = (memberId: string) => ({ ...WAITS, data: { ...DATA, memberId } });
+    assert.match(decide(voter('a'), voter('b'), EMPTY, EMPTY)[0]!, /^never-joined/);
+    assert.match(decide(voter('a'), EMPTY, EMPTY, EMPTY)[0]!, /^majority-lost/);
+  });
+
+  it('compares the cluster name of an empty server with that of the servers that have data', () => {
+    const fresh = (cluster: string) => ({ ...WAITS, ...EMPTY, cluster });
+    assert.equal(decide(fresh('x'), fresh('y'), fresh('z'))[0], 'settings-differ a,b,c');
+    assert.equal(decide(fresh('x'), fresh('x'), fresh('z'))[0], 'settings-differ c');
+    assert.equal(decide(fresh('x'), fresh('x'), { ...WAITS, cluster: 'z' })[0], 'settings-differ a,b');
+    assert.equal(decide(fresh('x'), fresh('x'), fresh('x'))[0], 'never-joined a,b,c');
+  });
+
   it('reports a time-out as a time-out', () => {
     assert.deepEqual(third({ state: 'silent' }), ['no-answer c', RECOVER]);
     const gone = { server: null, obstacle: 'unreachable', data: null };

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { CUT_OFF, MEMBER_REMOVED, STOPPED } from '../../../../src/engine/model/causes.ts';
+import { CUT_OFF, MEMBER_REMOVED, NEVER_JOINED, STOPPED } from '../../../../src/engine/model/causes.ts';
 import { command } from '../../../../src/engine/model/command.ts';
 import { good, overallState, unread, warning, wrong } from '../../../../src/engine/model/doctor-check.ts';
 import { IF_LOST } from '../../../../src/engine/workflows/doctor/cluster/outage.ts';
@@ -18,7 +18,9 @@ const DROPPED = [good('members', ''), warning('margin', '', 'Add members'), unre
 function diagnosed(cause: string, patient: object, more: object = {}) {
   return {
     diagnosis: { cause, servers: ['c'], unconfirmed: cause === 'gossip-key' ? ['Only the log shows this cause.'] : [] },
-    patients: [{ ...HOST, cause: cause === MEMBER_REMOVED.id ? MEMBER_REMOVED : { id: cause }, ...patient }],
+    patients: [
+      { ...HOST, cause: [MEMBER_REMOVED, NEVER_JOINED].find(({ id }) => id === cause) ?? { id: cause }, ...patient },
+    ],
     hasLeader: true,
     joinsByItself: true,
     recover: command('recover run', [], { host: 'a,b,c' }),
@@ -51,6 +53,14 @@ describe('the checks of doctor beside its diagnosis', () => {
     ];
     const [members] = reconcileClusterChecks(DROPPED, diagnosed('stopped', {}, { patients }));
     assert.deepEqual([members?.ok, members?.detail], [false, 'b is running, but does not serve this cluster']);
+  });
+
+  it('fail for a removed server that runs, if that should have made it a member again', () => {
+    const state = (joinsByItself: boolean) =>
+      overallState(
+        reconcileClusterChecks(DROPPED, diagnosed('member-removed', { server: RUNNING }, { joinsByItself })),
+      );
+    assert.deepEqual([state(true), state(false)], ['ill', 'unverified']);
   });
 
   it('do not fail for a former member that crashes, if starting would not make it a member', () => {

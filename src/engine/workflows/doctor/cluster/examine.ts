@@ -71,7 +71,9 @@ export async function examine(
   const { rows } = look;
   const endpoints = isWorthShowing(look) ? { endpoints: rows } : {};
   if (look.list === null) {
-    const checks = look.error instanceof UnreachableError ? checksWithoutList(rows, productNamed(cluster.kind)) : null;
+    // A server without data knows no token, and so refuses every one.
+    const isOutage = look.error instanceof UnreachableError || rows.every(({ state }) => state === 'empty');
+    const checks = isOutage ? checksWithoutList(rows, productNamed(cluster.kind)) : null;
     if (checks === null) throw await explainFailure(look.error, rows, access, timeoutMs);
     const clusterId = rows.find((row) => row.clusterId !== null)?.clusterId ?? cluster.kind;
     return { list: { ...NO_MEMBERS, clusterId }, checks, cures: [], ...endpoints };

@@ -41,7 +41,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const { list, cluster, patients, recover } = facts;
   const all = patients
     .flatMap((patient): Ill[] => {
-      const fault = findFault(patient, list);
+      const fault = findFault(patient, list, patients);
       return fault === null ? [] : [{ ...fault, patient }];
     })
     .sort((a, b) => urgency(a) - urgency(b));
@@ -56,20 +56,33 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const hasSurvivor = patients.some((patient) => !lost.some((each) => each.patient === patient));
   const hasLeader =
     list === null ? patients.some(({ server }) => server?.state?.state === 'serving') : list.leader !== null;
-  const isMajorityLost = !hasLeader && hasSurvivor && voters - lost.length < quorumOf(voters);
+  // An empty host may be a spare one, so the voters that still have their data limit the count.
+  const keepers = patients.filter((patient) => holdsVote(patient) && !lost.some((each) => each.patient === patient));
+  const lostVoters = Math.min(lost.length, voters - keepers.length);
+  const isMajorityLost = !hasLeader && hasSurvivor && voters - lostVoters < quorumOf(voters);
   if (isMajorityLost && urgency(first) > 0) {
-    const count = `${lost.length} of ${counted(voters, 'voter')} cannot vote, and a leader needs ${quorumOf(voters)}`;
+    const count = `${lostVoters} of ${counted(voters, 'voter')} cannot vote, and a leader needs ${quorumOf(voters)}`;
     const fault = { cause: causes.MAJORITY_LOST, evidence: [count, ...lost.flatMap(evidenceOf)] };
     return { diagnosis: toDiagnosis(fault, lost.map(hostOf)), next: [recover] };
   }
-  const same = all.filter(({ cause }) => cause === first.cause);
-  const others = all.filter((each) => !same.includes(each));
+  // The servers that call one with a wrong certificate log that too.
+  const own = all.filter(
+    (each) => isHearsay(first) || !isAboutTls(first.cause) || !isHearsay(each) || !isAboutTls(each.cause),
+  );
+  const same = own.filter(({ cause }) => cause === first.cause);
+  const others = own.filter((each) => !same.includes(each));
+  const working = patients.filter((patient) => !all.some((each) => each.patient === patient));
   const evidence = [
     ...same.flatMap(evidenceOf),
     ...same.filter(({ patient }) => patient.hasRemedy === true).map((each) => `${hostOf(each)}: ${REMEDY_APPLIED}`),
+    ...working.flatMap(({ host, checks }) =>
+      checks.some(({ cause }) => cause === first.cause) ? `${host} has the same fault, but still works` : [],
+    ),
     ...others.map((each) => `${hostOf(each)} has another fault: ${each.cause.summary}`),
   ];
-  const repair = same.every((each) => each.repair === first.repair) ? first.repair : undefined;
+  const repair = same.every((each) => each.repair === first.repair)
+    ? first.repair
+    : same.map((each) => `On ${hostOf(each)}: ${each.repair ?? each.cause.repair}`).join('. ');
   return {
     diagnosis: toDiagnosis({ ...first, evidence, repair }, same.map(hostOf)),
     next: repairs(same, first.cause, facts),
@@ -87,6 +100,10 @@ function urgency(ill: Ill): number {
 /** A running server also logs the faults of the servers and clients that call it. */
 function isHearsay({ unconfirmed, patient }: Ill): boolean {
   return unconfirmed !== undefined && patient.server?.isRunning === true;
+}
+
+function holdsVote({ data }: Patient): boolean {
+  return data?.memberId != null && data.confState?.voters.includes(data.memberId) === true;
 }
 
 function hostOf({ patient }: Ill): string {

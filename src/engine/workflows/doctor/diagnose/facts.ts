@@ -18,6 +18,10 @@ export interface Patient {
   /** Whether its data is known to hold no entry. */
   readonly isBlank: boolean;
   readonly data: Pick<MemberReport, 'clusterId' | 'memberId' | 'commitFloor' | 'confState'> | null;
+  /** The id that its settings or its files give it. */
+  readonly id?: string | null;
+  /** The setting that names its cluster, with its value, such as `region global`. */
+  readonly cluster?: string | undefined;
   /** Set if its server could not give the member list when it was asked alone. */
   readonly failsRequests?: boolean;
   /** A sentence for each connection from or to another running server that fails. */

@@ -3,6 +3,7 @@ import { InspectorError, UnreachableError, UnreadableError } from '../../../erro
 import { HostError } from '../../../hosts/host.ts';
 import { commandOn } from '../../../hosts/transports.ts';
 import { unlessFailed } from '../../../live/failures.ts';
+import type { ConfiguredIdentity } from '../../../live/join-rules.ts';
 import type { LiveMember, MemberList } from '../../../live/member-list.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
 import type { RepairSite } from '../../../model/troubles.ts';
@@ -32,6 +33,7 @@ type Hosts = FoundServers & { readonly access: ClusterAccess };
 interface Examined extends ExaminedHost {
   readonly found: HostServer;
   readonly member: LiveMember | undefined;
+  readonly id: string | null;
   readonly peerAddress: string | null;
   readonly isWell: boolean;
 }
@@ -40,7 +42,11 @@ export async function gatherPatients(
   hosts: Hosts,
   list: MemberList | null,
 ): Promise<{ patients: Patient[]; reports: RemoteHostReport[] }> {
-  const examined = await Promise.all(hosts.servers.map((server) => examineServer(server, hosts, list)));
+  const identities = await Promise.all(hosts.servers.map((server) => unlessFailed(configuredIdentity(server))));
+  const addresses = identities.flatMap((identity) => identity?.address ?? []);
+  const examined = await Promise.all(
+    hosts.servers.map((server, at) => examineServer(server, identities[at] ?? null, addresses, hosts, list)),
+  );
   const unusable = hosts.unusable.map(({ host, error }) => ({ ...unusableHost(host, error), error }));
   const patients = [
     ...(await Promise.all(examined.map((each) => toPatient(each, examined, hosts.access, list)))),
@@ -65,12 +71,23 @@ function obstacleOf(error: InspectorError): Patient['obstacle'] {
   return error instanceof UnreadableError || error.cause instanceof UnreadableError ? 'settings' : 'other';
 }
 
-async function examineServer(found: HostServer, hosts: Hosts, list: MemberList | null): Promise<Examined> {
-  const identity = await unlessFailed(configuredIdentity(found));
+/** @param addresses The peer addresses in the settings of all servers. */
+async function examineServer(
+  found: HostServer,
+  identity: ConfiguredIdentity | null,
+  addresses: readonly string[],
+  hosts: Hosts,
+  list: MemberList | null,
+): Promise<Examined> {
+  // A server with a copy of the settings of another one has its id too.
+  const isOfAnother = ({ healthy, addresses: [address = ''] }: LiveMember): boolean =>
+    healthy && addresses.includes(address) && address !== (identity?.address ?? address);
   const names = list && hostsOfMembers(list, { hosts });
-  const listed = list?.members.filter(
-    (each) => names?.get(each.id) === found.host.name || (identity !== null && isConfiguredAs({ identity }, each)),
-  );
+  const listed = list?.members
+    .filter((each) => !isOfAnother(each))
+    .filter(
+      (each) => names?.get(each.id) === found.host.name || (identity !== null && isConfiguredAs({ identity }, each)),
+    );
   const member = listed?.find(({ healthy }) => !healthy) ?? listed?.[0];
   const isWell = list?.leader != null && member?.healthy === true;
   const options = { measures: false, access: hosts.access, reads: isWell ? 'nothing' : 'parts' } as const;
@@ -83,7 +100,8 @@ async function examineServer(found: HostServer, hosts: Hosts, list: MemberList |
     examineFound(found.host, found, options),
     sleep(withinTimeLimit(2 * HOST_MS) / 2, waiting.signal).then(() => unusableHost(found.host, late)),
   ]).finally(() => waiting.abort());
-  return { ...host, found, member, isWell, peerAddress: member?.addresses[0] ?? identity?.address ?? null };
+  const id = identity?.id ?? (isWell ? member.id : host.facts && reportOf(host.facts.data)?.memberId) ?? null;
+  return { ...host, found, member, id, isWell, peerAddress: member?.addresses[0] ?? identity?.address ?? null };
 }
 
 function withoutServer({ report: { host, checks } }: ExaminedHost): Patient {
@@ -99,11 +117,14 @@ async function toPatient(
 ): Promise<Patient> {
   const { facts, found, member } = own;
   if (facts === null) return { ...withoutServer(own), member };
+  const setting = found.product.health.clusterSetting;
   const isSealed = facts.server.state?.state === 'sealed';
   const line = isSealed ? await unlessFailed(unsealLine(found, access)) : null;
   const patient: Patient = {
     ...withoutServer(own),
     member,
+    id: own.id,
+    cluster: setting === null ? undefined : `${setting.name} ${found.settings.get(setting.name) ?? setting.usual}`,
     server: facts.server,
     obstacle: null,
     isBlank: isBlank(facts.data),

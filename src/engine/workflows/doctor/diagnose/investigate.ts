@@ -58,7 +58,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
   const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
   const joinsByItself = hosts?.servers[0]?.product.membership.joinsByItself === true;
-  const judged = patients.map((each) => ({ ...each, cause: findFault(each, list)?.cause }));
+  const judged = patients.map((each) => ({ ...each, cause: findFault(each, list, patients)?.cause }));
   const diagnosed = { ...verdict, patients: judged, recover, joinsByItself, hasLeader: list?.leader != null };
   return {
     ...verdict,

@@ -1,5 +1,5 @@
 // Each check sees only a part of the cluster. This module keeps them from contradicting the diagnosis, which sees all.
-import { CUT_OFF, MEMBER_REMOVED } from '../../../model/causes.ts';
+import { CUT_OFF, MEMBER_REMOVED, NEVER_JOINED } from '../../../model/causes.ts';
 import { type Command, formatCommand } from '../../../model/command.ts';
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
@@ -44,10 +44,12 @@ export function reconcileHostChecks(host: string, checks: readonly DoctorCheck[]
   return reviseAdvice(checks, isExplained ? SYMPTOMS_ON_HOST : [], found);
 }
 
-/** A removed member may have been retired on purpose, so it is not a fault of the cluster. */
-function faultyServers({ diagnosis, patients }: Diagnosed): Patient[] {
+/** A removed member may have been retired on purpose, unless it runs and should therefore have joined again. */
+function faultyServers({ diagnosis, patients, joinsByItself }: Diagnosed): Diagnosed['patients'] {
   if (diagnosis === null || diagnosis.servers.length === 0) return [];
-  return patients.filter(({ cause }) => cause !== undefined && cause !== MEMBER_REMOVED);
+  return patients.filter(({ cause, server }) =>
+    cause === MEMBER_REMOVED ? joinsByItself && server?.isRunning === true : cause !== undefined,
+  );
 }
 
 function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string[], found: Diagnosed): DoctorCheck[] {
@@ -66,8 +68,9 @@ function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string
  * host, or a stopped server that may have been retired, does not make the cluster unhealthy.
  */
 function correctMembers(found: Diagnosed): DoctorCheck[] {
-  return faultyServers(found).flatMap(({ host, server, isBlank }) => {
-    if (!found.hasLeader || server === null || isBlank) return [];
+  return faultyServers(found).flatMap(({ host, server, isBlank, cause }) => {
+    const isSpare = isBlank && (cause === NEVER_JOINED || server?.isRunning !== true);
+    if (!found.hasLeader || server === null || isSpare) return [];
     if (found.joinsByItself && failsToStart(server))
       return wrong('members', `the server on ${host} fails to start`, FOLLOW);
     return server.isRunning ? wrong('members', `${host} is running, but does not serve this cluster`, FOLLOW) : [];

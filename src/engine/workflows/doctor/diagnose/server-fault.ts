@@ -7,6 +7,7 @@ import type { Cause } from '../../../model/troubles.ts';
 import { CAUSE_OF_STATE, failsToStart, type ServerFacts } from '../host/server-checks.ts';
 import { describeAlternative } from '../log/explain.ts';
 import { isAboutTls, REPEATS, type Sighting } from '../log/scan.ts';
+import { findConflict } from './compare-servers.ts';
 import type { Fault, Patient } from './facts.ts';
 
 /**
@@ -39,8 +40,11 @@ const PASSING: readonly Cause[] = [causes.DISK_FULL, causes.PORT_IN_USE, causes.
 /** A server logs these about its clients, and serves on. */
 const OF_CLIENTS: readonly Cause[] = [causes.CREDENTIALS_REFUSED, causes.QUOTA_FULL, causes.MEMBER_DOWN];
 
-/** @param list Null if no member list could be read. */
-export function findFault(patient: Patient, list: MemberList | null): Fault | null {
+/**
+ * @param list Null if no member list could be read.
+ * @param all The servers with which it is compared.
+ */
+export function findFault(patient: Patient, list: MemberList | null, all: readonly Patient[] = []): Fault | null {
   const { server, member, obstacle, checks } = patient;
   const hasLeader = list?.leader != null;
   if (hasLeader && member?.healthy === true) return server && fromLogAlone(patient, server);
@@ -52,8 +56,14 @@ export function findFault(patient: Patient, list: MemberList | null): Fault | nu
   if (server.state?.state === 'serving' && (member === undefined || !hasLeader)) return null;
   const serving = hasLeader ? list : null;
   const [checked, suggested] = [fromChecks(checks, server) ?? fromCluster(patient, serving), fromLog(patient, server)];
+  const conflict = findConflict(patient, all);
+  // The name that a certificate needs is derived from the name of the cluster.
+  const isMisnamed = conflict?.cause === causes.SETTINGS_DIFFER && checked?.cause === causes.CERTIFICATE_WRONG;
   const fault =
-    (isConsequence(checked, suggested) ? suggested : checked) ?? suggested ?? fromState(patient, server, serving);
+    (isMisnamed ? conflict : isConsequence(checked, suggested) ? suggested : checked) ??
+    conflict ??
+    suggested ??
+    fromState(patient, server, serving);
   if (fault === null) return null;
   const logged = server.lastRun?.sightings.find(({ message }) => message.causes.includes(fault.cause));
   const said = checks.find(({ name }) => name === 'start')?.detail ?? (logged && server.isRunning ? quote(logged) : []);
