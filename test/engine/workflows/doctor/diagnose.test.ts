@@ -147,7 +147,7 @@ describe('the diagnosis of doctor', () => {
   });
 
   it('does not count an empty spare host as a lost voter', () => {
-    const voter = (memberId: string) => ({ ...WAITS, data: { ...DATA, memberId } });
+    const voter = (id: string) => ({ ...WAITS, id });
     assert.match(decide(voter('a'), voter('b'), EMPTY, EMPTY)[0]!, /^never-joined/);
     assert.match(decide(voter('a'), EMPTY, EMPTY, EMPTY)[0]!, /^majority-lost/);
   });

@@ -102,8 +102,8 @@ function isHearsay({ unconfirmed, patient }: Ill): boolean {
   return unconfirmed !== undefined && patient.server?.isRunning === true;
 }
 
-function holdsVote({ data }: Patient): boolean {
-  return data?.memberId != null && data.confState?.voters.includes(data.memberId) === true;
+function holdsVote({ id, data }: Patient): boolean {
+  return id != null && data?.confState?.voters.includes(id) === true;
 }
 
 function hostOf({ patient }: Ill): string {
