@@ -25,8 +25,14 @@ const BINARY = { encoding: 'binary', keyEncoding: 'binary', cache: false } as co
  */
 const POOLED = {
   encode: asBuffer,
-  decode: ({ buffer, byteOffset, length }: Uint8Array) => pooledCopy(new Uint8Array(buffer, byteOffset, length)),
+  decode: ({ buffer, byteOffset, length }: Uint8Array) => {
+    const value = new Uint8Array(buffer, byteOffset, length);
+    return isLending ? value : pooledCopy(value);
+  },
 };
+
+/** Set while one row of a borrowed range is read. The library has no way to pass an option to a decoder. */
+let isLending = false;
 
 const ENVIRONMENT = {
   // If this is on, a failed flush rejects the promise but keeps the write.
@@ -226,7 +232,8 @@ export class LmdbKvStore implements KvStore {
           const table = key.length === 0 || key.length > MAX_KEY_BYTES ? undefined : tables.get(database);
           return table?.get(key, transaction === undefined ? this.#holdRead() : within);
         }),
-      range: (database, range = {}) => copies(tables.get(database), { ...rangeOptions(range), ...within }, this.#path),
+      range: (database, range = {}) =>
+        readRows(tables.get(database), { ...rangeOptions(range), ...within }, range.isBorrowed === true, this.#path),
       databases: () =>
         guarded(() =>
           [...tables]
@@ -259,15 +266,17 @@ export class LmdbKvStore implements KvStore {
   }
 }
 
-function* copies(
+function* readRows(
   table: Table | undefined,
   options: RangeOptions,
+  isBorrowed: boolean,
   path: string,
 ): Generator<readonly [Uint8Array, Uint8Array]> {
   if (table === undefined) return;
   const rows = table.getRange(options)[Symbol.iterator]();
   try {
     for (;;) {
+      isLending = isBorrowed;
       const row = step(rows, path);
       if (row === null) return;
       yield row;
@@ -286,6 +295,8 @@ function step(
     return next.done === true ? null : [pooledCopy(next.value.key), next.value.value];
   } catch (error) {
     throw unreadable(path, error);
+  } finally {
+    isLending = false;
   }
 }
 

@@ -10,9 +10,9 @@ export class ByteBuilder {
   private buffer: Uint8Array;
   private size = 0;
 
-  /** @param expectedBytes If this is large enough, the record is built without a copy. */
-  constructor(expectedBytes = FIRST_BYTES) {
-    this.buffer = pooledBytes(expectedBytes);
+  /** @param room A size, or a buffer to write into. If it is large enough, the record is built without a copy. */
+  constructor(room: number | Uint8Array = FIRST_BYTES) {
+    this.buffer = typeof room === 'number' ? pooledBytes(room) : room;
   }
 
   u8(value: number): this {

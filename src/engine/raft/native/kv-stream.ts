@@ -29,13 +29,7 @@ const MAX_RECORD_BYTES = KV_MAX_KEY_BYTES + KV_MAX_VALUE_BYTES + 64;
  * places.
  */
 export function frameOf(record: Uint8Array): Uint8Array {
-  return framesOf([record]);
-}
-
-export function framesOf(records: readonly Uint8Array[]): Uint8Array {
-  const out = new ByteBuilder(records.reduce((bytes, { length }) => bytes + LENGTH_BYTES + length, 0));
-  for (const record of records) out.bytes(record);
-  return out.build();
+  return new ByteBuilder(LENGTH_BYTES + record.length).bytes(record).build();
 }
 
 /**

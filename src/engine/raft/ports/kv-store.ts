@@ -19,9 +19,11 @@ export interface KvRange {
   /** From the greatest key down. */
   readonly reverse?: boolean;
   readonly limit?: number;
+  /** Set if each value is used up before the store is read again, so that it need not be a copy. */
+  readonly isBorrowed?: boolean;
 }
 
-/** A consistent view for reading. Values are copies, so they may be kept. */
+/** A consistent view for reading. Values are copies and may be kept, unless their range is borrowed. */
 export interface KvReader {
   get(database: string, key: Uint8Array): Uint8Array | undefined;
   range(database: string, range?: KvRange): Iterable<readonly [key: Uint8Array, value: Uint8Array]>;

@@ -66,6 +66,7 @@ export interface SnapshotReceiver {
 
 /** Snapshot files of one member: written aside, fsynced, renamed. A file counts only once the storage names it. */
 export interface SnapshotFiles {
+  /** Each piece is used up before the next one is requested, so the pieces may share a buffer. */
   write(head: SnapshotHead, content: AsyncIterable<Uint8Array>): Promise<SnapshotManifest>;
   /**
    * Stores only what differs from the snapshot `base.id`, which is verified on the way. The content must be that of a

@@ -55,8 +55,11 @@ export interface StateView {
   readonly index: LogIndex;
   /** Digest of the state, lower-case hex: equal states have equal hashes. */
   readonly stateHash: string;
-  /** Pieces of any size; together they are what `restore` takes. */
-  chunks(): AsyncIterable<Uint8Array>;
+  /**
+   * Pieces of any size; together they are what `restore` takes.
+   * @param room A buffer that the pieces may share. Each is then valid only until the next one is requested.
+   */
+  chunks(room?: Uint8Array): AsyncIterable<Uint8Array>;
   release(): void;
 }
 

@@ -26,6 +26,8 @@ const URGENT_SHARE = 0.25;
 /** A member that has applied nothing for this long has no writes to give way to. */
 const IDLE_MS = 50;
 const TRIM_REST_MS = 10;
+/** The pieces of a full snapshot share one buffer, because V8 starts a major collection after a few MB of new ones. */
+const ROOM_BYTES = 256 * 1024;
 
 /**
  * Manages this member's snapshots: when to take one, which to keep, and how far to trim the log. It runs one job at a
@@ -140,8 +142,8 @@ export class SnapshotKeeper {
     if (this.driver.isEnded) throw new CallError('failed', 'stopping', 'the member is stopping');
   }
 
-  private contentOf(view: StateView): AsyncIterable<Uint8Array> {
-    return paced(view.chunks(), this.ports.clock, () => {
+  private contentOf(view: StateView, room?: Uint8Array): AsyncIterable<Uint8Array> {
+    return paced(view.chunks(room), this.ports.clock, () => {
       this.checkRunning();
       return this.isUrgent(view.index);
     });
@@ -180,7 +182,8 @@ export class SnapshotKeeper {
     if (newest !== null && newest.index >= view.index) return newest;
     const head = this.headOf(view);
     return toNamedSnapshot(
-      (await this.writeIncrement(head, view)) ?? (await this.ports.snapshots.write(head, this.contentOf(view))),
+      (await this.writeIncrement(head, view)) ??
+        (await this.ports.snapshots.write(head, this.contentOf(view, new Uint8Array(ROOM_BYTES)))),
     );
   }
 

@@ -112,6 +112,29 @@ describe('kv machine over LMDB', () => {
     assert.deepEqual(listing(again), listing(reference));
   });
 
+  it('streams the same content through a shared buffer, also with values that exceed it', async () => {
+    const large = [70_000, 1_000_000, 5000].map((size, n): KvCommand => ({
+      op: 'put',
+      key: bytes(`large${n}`),
+      value: Buffer.alloc(size, n + 1),
+    }));
+    const content = async (machine: KvMachine, room?: Uint8Array): Promise<Buffer> => {
+      await machine.open();
+      await run(machine, 1, [...commands, ...large]);
+      const view = await machine.snapshot();
+      const pieces: Buffer[] = [];
+      for await (const piece of view.chunks(room)) {
+        // Another read overwrites the buffer that the library lends.
+        listing(machine, 'large2');
+        pieces.push(Buffer.from(piece));
+      }
+      view.release();
+      return Buffer.concat(pieces);
+    };
+    const shared = await content(new KvMachine(await store('state')), new Uint8Array(64 * 1024));
+    assert.ok(shared.equals(await content(new KvMachine(new MemoryKvStore()))));
+  });
+
   it('streams one moment while writes go on, and another member restores it twice over', async () => {
     const source = new KvMachine(await store('source'), { flushCommands: 20 });
     await source.open();

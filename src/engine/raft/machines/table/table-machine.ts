@@ -26,8 +26,9 @@ import {
   type StateRecord,
 } from '../../native/kv-state-record.ts';
 import { startsWith, afterPrefix, compareBytes, type KvRecord, decodeRecord, placeOf } from '../../native/kv-record.ts';
+import { ByteBuilder } from '../../native/byte-cursor.ts';
 import { pooledCopy } from '../../native/bytes.ts';
-import { END_OF_SESSIONS, framesOf, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
+import { END_OF_SESSIONS, readStoredKvStream, streamHead } from '../../native/kv-stream.ts';
 
 /** Limits on what is kept in memory. */
 export interface TableOptions {
@@ -406,33 +407,34 @@ class KvStateView implements StateView {
     this.stateHash = record.stateHash;
   }
 
-  async *chunks(): AsyncGenerator<Uint8Array> {
+  async *chunks(room?: Uint8Array): AsyncGenerator<Uint8Array> {
     const sessions = sessionsOf(this.record.database);
     const hasSessions = [...this.view.range(sessions, { limit: 1 })].length > 0;
     yield streamHead(hasSessions);
     if (hasSessions) {
-      yield* this.frames(sessions);
+      yield* this.frames(sessions, room);
       yield END_OF_SESSIONS;
     }
-    yield* this.frames(this.record.database);
+    yield* this.frames(this.record.database, room);
   }
 
-  private async *frames(database: string): AsyncGenerator<Uint8Array> {
+  private async *frames(database: string, room: Uint8Array | undefined): AsyncGenerator<Uint8Array> {
     let from: Uint8Array | null = new Uint8Array(0);
     while (from !== null) {
       // A cursor is never kept over an await: each piece seeks its own start.
-      const records: Uint8Array[] = [];
-      let bytes = 0;
+      const piece = new ByteBuilder(room);
+      let [records, bytes] = [0, 0];
       let next: Uint8Array | null = null;
-      for (const [place, value] of this.view.range(database, from.length === 0 ? {} : { from })) {
-        if (bytes >= PIECE_BYTES || records.length === PIECE_RECORDS) {
+      for (const [place, value] of this.view.range(database, { ...(from.length > 0 && { from }), isBorrowed: true })) {
+        if (bytes >= PIECE_BYTES || records === PIECE_RECORDS) {
           next = place;
           break;
         }
-        records.push(value);
+        piece.bytes(value);
+        records += 1;
         bytes += value.length;
       }
-      if (records.length > 0) yield framesOf(records);
+      if (records > 0) yield piece.build();
       from = next;
     }
   }
