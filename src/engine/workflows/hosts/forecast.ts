@@ -104,10 +104,11 @@ async function forecastIdentity(
       'Name the systemd unit with --from',
     );
   if (change === 'join' && cluster !== undefined && cluster.wanted === undefined) {
-    // An id in a file is set aside with the data, so only the settings count.
-    const { id, name } = await (
-      await product.loadJoinRules()
-    ).identity({ ...installedServer(server), readFile: async () => null });
+    const [rules, installed] = [await product.loadJoinRules(), installedServer(server)];
+    // An id in the data directory is set aside with the data, so it does not count.
+    const readFile: InstalledServer['readFile'] = async (file) =>
+      file.startsWith(`${installed.settings.get('data-dir')}/`) && file !== foundIn ? null : installed.readFile(file);
+    const { id, name } = await rules.identity({ ...installed, readFile });
     const twin = cluster.list.members.find((member) => member.healthy && (member.id === id || member.name === name));
     if (twin !== undefined) throw runsElsewhereError(server, twin, 'name-in-use');
   }
