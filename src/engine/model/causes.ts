@@ -225,7 +225,7 @@ export const SETTINGS_DIFFER: Cause = {
   id: 'settings-differ',
   summary: 'The settings of the server name another cluster than those of the others',
   check: 'It has never joined, and its datacenter or region differs from theirs',
-  repair: 'Give that setting the same value on all servers, and restart those that you changed',
+  repair: 'Give the empty servers one value, and restart them. If other servers have data, use their value',
   returns: 'restart',
 };
 

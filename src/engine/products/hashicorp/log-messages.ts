@@ -19,7 +19,7 @@ const RAFT: readonly KnownMessage[] = [
     causes.NOT_MOUNTED,
     causes.SETTINGS_DIFFER,
   ),
-  symptom('failed to make requestVote RPC…dial tcp 127.0.0.1:', own.ADVERTISES_LOOPBACK, causes.MAJORITY_LOST),
+  symptom('failed to make requestVote RPC…dial tcp 127.0.0.1:', causes.MAJORITY_LOST, own.ADVERTISES_LOOPBACK),
   symptom('failed to make requestVote RPC', causes.MAJORITY_LOST, causes.ADDRESS_CHANGED, causes.CUT_OFF),
   symptom(
     'Election timeout reached, restarting election',

@@ -150,6 +150,14 @@ describe('the diagnosis of doctor', () => {
     const voter = (id: string) => ({ ...WAITS, id });
     assert.match(decide(voter('a'), voter('b'), EMPTY, EMPTY)[0]!, /^never-joined/);
     assert.match(decide(voter('a'), EMPTY, EMPTY, EMPTY)[0]!, /^majority-lost/);
+    const retired = { id: 'd', data: { commitFloor: 9, confState: { voters: ['a', 'b', 'd'] } } };
+    for (const stale of [retired, { id: 'a' }])
+      assert.match(decide(voter('a'), EMPTY, EMPTY, stale)[0]!, /^majority-lost/);
+  });
+
+  it('blames only an empty server for having the id of one that serves', () => {
+    const twin = (more: object) => decide({ ...SERVES, id: 'a' }, SERVES, { id: 'a', state: 'sealed', ...more })[0];
+    assert.deepEqual([twin(EMPTY), twin({})], ['wrong-identity c', 'sealed c']);
   });
 
   it('compares the cluster name of an empty server with that of the servers that have data', () => {
@@ -157,7 +165,7 @@ describe('the diagnosis of doctor', () => {
     assert.equal(decide(fresh('x'), fresh('y'), fresh('z'))[0], 'settings-differ a,b,c');
     assert.equal(decide(fresh('x'), fresh('x'), fresh('z'))[0], 'settings-differ c');
     assert.equal(decide(fresh('x'), fresh('x'), { ...WAITS, cluster: 'z' })[0], 'settings-differ a,b');
-    assert.equal(decide(fresh('x'), fresh('x'), fresh('x'))[0], 'never-joined a,b,c');
+    assert.equal(decide(fresh('x'), fresh('x'), fresh('X'))[0], 'never-joined a,b,c');
   });
 
   it('reports a time-out as a time-out', () => {

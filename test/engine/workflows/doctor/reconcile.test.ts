@@ -56,9 +56,9 @@ describe('the checks of doctor beside its diagnosis', () => {
   });
 
   it('fail for a removed server that runs, if that should have made it a member again', () => {
-    const state = (joinsByItself: boolean) =>
+    const state = (learnsNewAddresses: boolean) =>
       overallState(
-        reconcileClusterChecks(DROPPED, diagnosed('member-removed', { server: RUNNING }, { joinsByItself })),
+        reconcileClusterChecks(DROPPED, diagnosed('member-removed', { server: RUNNING }, { learnsNewAddresses })),
       );
     assert.deepEqual([state(true), state(false)], ['ill', 'unverified']);
   });

@@ -53,13 +53,12 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
 
   const voters = countVoters(facts);
   const lost = all.filter(({ cause }) => LOSSES.includes(cause));
-  const hasSurvivor = patients.some((patient) => !lost.some((each) => each.patient === patient));
   const hasLeader =
     list === null ? patients.some(({ server }) => server?.state?.state === 'serving') : list.leader !== null;
   // An empty host may be a spare one, so the voters that still have their data limit the count.
-  const keepers = patients.filter((patient) => holdsVote(patient) && !lost.some((each) => each.patient === patient));
-  const lostVoters = Math.min(lost.length, voters - keepers.length);
-  const isMajorityLost = !hasLeader && hasSurvivor && voters - lostVoters < quorumOf(voters);
+  const survivors = patients.filter((patient) => !lost.some((each) => each.patient === patient));
+  const lostVoters = Math.min(lost.length, voters - countHeldVotes(survivors));
+  const isMajorityLost = !hasLeader && survivors.length > 0 && voters - lostVoters < quorumOf(voters);
   if (isMajorityLost && urgency(first) > 0) {
     const count = `${lostVoters} of ${counted(voters, 'voter')} cannot vote, and a leader needs ${quorumOf(voters)}`;
     const fault = { cause: causes.MAJORITY_LOST, evidence: [count, ...lost.flatMap(evidenceOf)] };
@@ -102,8 +101,10 @@ function isHearsay({ unconfirmed, patient }: Ill): boolean {
   return unconfirmed !== undefined && patient.server?.isRunning === true;
 }
 
-function holdsVote({ id, data }: Patient): boolean {
-  return id != null && data?.confState?.voters.includes(id) === true;
+/** A retired server still lists itself as a voter, so the newest data decides. */
+function countHeldVotes(patients: readonly Patient[]): number {
+  const [newest] = patients.flatMap(({ data }) => data ?? []).sort((a, b) => b.commitFloor - a.commitFloor);
+  return (newest?.confState?.voters ?? []).filter((voter) => patients.some(({ id }) => id === voter)).length;
 }
 
 function hostOf({ patient }: Ill): string {

@@ -57,9 +57,16 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
   const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
-  const joinsByItself = hosts?.servers[0]?.product.membership.joinsByItself === true;
+  const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
   const judged = patients.map((each) => ({ ...each, cause: findFault(each, list, patients)?.cause }));
-  const diagnosed = { ...verdict, patients: judged, recover, joinsByItself, hasLeader: list?.leader != null };
+  const diagnosed = {
+    ...verdict,
+    patients: judged,
+    recover,
+    joinsByItself,
+    learnsNewAddresses,
+    hasLeader: list?.leader != null,
+  };
   return {
     ...verdict,
     hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),

@@ -13,6 +13,8 @@ export interface Diagnosed {
   readonly hasLeader: boolean;
   /** Whether a server of this product becomes a member merely by starting. */
   readonly joinsByItself: boolean;
+  /** Whether the leader keeps the member list in step with the servers that run, and so adds a removed one again. */
+  readonly learnsNewAddresses: boolean;
   /** The preview of `recover run` on all hosts of the cluster. */
   readonly recover: Command;
 }
@@ -45,10 +47,10 @@ export function reconcileHostChecks(host: string, checks: readonly DoctorCheck[]
 }
 
 /** A removed member may have been retired on purpose, unless it runs and should therefore have joined again. */
-function faultyServers({ diagnosis, patients, joinsByItself }: Diagnosed): Diagnosed['patients'] {
+function faultyServers({ diagnosis, patients, learnsNewAddresses }: Diagnosed): Diagnosed['patients'] {
   if (diagnosis === null || diagnosis.servers.length === 0) return [];
   return patients.filter(({ cause, server }) =>
-    cause === MEMBER_REMOVED ? joinsByItself && server?.isRunning === true : cause !== undefined,
+    cause === MEMBER_REMOVED ? learnsNewAddresses && server?.isRunning === true : cause !== undefined,
   );
 }
 
