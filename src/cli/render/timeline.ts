@@ -1,7 +1,8 @@
-import { type Lane, termAt, type Timeline } from '../../engine/workflows/inspect/timeline.ts';
+import type { Lane, Timeline } from '../../engine/workflows/inspect/timeline.ts';
 import { hang, head } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { counted } from './words.ts';
+import { termInRuns } from '../../engine/model/member-report.ts';
 
 const MOST_COLUMNS = 60;
 const SHOWN_SPLITS = 5;
@@ -75,7 +76,7 @@ function band(lane: Lane, { first, per, end }: Scale, style: Style): string {
     if (lane.changes.some((change) => isInside(change.index))) return style.strong('C');
     if (lane.snapshots.some(isInside)) return style.strong('S');
     if (lane.alone.some((range) => range.from <= from && from <= range.to)) return style.caution('~');
-    const term = termAt(lane.runs, from) ?? lane.runs.find((run) => isInside(run.first))?.term;
+    const term = termInRuns(lane.runs, from) ?? lane.runs.find((run) => isInside(run.first))?.term;
     return term === undefined ? ' ' : (paints[term % 4] ?? String)(String(term % 10));
   };
   return Array.from({ length: end + 1 }, (_, column) => mark(first + column * per))

@@ -81,3 +81,7 @@ export function inDoubtAfter(floor: LogIndex, last: LogIndex): MemberReport['inD
 export function hasNeverJoined({ lastEntry, damage, appliedIndex, health }: MemberReport): boolean {
   return health !== 'unreadable' && lastEntry.index === 0 && damage.length === 0 && (appliedIndex ?? 0) === 0;
 }
+
+export function termInRuns(runs: readonly TermRun[], index: LogIndex): Term | undefined {
+  return runs.find(({ first, last }) => first <= index && index <= last)?.term;
+}

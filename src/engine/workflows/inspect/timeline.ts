@@ -1,5 +1,5 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
-import type { MemberReport, TermRun } from '../../model/member-report.ts';
+import { type MemberReport, type TermRun, termInRuns } from '../../model/member-report.ts';
 import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
 import { firstComparedIndex, readableSpans, subtractSpans, type Span } from './coverage.ts';
@@ -114,10 +114,6 @@ function afterBootstrap(configurations: readonly ConfigurationChange[]): Lane['c
   return logged.slice(founding).map(({ index, term, change }) => ({ index, term, change }));
 }
 
-export function termAt(runs: readonly TermRun[], index: LogIndex): Term | null {
-  return runs.find((run) => run.first <= index && index <= run.last)?.term ?? null;
-}
-
 function unsharedEntries(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineSource[]): Span[] {
   const others = lanes.filter((other) => other !== lane);
   if (others.length === 0) return [];
@@ -152,8 +148,8 @@ function findSplits(lanes: readonly Lane[]): Split[] {
     .map((index) => {
       const sides: Split['sides'] = [];
       for (const lane of lanes) {
-        const term = termAt(lane.runs, index);
-        if (term === null) continue;
+        const term = termInRuns(lane.runs, index);
+        if (term === undefined) continue;
         const side = sides.find((side) => side.term === term);
         if (side) side.members.push(lane.label);
         else sides.push({ term, members: [lane.label] });

@@ -1,5 +1,5 @@
 import { CheckFailedError, RefusedError } from '../../errors.ts';
-import type { TermRun } from '../../model/member-report.ts';
+import { type TermRun, termInRuns } from '../../model/member-report.ts';
 import type { EntryRange, ReplicatedEntry } from '../../model/reading.ts';
 import {
   comparePositions,
@@ -139,7 +139,7 @@ export class EntryStream {
       const [{ ballot }, end] = [stretch.source, endOf(stretch)];
       if (ballot === null || (ballot.index ?? 0) > end.index) return [];
       const holders = this.stretches
-        .filter((other) => termAt(other, end.index) === end.term)
+        .filter((other) => termInRuns(other.runs, end.index) === end.term)
         .flatMap(({ source }) => source.ballot ?? [])
         .filter(({ memberId }) => ballot.voters.includes(memberId));
       const count = (some: typeof holders): number => new Set(some.map(({ memberId }) => memberId)).size;
@@ -158,7 +158,7 @@ export class EntryStream {
     const before = this.anchors.length;
     for (const stretch of this.stretches) {
       const { commitFloor } = stretch.source;
-      let proven = termAt(stretch, commitFloor) === undefined ? 0 : commitFloor;
+      let proven = termInRuns(stretch.runs, commitFloor) === undefined ? 0 : commitFloor;
       if (stretch.source.isAllCommitted) proven = endOf(stretch).index;
       for (const { term, first, last } of stretch.runs)
         for (const anchor of this.anchors)
@@ -181,26 +181,28 @@ export class EntryStream {
     // As in an election, the log that ends with the highest term and index wins.
     const ranked = this.stretches.toSorted((a, b) => comparePositions(endOf(b), endOf(a)));
     for (const [at, first] of bounds.entries()) {
-      const holders = ranked.filter((stretch) => termAt(stretch, first) !== undefined);
+      const holders = ranked.filter((stretch) => termInRuns(stretch.runs, first) !== undefined);
       const proven = holders.filter(({ provenTo }) => provenTo >= first);
-      const rival = proven.find((stretch) => proven[0] && termAt(stretch, first) !== termAt(proven[0], first));
+      const rival = proven.find(
+        (stretch) => proven[0] && termInRuns(stretch.runs, first) !== termInRuns(proven[0].runs, first),
+      );
       if (proven[0] !== undefined && rival !== undefined) throw differentEntries(proven[0].source, rival.source, first);
       const chosen = (proven.length > 0 ? proven : holders).find((stretch) => this.mayFollow(stretch, first));
       if (chosen === undefined) continue;
-      const [term = 0, last] = [termAt(chosen, first), (bounds[at + 1] ?? 0) - 1];
+      const [term = 0, last] = [termInRuns(chosen.runs, first), (bounds[at + 1] ?? 0) - 1];
       this.pieces.push({ source: chosen.source, term, first, last, isCommitted: proven.length > 0 });
     }
   }
 
   private mayFollow(stretch: Stretch, index: LogIndex): boolean {
-    const term = termAt(stretch, index) ?? 0;
+    const term = termInRuns(stretch.runs, index) ?? 0;
     if (this.anchors.some((anchor) => anchor.index <= index && anchor.term > term)) return false;
     // Some entry with this index was committed, and nothing shows that it was this one.
     const isReplaceable = stretch.source.snapshots.some((snapshot) => snapshot.index >= index);
     if (index > stretch.provenTo && isReplaceable) return false;
     const previous = this.pieces.at(-1);
     if (previous?.last !== index - 1) return true;
-    const own = termAt(stretch, index - 1);
+    const own = termInRuns(stretch.runs, index - 1);
     if (own !== undefined) return own === previous.term;
     return term === previous.term || (previous.isCommitted && term > previous.term);
   }
@@ -240,10 +242,6 @@ function readStretches(source: LogSource, from: LogIndex): Stretch[] {
     else stretches.at(-1)?.runs.push((run = { term, first: index, last: index }));
   }
   return stretches;
-}
-
-function termAt({ runs }: Stretch, index: LogIndex): Term | undefined {
-  return runs.find(({ first, last }) => first <= index && index <= last)?.term;
 }
 
 function endOf({ runs }: Stretch): LogPosition {

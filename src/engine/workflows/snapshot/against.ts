@@ -1,5 +1,5 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
-import type { MemberReport } from '../../model/member-report.ts';
+import { type MemberReport, termInRuns } from '../../model/member-report.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -96,13 +96,9 @@ function otherRevision({ index, state }: SnapshotFileReport, member: MemberRepor
     : `the snapshot has revision ${own} at entry ${index}, and ${member.label} has ${other} at entry ${applied}: another history`;
 }
 
-function termAt(member: MemberReport, index: LogIndex): Term | null {
-  const run = member.log.termRuns.find((termRun) => termRun.first <= index && index <= termRun.last);
-  return (
-    run?.term ??
-    member.snapshots.find((snapshot) => snapshot.index === index && snapshot.status !== 'bad')?.term ??
-    null
-  );
+function termAt({ log, snapshots }: MemberReport, index: LogIndex): Term | null {
+  const snapshot = snapshots.find((snapshot) => snapshot.index === index && snapshot.status !== 'bad');
+  return termInRuns(log.termRuns, index) ?? snapshot?.term ?? null;
 }
 
 function otherProgram({ format }: SnapshotFileReport, { store, software, label }: MemberReport): string | null {

@@ -1,6 +1,6 @@
-import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { Evidence } from '../../../model/evidence.ts';
-import type { MemberReport } from '../../../model/member-report.ts';
+import { type MemberReport, termInRuns } from '../../../model/member-report.ts';
 import { areInOneGroup, type MemberGroups } from '../../inspect/groups.ts';
 import type { PairComparison } from './divergence.ts';
 import { describeRivals, rivalLineages } from './lineage.ts';
@@ -104,7 +104,7 @@ function committedAgree(evidences: readonly Evidence[], pairs: readonly PairComp
       const floor = Math.min(own.commitFloor, other.commitFloor);
       if (splitsAt >= from) return splitsAt <= floor;
       // They diverge among leftover entries, so what matters is whether they agree after those.
-      return floor >= from && termAt(own, floor) !== termAt(other, floor);
+      return floor >= from && termInRuns(own.log.termRuns, floor) !== termInRuns(other.log.termRuns, floor);
     })
     .map(({ a, b, splitsAt }) => `${a} and ${b} both know different entries committed from ${splitsAt} on`);
   return verdict('committed-entries-agree', broken, 'no two members know different entries committed');
@@ -125,7 +125,7 @@ function leaderCompleteness(evidences: readonly Evidence[], pairs: readonly Pair
     const { index, term } = committed;
     // An entry may be committed long after its own term (Figure 8), but not after the term that this member is in.
     const later = witness.log.termRuns.filter((run) => run.term >= knower.hardState.currentTerm);
-    const held = index >= firstOfOwnBranch(witness) ? termAt(witness, index) : undefined;
+    const held = index >= firstOfOwnBranch(witness) ? termInRuns(witness.log.termRuns, index) : undefined;
     isChecked ||= held !== undefined && later.some((run) => run.last >= index);
     const lacking = later.find(
       (run) => (run.term > term && run.first <= index) || (run.last >= index && held !== undefined && held !== term),
@@ -144,7 +144,8 @@ function leaderCompleteness(evidences: readonly Evidence[], pairs: readonly Pair
 function committedEntry(report: MemberReport): LogPosition | null {
   const { commitFloor: index, snapshots, hardState, lastEntry } = report;
   const snapshot = snapshots.find((each) => each.index === index && each.status !== 'bad');
-  const term = snapshot?.term ?? (index >= firstOfOwnBranch(report) ? termAt(report, index) : undefined);
+  const term =
+    snapshot?.term ?? (index >= firstOfOwnBranch(report) ? termInRuns(report.log.termRuns, index) : undefined);
   return index === 0 || term === undefined || hardState.currentTerm < lastEntry.term ? null : { index, term };
 }
 
@@ -155,13 +156,9 @@ function committedEntry(report: MemberReport): LogPosition | null {
 function firstOfOwnBranch(report: MemberReport): LogIndex {
   if (report.hardState.commitIndex !== null) return 0;
   const installed = report.snapshots.filter(
-    ({ index, term, status }) => status !== 'bad' && termAt(report, index) !== term,
+    ({ index, term, status }) => status !== 'bad' && termInRuns(report.log.termRuns, index) !== term,
   );
   return Math.max(report.log.firstIndex, ...installed.map(({ index }) => index + 1));
-}
-
-function termAt({ log }: MemberReport, index: LogIndex): Term | undefined {
-  return log.termRuns.find(({ first, last }) => first <= index && index <= last)?.term;
 }
 
 function contiguous(evidences: readonly Evidence[]): Invariant {
