@@ -156,3 +156,10 @@ export function hashEntry(hash: Hash, entry: LogEntry): void {
 export function keylessEntry(op: string, detail = ''): DecodedEntry {
   return { op, key: null, valueBytes: null, detail };
 }
+
+/** The entry at an index, or undefined if the log has none there. Use its bytes before reading on. */
+export function readEntryAt(reading: MemberReading, index: LogIndex): LogEntry | undefined {
+  for (const record of reading.records({ from: index, to: index }))
+    if (record.type === 'entry' && record.index === index) return record;
+  return undefined;
+}

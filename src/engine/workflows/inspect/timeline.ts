@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type MemberReport, type TermRun, termInRuns } from '../../model/member-report.ts';
-import type { ConfigurationChange, MemberReading } from '../../model/reading.ts';
+import { type ConfigurationChange, type MemberReading, readEntryAt } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
 import { firstComparedIndex, readableSpans, subtractSpans, type Span } from './coverage.ts';
 
@@ -180,16 +180,11 @@ function findElections(lanes: readonly Lane[], sources: readonly TimelineSource[
       const known = starts.get(run.term);
       if (known !== undefined && (known.index < run.first || (known.index === run.first && known.at !== null)))
         continue;
-      starts.set(run.term, { term: run.term, index: run.first, at: timed ? readEntryTime(reading, run.first) : null });
+      const entry = timed ? readEntryAt(reading, run.first) : undefined;
+      starts.set(run.term, { term: run.term, index: run.first, at: entry?.appendedAt ?? null });
     }
   }
   return [...starts.values()].sort((a, b) => a.term - b.term);
-}
-
-function readEntryTime(reading: MemberReading, index: LogIndex): string | null {
-  for (const record of reading.records({ from: index, to: index }))
-    if (record.type === 'entry') return record.appendedAt ?? null;
-  return null;
 }
 
 function electionsPerMinute(elections: readonly Election[]): number | null {

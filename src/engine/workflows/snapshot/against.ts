@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type MemberReport, termInRuns } from '../../model/member-report.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import type { MemberReading } from '../../model/reading.ts';
+import { type MemberReading, readEntryAt } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { Sameness, SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { PRODUCTS, SNAPSHOT_FORMATS, storeNamed } from '../../products/index.ts';
@@ -111,11 +111,9 @@ function otherProgram({ format }: SnapshotFileReport, { store, software, label }
 
 /** Compares the hash over the log up to the snapshot, for stores whose entries carry one. */
 function compareChain({ chainHash }: SnapshotOrigin, index: LogIndex, reading: MemberReading): Sameness {
-  if (chainHash === undefined) return null;
-  for (const record of reading.records({ from: index, to: index }))
-    if (record.type === 'entry' && record.index === index && record.extensions !== undefined)
-      return Buffer.from(record.extensions).toString('hex') === chainHash ? 'same' : 'other';
-  return null;
+  const own = chainHash === undefined ? undefined : readEntryAt(reading, index)?.extensions;
+  if (own === undefined) return null;
+  return Buffer.from(own).toString('hex') === chainHash ? 'same' : 'other';
 }
 
 /** Describes the difference if the log had other members at the index of the snapshot. */

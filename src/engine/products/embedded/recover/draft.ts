@@ -5,7 +5,7 @@ import { plannedRemoval, plannedWrite } from '../../../disk/target-kit.ts';
 import { RefusedError } from '../../../errors.ts';
 import { type MemberReport, type SalvageReport, salvageWords } from '../../../model/member-report.ts';
 import type { Fence, FileChange, Join, PlannedMember } from '../../../model/plan.ts';
-import type { MemberReading } from '../../../model/reading.ts';
+import { type MemberReading, readEntryAt } from '../../../model/reading.ts';
 import { yamlText } from '../../../model/yaml-text.ts';
 import { memberFieldsProblem } from '../../../raft/core/member-fields.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
@@ -177,11 +177,8 @@ function snapshotBaseIndex({ salvage, snapshots }: MemberReport): LogIndex {
 }
 
 function chainAt(reading: MemberReading, index: LogIndex): string | null {
-  for (const record of reading.records({ from: index, to: index })) {
-    if (record.type === 'entry' && record.index === index && record.extensions !== undefined)
-      return Buffer.from(record.extensions).toString('hex');
-  }
-  return null;
+  const chain = readEntryAt(reading, index)?.extensions;
+  return chain === undefined ? null : Buffer.from(chain).toString('hex');
 }
 
 function describeLogChange(

@@ -1,5 +1,5 @@
 import type { LossReport } from '../../../model/pick-report.ts';
-import type { MemberReading } from '../../../model/reading.ts';
+import { type MemberReading, readEntryAt } from '../../../model/reading.ts';
 import { showTime } from '../../../model/measure-words.ts';
 
 /** What the clocks in a source's data say about a loss. The times are RFC 3339, and null if the data has none. */
@@ -19,10 +19,8 @@ export interface LossTimes {
 export function findLossTimes(loss: Pick<LossReport, 'safeTo'>, reading: MemberReading, keepTo?: number): LossTimes {
   const loggedAt = (index: number): string | null => {
     if (index < 1) return null;
-    for (const record of reading.records({ from: index, to: index }))
-      if (record.type === 'entry' && record.index === index && Date.parse(record.appendedAt ?? '') > 0)
-        return record.appendedAt ?? null;
-    return null;
+    const at = readEntryAt(reading, index)?.appendedAt ?? '';
+    return Date.parse(at) > 0 ? at : null;
   };
   const last = keepTo ?? reading.report.lastEntry.index;
   return {
