@@ -6,7 +6,7 @@ import { findFault } from './verdict.ts';
 import { areInOneGroup, type MemberGroups } from './groups.ts';
 import { voteFindings } from './votes.ts';
 import { firstComparedIndex } from './coverage.ts';
-import { membersKey } from './membership.ts';
+import { sameServers } from './membership.ts';
 
 export interface FsckMember {
   label: string;
@@ -152,15 +152,4 @@ class LogComparer {
     const fix = 'Their histories differ, or one was edited: do not recover until you know why';
     this.findings.push(finding('content-differs', 'error', message, { fix }));
   }
-}
-
-function sameServers(a: MemberReading, b: MemberReading, index: LogIndex): boolean {
-  const at = (reading: MemberReading): string | null => {
-    const found = reading.configurations.find(
-      (configuration) => configuration.source === 'log' && configuration.index === index,
-    );
-    return found ? membersKey(found) : null;
-  };
-  const left = at(a);
-  return left !== null && left === at(b);
 }

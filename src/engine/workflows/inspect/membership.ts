@@ -39,6 +39,16 @@ export function describeMembership(
 }
 
 /** Equal for configurations with the same voters and learners, in any order. */
-export function membersKey({ voters, learners }: Pick<StoredMembership, 'voters' | 'learners'>): string {
+function membersKey({ voters, learners }: Pick<StoredMembership, 'voters' | 'learners'>): string {
   return JSON.stringify([voters.toSorted(), learners.toSorted()]);
+}
+
+type Configured = { readonly configurations: readonly ConfigurationChange[] };
+
+/** Whether both logs have a configuration at this index, with the same servers in any order. */
+export function sameServers(a: Configured, b: Configured, index: LogIndex): boolean {
+  const [own, other] = [a, b].map(({ configurations }) =>
+    configurations.find((configuration) => configuration.source === 'log' && configuration.index === index),
+  );
+  return own !== undefined && other !== undefined && membersKey(own) === membersKey(other);
 }

@@ -6,6 +6,7 @@ import { storeNamed } from '../../../products/index.ts';
 import { entryDigest } from './collect.ts';
 import { compareTails, judgeKinship, type Kinship, type PairReadings, type Stretch } from './kinship.ts';
 import { firstComparedIndex } from '../../inspect/coverage.ts';
+import { sameServers } from '../../inspect/membership.ts';
 
 /** Two entries with the same index and term but different content. This means corruption or two different clusters. */
 export interface ContentConflict {
@@ -152,17 +153,6 @@ function compareConfigurations(
     else conflicts.push({ index: mine.index, upTo: mine.index, term: mine.term });
   }
   return { reordered: reordered.map(({ index, term }) => ({ index, term })), conflicts };
-}
-
-function sameServers(a: Evidence, b: Evidence, index: LogIndex): boolean {
-  const servers = (evidence: Evidence): string | null => {
-    const found = evidence.configurations.find(
-      (configuration) => configuration.index === index && configuration.source === 'log',
-    );
-    return found ? JSON.stringify([[...found.voters].sort(), [...found.learners].sort()]) : null;
-  };
-  const own = servers(a);
-  return own !== null && own === servers(b);
 }
 
 function findStretch(stretches: readonly Stretch[], from: LogIndex, to: LogIndex): Stretch | undefined {
