@@ -4,18 +4,16 @@ import path from 'node:path';
 import type { BuildRequest } from '../../../disk/recovery-target.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { SalvageReport } from '../../../model/member-report.ts';
-import { LmdbKvStore } from '../../../raft/adapters/lmdb-kv-store.ts';
 import { NodeDisk } from '../../../raft/adapters/node-disk.ts';
 import { NO_CONFIGURATION } from '../../../raft/core/configuration.ts';
 import { chainHex } from '../../../raft/native/chain-hash.ts';
 import type { StoredEntry } from '../../../raft/native/entry-record.ts';
 import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, WAL_FILE } from '../../../raft/native/layout.ts';
-import { checkBeforeOpen, DATA_FILE } from '../../../raft/native/pages/data-file.ts';
+import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import type { ChainPosition } from '../../../raft/native/position-records.ts';
 import { encodeRecoveries } from '../../../raft/native/recovery-record.ts';
 import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import { snapshotId } from '../../../raft/native/snapshot-manifest.ts';
-import { StorageDamagedError } from '../../../raft/ports/damage.ts';
 import type { KvStore } from '../../../raft/ports/kv-store.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import { planNativeBootstrap } from '../../../raft/storage/bootstrap.ts';
@@ -33,6 +31,7 @@ import { type Salvage, salvagesOf } from '../disk/salvage.ts';
 import { stateContent } from '../disk/state.ts';
 import { type NativeParameters, readParameters } from './parameters.ts';
 import { NO_KEYS } from '../../../raft/native/keyring.ts';
+import { openEnvironment } from '../../../raft/node/environment.ts';
 
 /** Path of the log's store, below the data directory. */
 export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
@@ -72,14 +71,7 @@ async function copyStore(dataDir: string, workshop: string): Promise<void> {
 
 /** Checks the pages of the environment in `directory`, then opens, edits, closes and syncs it. */
 async function editStore(directory: string, edit: (store: KvStore) => Promise<void>): Promise<void> {
-  const check = checkBeforeOpen(directory);
-  if (!check.ok)
-    throw new StorageDamagedError(
-      'environment-damaged',
-      check.byteOffset === null ? check.file : `${check.file}, byte ${check.byteOffset}`,
-      check.problem,
-    );
-  const store = await WriteAheadStore.open(await LmdbKvStore.open(directory), new NodeDisk(directory));
+  const store = await WriteAheadStore.open(await openEnvironment(directory), new NodeDisk(directory));
   try {
     await edit(store);
   } finally {
