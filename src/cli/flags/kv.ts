@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import fs from 'node:fs';
 import { Args, Flags } from '@oclif/core';
 import { UsageError, UnreadableError } from '../../engine/errors.ts';
@@ -28,10 +29,8 @@ export interface ShownValue {
 export function jsonValue(bytes: Uint8Array | null): ShownValue {
   if (bytes === null) return { value: null, encoding: null };
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const text = buffer.toString('utf8');
-  return Buffer.from(text, 'utf8').equals(buffer)
-    ? { value: text, encoding: 'utf8' }
-    : { value: buffer.toString('base64'), encoding: 'base64' };
+  const encoding = isUtf8(buffer) ? 'utf8' : 'base64';
+  return { value: buffer.toString(encoding), encoding };
 }
 
 async function readStdin(): Promise<Uint8Array> {

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { escapeJson, hasRawMarks } from './escape.ts';
+import { isRecord } from '../../engine/model/is-record.ts';
 
 /** JSON has no 64-bit integers: a safe one prints as a number, a larger one as a string, never rounded. */
 function replacer(_key: string, value: unknown): unknown {
@@ -22,7 +23,7 @@ function isLazy(value: unknown): value is Iterable<unknown> {
 /** Whether an answer's data is, or directly holds, such a list; it then has to be written before its end is known. */
 export function holdsLazy(data: unknown): boolean {
   if (isLazy(data)) return true;
-  return typeof data === 'object' && data !== null && !Array.isArray(data) && Object.values(data).some(isLazy);
+  return isRecord(data) && Object.values(data).some(isLazy);
 }
 
 /**
@@ -44,13 +45,7 @@ export function* jsonPieces(value: unknown, onError: (error: unknown) => void, d
       onError(error);
     }
     yield separator === '\n' ? ']' : `\n${outer}]`;
-  } else if (
-    depth < 3 &&
-    typeof value === 'object' &&
-    value !== null &&
-    !Array.isArray(value) &&
-    Object.values(value).some((value) => isLazy(value) || holdsLazy(value))
-  ) {
+  } else if (depth < 3 && isRecord(value) && Object.values(value).some(holdsLazy)) {
     yield '{';
     let separator = '\n';
     for (const [key, field] of Object.entries(value)) {

@@ -5,11 +5,12 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
 import { type SnapshotRow, toRows } from './cadence.ts';
-import { verifySnapshotPath, type Verification } from './index.ts';
+import { verifySnapshotPath } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { readZipDirectory } from '../../formats/archives/zip.ts';
 import { unlessThrown } from '../../system/or-else.ts';
 import { SnapshotFinder } from './find.ts';
+import { unlessRejected } from '../../live/failures.ts';
 
 /**
  * Whether a file is a backup. The `db` or the log of a member is not, and neither is an archive that may contain a
@@ -41,13 +42,8 @@ export async function listBackups(
   nowMs: number,
   options: VerifyOptions = {},
 ): Promise<{ rows: SnapshotRow[]; findings: Finding[] } | null> {
-  let verification: Verification;
-  try {
-    verification = await verifySnapshotPath(target, options);
-  } catch (error) {
-    if (error instanceof UnknownStoreError) return null;
-    throw error;
-  }
+  const verification = await unlessRejected(UnknownStoreError, verifySnapshotPath(target, options));
+  if (verification === null) return null;
   const timeOf = ({ takenAt, fileTime }: SnapshotFileReport): string => takenAt ?? fileTime ?? '';
   // File times only show the order of copying, so the index decides first if any snapshot lacks its own time.
   const isTimed = verification.reports.every(({ takenAt, verdict }) => takenAt !== null || verdict === 'bad');

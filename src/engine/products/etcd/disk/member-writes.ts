@@ -2,6 +2,7 @@ import type { MemberId } from '../../../raft/core/types.ts';
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { memberFacts } from './raft-messages.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 
 /** An entry, other than a configuration change, that updates the attributes of a member or of the cluster. */
 export type MemberWrite =
@@ -36,12 +37,8 @@ export function makesRevision(buffer: Uint8Array, from: number, to: number): boo
  */
 export function readMemberWrite(buffer: Uint8Array, from: number, to: number): MemberWrite | null {
   if (to <= from || KEYSPACE_TAGS.has(buffer[from] as number)) return null;
-  try {
-    return isV2(buffer, from, to) ? fromV2(buffer, from, to) : fromV3(buffer, from, to);
-  } catch (error) {
-    if (error instanceof ProtobufError) return null;
-    throw error;
-  }
+  const decode = () => (isV2(buffer, from, to) ? fromV2(buffer, from, to) : fromV3(buffer, from, to));
+  return unlessThrown(ProtobufError, decode, null);
 }
 
 const V2_METHODS = new Set(['GET', 'PUT', 'POST', 'DELETE', 'QGET', 'SYNC', 'HEAD']);

@@ -1,6 +1,6 @@
 import os from 'node:os';
 import { InspectorError } from '../../../errors.ts';
-import { unlessFailed } from '../../../live/failures.ts';
+import { unlessFailed, unlessRejected } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import type { Tool } from '../../../live/servers/child-server.ts';
 import type { MemberState } from '../../../live/servers/driver.ts';
@@ -268,10 +268,7 @@ export abstract class ClusterStage {
 
   /** Returns whether the condition is met within the timeout. */
   async becomesTrue(what: string, check: Poll<true>, timeoutMs?: number): Promise<boolean> {
-    return this.until(what, check, timeoutMs).catch((error: unknown) => {
-      if (error instanceof TooLateError) return false;
-      throw error;
-    });
+    return (await unlessRejected(TooLateError, this.until(what, check, timeoutMs))) ?? false;
   }
 
   /** @throws {InterruptedError} As soon as the operator ends the run. */
