@@ -63,8 +63,8 @@ export function isTerminal(fd: 0 | 1 | 2): boolean {
 }
 
 /** Columns of the terminal behind stdout or stderr; `COLUMNS` where that is set; 80 when unknown. */
-export function terminalWidth(env: NodeJS.ProcessEnv = process.env): number {
-  const set = Number(env['COLUMNS']);
+export function terminalWidth(): number {
+  const set = Number(process.env['COLUMNS']);
   if (Number.isInteger(set) && set >= 20) return set;
   const columns = isTerminal(1) ? process.stdout.columns : isTerminal(2) ? process.stderr.columns : undefined;
   return columns !== undefined && columns >= 20 ? columns : 80;

@@ -68,12 +68,7 @@ export async function readUnitLog(host: Host, unit: string, lines: number, since
 }
 
 /** @param unit The full name, such as `etcd.service`. */
-export function systemdService(
-  host: Host,
-  unit: string,
-  findProcesses: FindProcesses,
-  limits = SERVICE_LIMITS,
-): Service {
+export function systemdService(host: Host, unit: string, findProcesses: FindProcesses): Service {
   const readUnit = async (): Promise<UnitState> =>
     parseUnit(await runTask(host, `ask systemd about ${unit}`, SHOW, [unit]));
   const readState = async (): Promise<UnitState & { processes: readonly HostProcess[] }> => {
@@ -96,11 +91,11 @@ export function systemdService(
     async stop() {
       let state = parseUnit(await runTask(host, `stop ${unit}`, `${STOP} && ${SHOW}`, [unit]));
       const hasStopped = async (): Promise<boolean> => !state.isActive || !(state = await readUnit()).isActive;
-      if ((await waitUntil(hasStopped, { ...POLLING, timeoutMs: limits.stopMs })) === null)
+      if ((await waitUntil(hasStopped, { ...POLLING, timeoutMs: SERVICE_LIMITS.stopMs })) === null)
         throw serviceFailure(host, unit, 'stop', `it is still ${state.summary}`);
       // A server in a container can outlive the command that systemd watches.
       const isGone = async (): Promise<boolean> => (await findProcesses()).length === 0;
-      if (await waitUntil(isGone, { ...POLLING, timeoutMs: limits.afterCommandMs })) return;
+      if (await waitUntil(isGone, { ...POLLING, timeoutMs: SERVICE_LIMITS.afterCommandMs })) return;
       const [left] = await findProcesses();
       if (left !== undefined)
         throw serviceFailure(
@@ -124,7 +119,7 @@ export function systemdService(
       const script = shellScript('hosts/shell/unit-start.sh');
       const since = (await runTask(host, `start ${unit}`, script, [unit, verb])).trim();
       const old = new Set(before.processes.map(({ identity }) => identity));
-      const hasSettled = watchSettling(limits.settleMs);
+      const hasSettled = watchSettling(SERVICE_LIMITS.settleMs);
       let state = before;
       const outcome = await waitUntil(
         async () => {
@@ -132,7 +127,7 @@ export function systemdService(
           if (hasSettled(state.processes.filter(({ identity }) => !old.has(identity)))) return 'started';
           return !state.isActive || (state.awaitsRestart && !state.hasJob) ? 'ended' : null;
         },
-        { ...POLLING, timeoutMs: limits.startMs },
+        { ...POLLING, timeoutMs: SERVICE_LIMITS.startMs },
       );
       if (outcome === 'started') return;
       throw serviceFailure(

@@ -49,14 +49,8 @@ export function keepLossTimes(
 }
 
 /** Saves which members of the recovered cluster are healthy voters, and since when. */
-export function keepMembers(
-  readers: Readers,
-  caseDir: string,
-  plan: RecoveryPlan,
-  list: MemberList,
-  now = new Date(),
-): void {
-  const at = now.toISOString();
+export function keepMembers(readers: Readers, caseDir: string, plan: RecoveryPlan, list: MemberList): void {
+  const at = new Date().toISOString();
   const before = readResult(caseDir, MEMBERS_FILE, plan)?.report.members;
   const earlier = (id: string): string | null | undefined =>
     Array.isArray(before) ? (before as SeenMembers['members']).find((member) => member?.id === id)?.since : null;

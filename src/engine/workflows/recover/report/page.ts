@@ -20,12 +20,7 @@ const DAY_MS = 86_400_000;
  * @param tool The version that writes the report.
  * @param undo The command that undoes the plan.
  */
-export function buildRecoveryPage(
-  record: CaseRecord,
-  tool: string,
-  undo = record.plan.rollback.command,
-  now = new Date(),
-): ReportPage {
+export function buildRecoveryPage(record: CaseRecord, tool: string, undo = record.plan.rollback.command): ReportPage {
   const { plan } = record;
   const moments = findMilestones(record);
   const failure = describeFailure(record, moments);
@@ -59,7 +54,7 @@ export function buildRecoveryPage(
     decision: describeDecision(plan),
     steps: listSteps(record, moments),
     checks: listResultChecks(record, wasUndone(moments)),
-    followUps: wasUndone(moments) ? [] : listFollowUps(plan, moments, now),
+    followUps: wasUndone(moments) ? [] : listFollowUps(plan, moments, new Date()),
     trend: null,
     provenance: listProvenance(record, tool),
     artefacts: record.artefacts,

@@ -35,7 +35,7 @@ export async function writeRunReport(report: RunReport, tool?: string): Promise<
 }
 
 /** Builds the report of `recover run`. The plan and its results are added if the case has them. */
-export async function buildRunPage(given: RunReport, tool?: string, now = new Date()): Promise<ReportPage> {
+export async function buildRunPage(given: RunReport, tool?: string): Promise<ReportPage> {
   const run = hideSecretsIn(given);
   const problems: string[] = [];
   const record = await readPlanOf(given, problems);
@@ -81,7 +81,7 @@ export async function buildRunPage(given: RunReport, tool?: string, now = new Da
     steps: [],
     checks: record === null ? [] : listResultChecks(record, isUndone),
     followUps:
-      record === null || isUndone || isDone(run, 'restart-clients') ? [] : listKubernetesSteps(record.plan, now),
+      record === null || isUndone || isDone(run, 'restart-clients') ? [] : listKubernetesSteps(record.plan, new Date()),
     trend: null,
     provenance: [
       ...listFacts({
