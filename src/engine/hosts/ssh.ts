@@ -52,9 +52,9 @@ export const SSH: Transport = {
   open: sshHost,
   splitPlace: () => null,
   lock: lockWithScripts,
-  formatCommand(target, line, { asRoot }) {
+  formatCommand(target, line) {
     // The shell of the host reads the line again.
-    const remote = asRoot && !target.startsWith('root@') ? withSudo(line) : line;
+    const remote = target.startsWith('root@') ? line : withSudo(line);
     return `ssh ${shellQuote(target)} ${/^[\w -]+$/.test(remote) ? remote : shellQuote(remote)}`;
   },
 };

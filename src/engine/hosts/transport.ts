@@ -24,7 +24,7 @@ export interface Transport {
   /** Where a run on these hosts is recorded for other operators, if the platform has such a place. */
   record?(hosts: readonly Host[]): Promise<SharedRecord>;
   /** The line that the operator types on this machine to run the shell command `line` on the target. */
-  formatCommand(target: string, line: string, options: { readonly asRoot: boolean }): string;
+  formatCommand(target: string, line: string): string;
 }
 
 /** The values of `--context`, `--kubeconfig` and `--helper-image`. */

@@ -164,9 +164,7 @@ export class ContainerHost implements Host, Container {
 
   formatCommand(words: readonly string[]): string {
     const line = [this.program, 'exec', '-it', this.containerName, ...words].map(shellQuote).join(' ');
-    return this.isLocal
-      ? line
-      : this.remote.formatCommand(this.machine.target, line, { asRoot: true }).replace(' ', ' -t ');
+    return this.isLocal ? line : this.remote.formatCommand(this.machine.target, line).replace(' ', ' -t ');
   }
 
   /** From now on, scripts run only in a helper of this name. @throws {HostError} If the name is taken. */
