@@ -7,21 +7,16 @@ import type { Finding } from '../../engine/model/finding.ts';
 import { ageFindings, requireRecordedAge, withShownTime } from '../../engine/workflows/snapshot/age.ts';
 import { verifySnapshotPath } from '../../engine/workflows/snapshot/index.ts';
 import { type Sameness, type SnapshotOrigin } from '../../engine/disk/snapshots/origin.ts';
-import type { LiveCluster } from '../../engine/live/cluster.ts';
-import type { MemberList } from '../../engine/live/member-list.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import { serversOf, type SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeRules } from '../../engine/workflows/upgrade/version-rules.ts';
 import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
 import { commandText, placeholder } from '../../engine/model/command.ts';
+import type { UpgradedCluster } from '../../engine/live/upgrade-rules.ts';
 
 /** The cluster that is to be upgraded. */
-interface Upgraded {
-  readonly cluster: LiveCluster;
-  readonly list: MemberList;
-  readonly timeoutMs: number;
-}
+type Upgraded = Omit<UpgradedCluster, 'step'>;
 
 /**
  * Reads the snapshot that should bring the old version back if nothing else does, to the last byte.

@@ -20,8 +20,8 @@ import { unreadableFinding } from '../../engine/places/unreadable.ts';
 import { hasProc } from '../../engine/system/proc.ts';
 import { manner } from '../frame/output-options.ts';
 import { writeError } from '../frame/output.ts';
-import { encryptionFlags, type EncryptionFlagValues, keysFrom } from './encryption.ts';
-import { textFlag, walDirFlag } from './common.ts';
+import { encryptionFlags, keysFrom } from './encryption.ts';
+import { textFlag, walDirFlag, type Values } from './common.ts';
 import { isNotData } from '../../engine/system/not-data.ts';
 import { isBackupFile } from '../../engine/workflows/snapshot/backups.ts';
 import { command, type Command } from '../../engine/model/command.ts';
@@ -90,7 +90,7 @@ export const placeFlags = {
   ...encryptionFlags,
 };
 
-export type PlaceFlagValues = EncryptionFlagValues & { 'wal-dir'?: string | undefined; from?: string | undefined };
+export type PlaceFlagValues = Values<typeof placeFlags>;
 
 /**
  * Opens the places on the command line. If one is the parent of data directories, its error suggests `command`.

@@ -1,19 +1,14 @@
 import type { ServerFiles } from './files.ts';
 import type { EnvironmentFile, EnvironmentRules } from './launch.ts';
 import { expandTemplate } from './shell-command.ts';
-import { assignmentsOf, scanShell } from './shell-words.ts';
+import { assignmentsOf, scanShell, type ShellWord } from './shell-words.ts';
 
 /** One `NAME=value` of an environment file, with its place in the text. */
-export interface Assignment {
+export interface Assignment extends ShellWord {
   readonly name: string;
-  /** The value without its quotes. Variables in it are not expanded. */
-  readonly value: string;
-  /** The same as `ShellWord.template`. */
-  readonly template: string;
   /** Before any `export`. */
   readonly start: number;
   readonly valueStart: number;
-  readonly end: number;
   readonly isExported: boolean;
 }
 

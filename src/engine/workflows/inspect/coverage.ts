@@ -1,17 +1,13 @@
 import type { LogIndex } from '../../raft/core/types.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import { storeNamed } from '../../products/index.ts';
-
-export interface Span {
-  from: LogIndex;
-  to: LogIndex;
-}
+import type { IndexRange } from '../../model/pick-report.ts';
 
 type Covering = Pick<MemberReport, 'log' | 'damage'>;
 
 /** The ranges of readable entries in ascending order: the log, and the intact entries after each damaged place. */
-export function readableSpans(report: Covering): Span[] {
-  const spans: Span[] = report.log.entries > 0 ? [{ from: report.log.firstIndex, to: report.log.lastIndex }] : [];
+export function readableSpans(report: Covering): IndexRange[] {
+  const spans: IndexRange[] = report.log.entries > 0 ? [{ from: report.log.firstIndex, to: report.log.lastIndex }] : [];
   for (const range of report.damage) {
     if (range.tail === null || range.toIndex === null || range.tail.index <= range.toIndex) continue;
     spans.push({ from: range.toIndex + 1, to: range.tail.index });
@@ -23,7 +19,7 @@ export function readableSpans(report: Covering): Span[] {
 }
 
 /** Formats ranges as `1-2171, 2173-3563`, or `-` if there are none. */
-export function showSpans(spans: readonly Span[], most = 3): string {
+export function showSpans(spans: readonly IndexRange[], most = 3): string {
   if (spans.length === 0) return '-';
   const shown = spans
     .slice(0, most)
@@ -37,8 +33,8 @@ export function holdsRange(report: Covering, from: LogIndex, to: LogIndex): bool
 }
 
 /** The parts of `span` that are not in any of the `lost` ranges. */
-export function subtractSpans(span: Span, lost: readonly Span[]): Span[] {
-  return lost.reduce<Span[]>(
+export function subtractSpans(span: IndexRange, lost: readonly IndexRange[]): IndexRange[] {
+  return lost.reduce<IndexRange[]>(
     (kept, hole) =>
       kept.flatMap((span) =>
         [
@@ -50,8 +46,8 @@ export function subtractSpans(span: Span, lost: readonly Span[]): Span[] {
   );
 }
 
-function mergeSpans(spans: readonly Span[]): Span[] {
-  const result: Span[] = [];
+function mergeSpans(spans: readonly IndexRange[]): IndexRange[] {
+  const result: IndexRange[] = [];
   for (const span of [...spans].sort((a, b) => a.from - b.from)) {
     const last = result.at(-1);
     if (last !== undefined && span.from <= last.to + 1) last.to = Math.max(last.to, span.to);

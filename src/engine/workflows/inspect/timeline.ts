@@ -2,7 +2,8 @@ import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type MemberReport, type TermRun, termInRuns } from '../../model/member-report.ts';
 import { type ConfigurationChange, type MemberReading, readEntryAt } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
-import { firstComparedIndex, readableSpans, subtractSpans, type Span } from './coverage.ts';
+import { firstComparedIndex, readableSpans, subtractSpans } from './coverage.ts';
+import type { IndexRange } from '../../model/pick-report.ts';
 
 /** The log of one member as runs of terms, with its snapshots, membership changes and damage. */
 export interface Lane {
@@ -10,9 +11,9 @@ export interface Lane {
   runs: TermRun[];
   snapshots: LogIndex[];
   changes: { index: LogIndex; term: Term; change: string }[];
-  damage: Span[];
+  damage: IndexRange[];
   /** Entries that no other member has with this term. Empty if there is no other member. */
-  alone: Span[];
+  alone: IndexRange[];
   last: LogIndex;
 }
 
@@ -114,10 +115,10 @@ function afterBootstrap(configurations: readonly ConfigurationChange[]): Lane['c
   return logged.slice(founding).map(({ index, term, change }) => ({ index, term, change }));
 }
 
-function unsharedEntries(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineSource[]): Span[] {
+function unsharedEntries(lane: Lane, lanes: readonly Lane[], sources: readonly TimelineSource[]): IndexRange[] {
   const others = lanes.filter((other) => other !== lane);
   if (others.length === 0) return [];
-  const spans: Span[] = [];
+  const spans: IndexRange[] = [];
   const start = firstComparedIndex(...sources.map((source) => source.report));
   for (const run of lane.runs.filter(({ last }) => last >= start)) {
     const shared = others.flatMap((other) => heldBy(other, run.term, start, sources));
@@ -127,7 +128,7 @@ function unsharedEntries(lane: Lane, lanes: readonly Lane[], sources: readonly T
 }
 
 /** The entries of a term that another member has, including everything that its snapshot covers. */
-function heldBy(other: Lane, term: Term, start: LogIndex, sources: readonly TimelineSource[]): Span[] {
+function heldBy(other: Lane, term: Term, start: LogIndex, sources: readonly TimelineSource[]): IndexRange[] {
   const held = other.runs.filter((run) => run.term === term).map((run) => ({ from: run.first, to: run.last }));
   const first = other.runs.find((run) => run.last >= start)?.first ?? 0;
   const report = sources.find((source) => source.label === other.label)?.report;

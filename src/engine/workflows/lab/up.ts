@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
-import type { Tool } from '../../live/servers/child-server.ts';
 import { startDetached } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { giveOrder, labDown, leftovers } from './control.ts';
@@ -21,6 +20,7 @@ import { encodeJson } from '../../raft/client/json-client.ts';
 import { RaftClient } from '../../raft/client/raft-client.ts';
 import { encodeKvCommand } from '../../raft/native/kv-messages.ts';
 import { orElse } from '../../system/or-else.ts';
+import type { SupervisorOptions } from './supervisor.ts';
 
 /** This key never exists, so deleting it is a write that leaves nothing behind. */
 const PROBE_KEY = 'raft-inspector/lab/probe';
@@ -57,12 +57,9 @@ const ATTEMPTS = 3;
 
 type Defaultable<T> = { readonly [Key in keyof T]?: T[Key] | undefined };
 
-export interface UpOptions extends Defaultable<LabPlan> {
-  readonly dir: string;
-  readonly program: Tool['program'];
+export interface UpOptions extends Defaultable<LabPlan>, SupervisorOptions {
   /** The script that the supervisor's process runs. */
   readonly supervisor: string;
-  readonly lifetimeMs: number;
   readonly timeoutMs: number;
   /** Stops the wait as soon as the supervisor is running and can be ordered to shut down. */
   readonly signal?: AbortSignal | undefined;

@@ -5,7 +5,7 @@ import type { CallOptions, KvAccess, LiveCluster, StateHash } from '../../live/c
 import { type MemberList, toleranceOf, nameOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { bumpedRevision, type RecoveryPlan, shortPlanId, type Join } from '../../model/plan.ts';
-import type { VerifyReport } from '../../model/verify-report.ts';
+import type { VerifyReport, RehearsalReport } from '../../model/verify-report.ts';
 import { productNamed } from '../../products/index.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../system/wait.ts';
 import { isPortOpen } from '../../live/probes.ts';
@@ -15,12 +15,7 @@ import { runShell } from '../../system/process.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 
 /** The state that a rehearsal ended with, before it wrote anything. */
-export interface RehearsedState {
-  readonly stateHash: number | string | null;
-  readonly revision: number | null;
-  /** The revision up to which history had been compacted, if it is known. */
-  readonly compactRevision?: number | null;
-}
+export type RehearsedState = Readonly<Pick<RehearsalReport, 'stateHash' | 'revision' | 'compactRevision'>>;
 
 /** The state that the members reported. */
 type FoundState = Required<RehearsedState>;

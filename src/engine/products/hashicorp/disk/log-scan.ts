@@ -3,14 +3,12 @@ import { countEntry, emptyLog, type DamageReport, type LogReport } from '../../.
 import type { LogDamage, LogEntry, LogRecord } from '../../../model/reading.ts';
 import { chunkOf } from './raft-log.ts';
 import { decodeServers, type PlacedConfiguration } from './configuration.ts';
+import type { IndexRange } from '../../../model/pick-report.ts';
 
 const MAX_KEPT = 1000;
 
 /** A range of indexes that is missing between two entries of the log. */
-export interface Hole {
-  from: LogIndex;
-  to: LogIndex;
-}
+export type Hole = IndexRange;
 
 /** The result of one pass over the log. */
 export interface ScannedLog {
