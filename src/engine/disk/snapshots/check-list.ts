@@ -32,6 +32,13 @@ export class CheckList {
     );
   }
 
+  /** Compares the position or id in the name of a file with the one in its content. */
+  checkName(named: string, content: string): void {
+    if (named === content) return this.pass('name', 'the name agrees with the content');
+    const fix = 'Put the file back under the name its content asks for';
+    this.fail('name', `the name says ${named}, the content ${content}`, 0, { fix });
+  }
+
   /** Records a check that could not be made. */
   unknown(name: string, detail: string, fix: string): void {
     this.checks.push({ name, ok: null, detail });

@@ -125,12 +125,7 @@ export async function verifyNativeSnapshot(
 /** A member finds a snapshot by its id, which is the file's name. A copy may have any other name. */
 function checkName(list: CheckList, name: string, manifest: SnapshotManifest): void {
   const named = name.endsWith(SNAPSHOT_SUFFIX) ? name.slice(0, -SNAPSHOT_SUFFIX.length) : '';
-  if (!/^\d+-\d+-[0-9a-f]{16}$/.test(named)) return;
-  if (named === manifest.id) list.pass('name', 'the name agrees with the content');
-  else
-    list.fail('name', `the name says ${named}, the content ${manifest.id}`, 0, {
-      fix: 'Put the file back under the name its content asks for',
-    });
+  if (/^\d+-\d+-[0-9a-f]{16}$/.test(named)) list.checkName(named, manifest.id);
 }
 
 async function countKeys(

@@ -111,10 +111,5 @@ function counted(type: string, rows: readonly unknown[]): { type: string; count:
 /** etcd finds a snapshot by its name, so a wrong name hides it or makes it pass for another one. */
 function checkName(list: CheckList, name: string, position: { term: number; index: number }): void {
   const named = parseSnapName(name);
-  if (named === null) return;
-  if (named.term === position.term && named.index === position.index)
-    return list.pass('name', 'the name agrees with the content');
-  list.fail('name', `the name says ${named.term}/${named.index}, the content ${position.term}/${position.index}`, 0, {
-    fix: 'Put the file back under the name its content asks for',
-  });
+  if (named !== null) list.checkName(`${named.term}/${named.index}`, `${position.term}/${position.index}`);
 }
