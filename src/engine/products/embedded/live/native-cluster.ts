@@ -5,19 +5,19 @@ import type { MemberId } from '../../../raft/core/types.ts';
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import { encodeKvQuery } from '../../../raft/native/kv-messages.ts';
 import { CallError, type NodeStatus } from '../../../raft/ports/node-api.ts';
-import type {
-  CallOptions,
-  ConfirmOptions,
-  SilentMember,
-  ChangeOptions,
-  ChangeOutcome,
-  FeatureRaising,
-  KvAccess,
-  LiveCluster,
-  SnapshotOffer,
-  StateHash,
+import {
+  type CallOptions,
+  type ConfirmOptions,
+  type SilentMember,
+  type ChangeOptions,
+  type ChangeOutcome,
+  type FeatureRaising,
+  type KvAccess,
+  type LiveCluster,
+  type SnapshotOffer,
+  type StateHash,
+  CONFIRM_MS,
 } from '../../../live/cluster.ts';
-import { CONFIRM_MS } from '../../../live/cluster.ts';
 import {
   mayPass,
   SAFE_TO_REPEAT,

@@ -1,19 +1,19 @@
 import type { MembershipChange } from '../../../raft/core/configuration.ts';
 import type { MemberId } from '../../../raft/core/types.ts';
 import { RefusedError, UnreachableError, InspectorError } from '../../../errors.ts';
-import type {
-  CallOptions,
-  ChangeOptions,
-  ChangeOutcome,
-  Contents,
-  FeatureLevel,
-  LiveCluster,
-  ServerSetup,
-  SnapshotOffer,
-  StateHash,
-  SilentMember,
+import {
+  type CallOptions,
+  type ChangeOptions,
+  type ChangeOutcome,
+  type Contents,
+  type FeatureLevel,
+  type LiveCluster,
+  type ServerSetup,
+  type SnapshotOffer,
+  type StateHash,
+  type SilentMember,
+  CONFIRM_MS,
 } from '../../../live/cluster.ts';
-import { CONFIRM_MS } from '../../../live/cluster.ts';
 import { refusalHint, SAFE_TO_REPEAT, SEE_MEMBERS } from '../../../live/failures.ts';
 import { type LiveMember, type MemberList, nameOf, withName, type LeaderView } from '../../../live/member-list.ts';
 import { MixedClustersError, refuseMixed } from '../../../live/mixed-clusters.ts';
