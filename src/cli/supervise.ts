@@ -3,9 +3,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { orElse } from '../engine/system/or-else.ts';
-import { parseDuration } from './flags/measure.ts';
 import { terminalWidth } from './frame/output.ts';
 import { type Catalogue, readCommandLine, valueIn, wordsBeforeData } from './frame/command-line.ts';
+import { parseDuration } from '../engine/model/measure-words.ts';
 
 /**
  * Commands that only read members; those that ask questions or change a member keep the main thread and its terminal.

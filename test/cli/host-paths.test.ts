@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { parseHostPath } from '../../src/cli/flags/host-paths.ts';
 import { ensureBuilt, ROOT, runCli } from '../helpers/cli.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { parseHostPath } from '../../src/engine/places/host-path.ts';
 
 const REMOTE = 'ops@etcd-1.invalid:/var/lib/etcd';
 

@@ -4,20 +4,14 @@ import type { LogIndex, MemberId, Term } from '../../src/engine/raft/core/types.
 import { makeDirectories } from '../../src/engine/system/durable.ts';
 import type { FileOps } from '../../src/engine/system/file-ops.ts';
 import { fingerprintTree } from '../../src/engine/system/tree.ts';
-import {
-  type FileChange,
-  PLAN_FORMAT,
-  PLAN_VERSION,
-  type RecoveryPlan,
-  sealPlan,
-  type Swap,
-} from '../../src/engine/model/plan.ts';
+import { type FileChange, type RecoveryPlan, sealPlan, type Swap } from '../../src/engine/model/plan.ts';
 import type { ApplyReport, UndoReport } from '../../src/engine/model/apply-report.ts';
 import { prepareApply } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { prepareUndo } from '../../src/engine/workflows/recover/apply/undo.ts';
 import type { ApplyOptions } from '../../src/engine/workflows/recover/apply/work-area.ts';
 import type { ApplyWorld } from '../../src/engine/workflows/recover/apply/world.ts';
 import type { RecoveryTarget } from '../../src/engine/disk/recovery-target.ts';
+import { PLAN_FORMAT, PLAN_VERSION } from '../../src/engine/model/plan-format.ts';
 
 export const FAKE_DATA = '/srv/data';
 

@@ -33,7 +33,6 @@ import { writeError } from '../frame/output.ts';
 import { manner } from '../frame/output-options.ts';
 import type { Values } from '../flags/common.ts';
 import { type joinFlags, joinOptions, unsealWaitMs } from '../flags/join.ts';
-import { showDuration } from '../flags/measure.ts';
 import { type ChangeState, membershipChangeLines } from '../render/cluster.ts';
 import {
   command,
@@ -59,6 +58,7 @@ import {
 } from '../render/new-member.ts';
 import { listAfterElection } from '../../engine/live/election.ts';
 import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 /**
  * A cluster with two voters survives no failure, so a third comes next. Where the case of its recovery is here,

@@ -1,6 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { parseDuration, parseSize } from './measure.ts';
+import { parseSize } from './measure.ts';
 import type { Redaction } from '../frame/escape.ts';
+import { parseDuration } from '../../engine/model/measure-words.ts';
 
 export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
 export type Format = (typeof FORMATS)[number];

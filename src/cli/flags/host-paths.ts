@@ -2,8 +2,6 @@ import { UsageError } from '../../engine/errors.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { parseHostPath } from '../../engine/places/host-path.ts';
 
-export { parseHostPath };
-
 /**
  * A flag names a file or a directory if its value in the help says so: `<file>`, `<new dir>`, `<index|file>`. One
  * that also takes a path on a host says `<[host:]file>`.

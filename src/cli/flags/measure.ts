@@ -1,7 +1,5 @@
 import { UsageError } from '../../engine/errors.ts';
 
-export { parseDuration, showDuration, showSize } from '../../engine/model/measure-words.ts';
-
 const SIZE_BYTES: Readonly<Record<string, number>> = {
   b: 1,
   kb: 1e3,

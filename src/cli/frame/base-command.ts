@@ -28,13 +28,13 @@ import {
 } from './failure.ts';
 import { globalFlags } from '../flags/common.ts';
 import { manner, type OutputOptions, showWarning } from './output-options.ts';
-import { showDuration } from '../flags/measure.ts';
 import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Style } from '../render/style.ts';
 import { type Command, PROGRAM } from '../../engine/model/command.ts';
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 /** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
 export interface Answer<T> {

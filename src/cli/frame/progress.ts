@@ -1,8 +1,8 @@
 import { UnreachableError } from '../../engine/errors.ts';
 import type { Progress } from '../../engine/model/reading.ts';
 import { escapeControl } from './escape.ts';
-import { showDuration } from '../flags/measure.ts';
 import { isTerminal, writeError } from './output.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 export type StepStatus = 'started' | 'done' | 'failed';
 

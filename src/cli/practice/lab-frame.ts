@@ -2,10 +2,10 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import type { LabStatus, Order } from '../../engine/workflows/lab/orders.ts';
 import type { Answer } from '../frame/base-command.ts';
-import { showDuration } from '../flags/measure.ts';
 import { writeError } from '../frame/output.ts';
 import { renderLab } from '../render/lab.ts';
 import type { Command } from '../../engine/model/command.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 /** The directory of the practice cluster, which every `lab` command takes. */
 export const labDirFlag = Flags.string({

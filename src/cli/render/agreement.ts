@@ -5,7 +5,9 @@ import type { Finding } from '../../engine/model/finding.ts';
 import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
 import { type Lines, type Style, padTo } from './style.ts';
-import { counted, listOf, nameOf, formatRange } from './words.ts';
+import { listOf, formatRange } from './words.ts';
+import { nameOf } from '../../engine/model/member-report.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 const CELL_WIDTH = 40;
 /** The width of the longest rule name, including its mark. */

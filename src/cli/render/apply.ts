@@ -5,13 +5,13 @@ import { type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import type { RehearsalReport, VerifyReport } from '../../engine/model/verify-report.ts';
 import type { FenceReport } from '../../engine/workflows/recover/apply/fence.ts';
 import type { Undoable } from '../../engine/workflows/recover/apply/status.ts';
-import { asSentence } from '../../engine/model/measure-words.ts';
-import { showDuration, showSize } from '../flags/measure.ts';
+import { asSentence, showDuration, showSize, counted } from '../../engine/model/measure-words.ts';
 import { warningLines, capitals, checks, hang, head, listing, paragraphs, rest, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted, lossWords, nameOf, showMinute } from './words.ts';
+import { lossWords, showMinute } from './words.ts';
 import { undoCommand } from '../../engine/workflows/recover/commands.ts';
 import { formatArguments } from '../../engine/model/command.ts';
+import { nameOf } from '../../engine/model/member-report.ts';
 
 /** Checks that are always shown. The others are shown only if they did not pass. */
 const SHOWN_CHECKS: readonly string[] = ['in use', 'files', 'member', 'space', 'rehearsed', 'result', 'journal'];

@@ -1,8 +1,7 @@
 import { type BenchRecord, type BenchSettings, type Figure, FIGURES } from '../../engine/model/bench-record.ts';
-import { showDuration, showSize } from '../flags/measure.ts';
 import { capitals, hang, head, mark, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted } from './words.ts';
+import { showDuration, showSize, counted } from '../../engine/model/measure-words.ts';
 
 /** The screen of every `bench` command. */
 export function* benchLines({ verdict, settings, machine, results, limits }: BenchRecord, style: Style): Lines {

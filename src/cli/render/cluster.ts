@@ -15,10 +15,9 @@ import type { Finding } from '../../engine/model/finding.ts';
 import type { KvRead } from '../../engine/raft/client/kv-client.ts';
 import type { KvEvent } from '../../engine/raft/native/kv-messages.ts';
 import { escapeBytes, escapeControl } from '../frame/escape.ts';
-import { showDuration } from '../flags/measure.ts';
 import { capitals, hang, head, paragraphs, shortList, shortTable, steps, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted } from './words.ts';
+import { showDuration, counted } from '../../engine/model/measure-words.ts';
 
 const CELLS = 20;
 const MOST_EVENTS = 6;

@@ -1,6 +1,5 @@
 import { EXIT } from '../../engine/errors.ts';
 import { type Command, command } from '../../engine/model/command.ts';
-import { counted } from '../../engine/report/words.ts';
 import { checkStatus, type DoctorCheck, worstFirst } from '../../engine/model/doctor-check.ts';
 import type { HostsReport, RemoteHostReport } from '../../engine/workflows/doctor/host/examine-remote.ts';
 import type { Answer } from '../frame/base-command.ts';
@@ -8,6 +7,7 @@ import { checkedAnswer, checkRows, doctorLines } from './doctor.ts';
 import { hang, head } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 /** The answer of `doctor host --host`. Only with `isVerbose` does the screen give a row to each check that passed. */
 export function hostsAnswer(report: HostsReport, recover: Command, isVerbose: boolean): Answer<HostsReport> {

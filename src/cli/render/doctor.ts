@@ -2,7 +2,6 @@ import { worstFirst, type DoctorCheck, checkStatus, overallState } from '../../e
 import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join.ts';
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
-import { counted } from '../../engine/report/words.ts';
 import { endpointLines } from './endpoints.ts';
 import { capitals, hang, head, steps } from './screen.ts';
 import { type Lines, type Style, padTo } from './style.ts';
@@ -10,6 +9,7 @@ import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { diagnosisLines } from './diagnosis.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 /** The screen of `doctor` up to its hosts: the diagnosis, the checks with the failed ones first, and the steps. */
 export function* doctorLines(report: DoctorReport, next: readonly Command[], style: Style): Lines {

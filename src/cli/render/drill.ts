@@ -4,11 +4,10 @@ import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record
 import type { Finding } from '../../engine/model/finding.ts';
 import { drillName, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
-import { showDuration } from '../flags/measure.ts';
 import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, grid, head, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted, listOf } from './words.ts';
+import { listOf } from './words.ts';
 import {
   FINISHED_CHECK,
   IN_DOUBT_CHECK,
@@ -20,6 +19,7 @@ import type { Hooks } from '../../engine/workflows/drill/staging/staging-journal
 import { writesKeys } from '../../engine/workflows/drill/engines.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/host-drill-plan.ts';
 import type { StagingPlan, StagingStep } from '../../engine/workflows/drill/staging/staging-plan.ts';
+import { showDuration, counted } from '../../engine/model/measure-words.ts';
 
 const BAR_CELLS = 42;
 const SHOWN_RUNS = 8;

@@ -2,19 +2,11 @@ import { holdsRange, readableSpans, showSpans } from '../../engine/workflows/ins
 import { findFault } from '../../engine/workflows/inspect/verdict.ts';
 import type { UnreadableMember } from '../../engine/places/unreadable.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import type { MemberReport } from '../../engine/model/member-report.ts';
+import { type MemberReport, nameOf } from '../../engine/model/member-report.ts';
 import { findingLines, hang, head, shortList, shortTable } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import {
-  describeCluster,
-  counted,
-  healthWords,
-  listOf,
-  nameOf,
-  formatPosition,
-  formatRange,
-  showMinute,
-} from './words.ts';
+import { describeCluster, healthWords, listOf, formatPosition, formatRange, showMinute } from './words.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 export type ShownMember = MemberReport | UnreadableMember;
 

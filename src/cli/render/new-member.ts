@@ -1,9 +1,8 @@
 import type { MembershipPlan } from '../../engine/workflows/membership/plan.ts';
 import type { MemberChangeOnHosts, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
-import { showList } from '../../engine/model/measure-words.ts';
+import { showList, showSize } from '../../engine/model/measure-words.ts';
 import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import type { Product } from '../../engine/products/product.ts';
-import { showSize } from '../flags/measure.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { showOnStderr } from '../frame/output-options.ts';
 import { hang, manualLines } from './screen.ts';

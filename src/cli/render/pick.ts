@@ -11,8 +11,9 @@ import { quorumOf } from '../../engine/raft/core/types.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
 import { type Lines, type Style, displayWidth } from './style.ts';
 import type { Column } from './table.ts';
-import { describeCluster, counted, healthWords, listOf, lossWords, formatPosition, formatRange } from './words.ts';
+import { describeCluster, healthWords, listOf, lossWords, formatPosition, formatRange } from './words.ts';
 import type { PairComparison } from '../../engine/workflows/recover/pick/divergence.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 /** A part of a log drawn as a bar: `1 ==== safe ==== 554`. */
 interface Part {

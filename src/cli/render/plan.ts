@@ -1,4 +1,4 @@
-import { LONGEST_ID } from '../../engine/model/member-report.ts';
+import { LONGEST_ID, nameOf } from '../../engine/model/member-report.ts';
 import { RESTART_KUBERNETES } from '../../engine/model/kubernetes.ts';
 import { bumpedRevision, type FileChange, type RecoveryPlan, shortPlanId } from '../../engine/model/plan.ts';
 import { keepsVoters, targetNamed } from '../../engine/workflows/recover/targets.ts';
@@ -7,11 +7,11 @@ import { type Redaction, showStoredKey } from '../frame/escape.ts';
 import { describeEntries } from '../../engine/workflows/recover/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
-import { showSize } from '../flags/measure.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted, listOf, lossWords, nameOf, formatPosition, formatRange, showMinute, uniqueNames } from './words.ts';
+import { listOf, lossWords, formatPosition, formatRange, showMinute, uniqueNames } from './words.ts';
 import { sourcePlace } from '../../engine/workflows/recover/plan/source-place.ts';
+import { showSize, counted } from '../../engine/model/measure-words.ts';
 
 const SHOWN_CHANGES = 8;
 const SHOWN_NOTES = 2;

@@ -1,10 +1,10 @@
 import { kubernetesSteps } from '../../engine/model/kubernetes.ts';
 import { describeStateAsOf } from '../../engine/model/state-as-of.ts';
 import { type RestoreReport, restoreFindings } from '../../engine/workflows/recover/restore/restore.ts';
-import { showSize } from '../flags/measure.ts';
 import { manualLines, warningLines, capitals, checks, head, paragraphs } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { listOf, formatPosition } from './words.ts';
+import { showSize } from '../../engine/model/measure-words.ts';
 
 /** The screen of `snapshot restore`. `replayed` describes the log that is applied, if there is one. */
 export function* restoreLines(report: RestoreReport, style: Style, replayed: Iterable<string> = []): Lines {

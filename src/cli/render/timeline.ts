@@ -1,8 +1,8 @@
 import type { Lane, Timeline } from '../../engine/workflows/inspect/timeline.ts';
 import { hang, head } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted } from './words.ts';
 import { termInRuns } from '../../engine/model/member-report.ts';
+import { counted } from '../../engine/model/measure-words.ts';
 
 const MOST_COLUMNS = 60;
 const SHOWN_SPLITS = 5;

@@ -1,14 +1,12 @@
 import type { Finding } from '../../engine/model/finding.ts';
-import { showList } from '../../engine/model/measure-words.ts';
+import { showList, showDuration, showSize, counted } from '../../engine/model/measure-words.ts';
 import { describeStopped } from '../../engine/workflows/steps/stopped-servers.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import { showDuration, showSize } from '../flags/measure.ts';
 import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, findingLines, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-import { counted } from './words.ts';
 
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
 export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflight, style: Style): Lines {

@@ -3,9 +3,7 @@ import { type MemberReport, nameOf } from '../../engine/model/member-report.ts';
 import type { LossReport } from '../../engine/model/pick-report.ts';
 import type { Style } from './style.ts';
 
-export { nameOf } from '../../engine/model/member-report.ts';
 export { showList as listOf } from '../../engine/model/measure-words.ts';
-export { counted } from '../../engine/report/words.ts';
 
 /** If the names together are longer than this, only their number is shown. */
 const MOST_NAMES = 40;

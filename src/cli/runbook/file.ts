@@ -5,9 +5,9 @@ import { readTextFile } from '../../engine/system/text-file.ts';
 import { parseTypedYaml } from '../../engine/system/typed-yaml.ts';
 import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
 import { isRecord } from '../../engine/model/is-record.ts';
-import { PLAN_FORMAT } from '../../engine/model/plan.ts';
 import type { RunbookFile } from '../../engine/workflows/runbook/runbook-file.ts';
 import { command, commandText, unquoted } from '../../engine/model/command.ts';
+import { PLAN_FORMAT } from '../../engine/model/plan-format.ts';
 
 const MAX_BYTES = 1024 * 1024;
 const RENDER = commandText('runbook render', [], { o: unquoted('<file>.yaml') });

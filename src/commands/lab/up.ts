@@ -11,10 +11,10 @@ import {
   toolProgram,
   supervisorScript,
 } from '../../cli/practice/lab-frame.ts';
-import { showDuration } from '../../cli/flags/measure.ts';
 import { MACHINE_NAMES } from '../../engine/raft/native/machine-names.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
 import { command, shellCommand } from '../../engine/model/command.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 export interface LabUpReport extends LabStatus {
   /** `already-up`: nothing was done. */

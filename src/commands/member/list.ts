@@ -3,7 +3,6 @@ import { type Answer, type LiveAnswer, StreamCommand } from '../../cli/frame/bas
 import { durationFlag, FORMATS, choiceFlag } from '../../cli/flags/common.ts';
 import { liveFlags, type OpenedCluster, withCluster, withStream } from '../../cli/cluster/live-command.ts';
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
-import { parseDuration } from '../../cli/flags/measure.ts';
 import { WatchMemory, memberListLines } from '../../cli/render/cluster.ts';
 import { prometheusLines } from '../../cli/render/prometheus.ts';
 import { endpointLines, withEndpoints } from '../../cli/render/endpoints.ts';
@@ -29,6 +28,7 @@ import {
   isWorthShowing,
   lookAt,
 } from '../../engine/workflows/doctor/cluster/survey.ts';
+import { parseDuration } from '../../engine/model/measure-words.ts';
 
 /** `endpoints` is present if there is no leader, or the endpoints disagree. */
 type ListData = List & { readonly endpoints?: readonly EndpointRow[] };

@@ -1,6 +1,5 @@
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
-import { showDuration } from '../../cli/flags/measure.ts';
 import { memberIdArg } from '../../cli/flags/member.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { waitForMember } from '../../engine/workflows/membership/run.ts';
@@ -8,6 +7,7 @@ import { productNamed } from '../../engine/products/index.ts';
 import { type LiveMember, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { showDuration } from '../../engine/model/measure-words.ts';
 
 interface MemberWaitReport {
   member: LiveMember;

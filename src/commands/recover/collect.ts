@@ -5,7 +5,6 @@ import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
 import { outputFlag, placeArg, retiredFlag } from '../../cli/flags/common.ts';
 import { refuseExisting, writeOutput } from '../../cli/flags/output-file.ts';
-import { showSize } from '../../cli/flags/measure.ts';
 import { hostErrors, openNamed, originals, placeErrors, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -19,6 +18,7 @@ import { CASE_EVIDENCE } from '../../engine/workflows/recover/case/case-files.ts
 import { surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
 import { fileNameFor } from '../../engine/model/file-names.ts';
 import { command } from '../../engine/model/command.ts';
+import { showSize } from '../../engine/model/measure-words.ts';
 
 export interface CollectReport {
   files: ReturnType<typeof describeFile>[];

@@ -4,7 +4,6 @@ import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { escapeControl, escapeJson } from '../../cli/frame/escape.ts';
-import { showSize } from '../../cli/flags/measure.ts';
 import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReportPage } from '../../engine/model/report-page.ts';
@@ -34,6 +33,7 @@ import { planCommand, type PlanName, undoCommand } from '../../engine/workflows/
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
+import { showSize } from '../../engine/model/measure-words.ts';
 
 export interface RecoverReport {
   page: ReportPage;

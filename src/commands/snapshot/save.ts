@@ -2,7 +2,6 @@ import path from 'node:path';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { readCluster, liveFlags } from '../../cli/cluster/live-command.ts';
-import { showSize } from '../../cli/flags/measure.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -14,6 +13,7 @@ import { outputFlag } from '../../cli/flags/common.ts';
 import { repoWriteFlags } from '../../cli/data/flags.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { type DownloadedSnapshot, downloadSnapshot, warnIfUnconfirmed } from '../../engine/workflows/snapshot/save.ts';
+import { showSize } from '../../engine/model/measure-words.ts';
 
 interface SnapshotSaveReport {
   path: string;

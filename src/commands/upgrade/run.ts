@@ -11,7 +11,6 @@ import { withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { obstacleLines } from '../../cli/render/obstacles.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
-import { showDuration } from '../../cli/flags/measure.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import {
   upgradeAnswer,
@@ -20,7 +19,6 @@ import {
   refuseOtherCluster,
   typedConnection,
 } from '../../cli/cluster/upgrade-file.ts';
-import { counted } from '../../cli/render/words.ts';
 import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -41,6 +39,7 @@ import { command, type Command, commandText, withFlags } from '../../engine/mode
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { type Style } from '../../cli/render/style.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
+import { showDuration, counted } from '../../engine/model/measure-words.ts';
 
 const SETTLE_MS = 3 * 60_000;
 const HOOK_MS = 10 * 60_000;

@@ -3,7 +3,6 @@ import { isRecord } from './is-record.ts';
 import { nameOf } from './member-report.ts';
 import type { RecoveryPlan } from './plan-schema.ts';
 
-export { PLAN_FORMAT, PLAN_VERSION } from './plan-format.ts';
 export type * from './plan-schema.ts';
 
 /** The short name of a plan on screens and in paths. */

@@ -24,8 +24,6 @@ export interface ReportTile {
   note?: string;
 }
 
-export type { ReportEvent, ReportHost };
-
 /** A past run of the same scenario. */
 export interface TrendPoint {
   id: string;

@@ -1,8 +1,7 @@
-import type { DrillTimeline } from '../model/drill-record.ts';
-import { showTime } from '../model/measure-words.ts';
-import type { ReportHost, ReportPage } from '../model/report-page.ts';
+import type { DrillTimeline, ReportHost } from '../model/drill-record.ts';
+import { showTime, counted } from '../model/measure-words.ts';
+import type { ReportPage } from '../model/report-page.ts';
 import {
-  counted,
   NOT_MEASURED,
   objectiveTitle,
   objectiveValue,

@@ -1,5 +1,5 @@
 import type { DrillObjective, DrillRecord, DrillTimeline } from '../model/drill-record.ts';
-import { counted, showDuration } from '../model/measure-words.ts';
+import { showDuration } from '../model/measure-words.ts';
 import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.ts';
 
 export type Tone = 'good' | 'bad' | 'caution';
@@ -87,8 +87,6 @@ export function secondsWords(ms: number): string {
   if (ms < 100) return `${Math.round(ms)} ms`;
   return ms < 600_000 ? `${(ms / 1000).toFixed(1)} s` : showDuration(ms);
 }
-
-export { counted };
 
 /** Returns the facts that identify a report, beginning with its date and id. */
 export function headFacts(page: ReportPage): ReportPage['facts'] {

@@ -4,10 +4,10 @@ import type { MemberReport, DamageReport } from '../../../model/member-report.ts
 import type { DataDir } from './data-dir.ts';
 import { type MemberParts, isRolledBack, termAt } from './member-parts.ts';
 import type { Membership } from './membership.ts';
-import type { DbAlarm } from './db/index.ts';
 import type { LogSurvey } from './log-survey.ts';
 import type { WalDamage } from './wal-scan.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
+import type { DbAlarm } from './db/schema.ts';
 
 /**
  * Reports snapshots that are bad, missing, or not named by the log. They list the members and hold no keys, so nothing

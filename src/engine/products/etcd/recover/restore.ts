@@ -14,7 +14,7 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition, MemberId } from '../../../raft/core/types.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import { type DbAlarm, readEtcdDb } from '../disk/db/index.ts';
+import { readEtcdDb } from '../disk/db/index.ts';
 import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
 import { etcdReader } from '../disk/reader.ts';
 import { snapName } from '../disk/snap-file.ts';
@@ -33,6 +33,7 @@ import { bumpEdits, DEFAULT_BUMP, raisedRevision } from './bump.ts';
 import { CLIENT_PORT } from './data-directory.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { type StoreMember } from '../disk/raft-messages.ts';
+import type { DbAlarm } from '../disk/db/schema.ts';
 
 const SELF_SIGNED =
   'The snapshot does not say where its certificates are, so the start command below makes a self-signed one with ' +

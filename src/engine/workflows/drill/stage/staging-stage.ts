@@ -1,8 +1,7 @@
 import { unlessFailed } from '../../../live/failures.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { STARTED_AGAIN } from '../../../model/drill-record.ts';
+import { STARTED_AGAIN, type ReportHost } from '../../../model/drill-record.ts';
 import { type LiveMember, memberOf, nameOf } from '../../../live/member-list.ts';
-import type { ReportHost } from '../../../model/report-page.ts';
 import { type HookedMember, hookLine } from '../../steps/hook-service.ts';
 import { type Presence, watchPresence } from '../../upgrade/watch-presence.ts';
 import type { Hooks, StagingJournal } from '../staging/staging-journal.ts';

@@ -2,7 +2,6 @@ import path from 'node:path';
 import { CorruptDataError, PartialError } from '../../../errors.ts';
 import type { ApplyReport } from '../../../model/apply-report.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
-import { counted } from '../../../report/words.ts';
 import { removeTree, syncPath } from '../../../system/durable.ts';
 import { makeBackup } from './backup.ts';
 import { hasExactFiles } from './build.ts';
@@ -15,6 +14,7 @@ import { removeOtherStaging, removeStaging } from './staged.ts';
 import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, movedOnError } from './work-area.ts';
 import { type ApplyWorld, createJob, type RecoveryJob } from './world.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
 

@@ -3,7 +3,6 @@ import { DriftError, RefusedError } from '../../../errors.ts';
 import type { UndoReport } from '../../../model/apply-report.ts';
 import { commandText } from '../../../model/command.ts';
 import { type FileChange, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { counted } from '../../../report/words.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, syncPath } from '../../../system/durable.ts';
 import { differences, listTree, type TreeFile } from '../../../system/tree.ts';
@@ -26,6 +25,7 @@ import {
 import { makeParentDirectories, swapDirectory, swapFiles, swapState } from './swap.ts';
 import { type ApplyOptions, freeName, listFirstFew, MOVED_ON, movedOnError } from './work-area.ts';
 import { createJob, type LocalWorld, REAL_WORLD, type RecoveryJob } from './world.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 const STEPS: readonly UndoStepId[] = ['check', 'restore'];
 

@@ -1,8 +1,8 @@
 import { comparePositions, quorumOf, type LogIndex, type LogPosition } from '../../../raft/core/types.ts';
 import type { CommittedHistory } from '../../../model/pick-report.ts';
-import { counted } from '../../../report/words.ts';
 import { findPair, type PairComparison } from './divergence.ts';
 import { labels, type Survey, newestVoters, type SurveyedMember, termAt } from './survey.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 /**
  * Finds two histories of one cluster that were both committed, or returns an empty list. Raft never produces them

@@ -30,8 +30,8 @@ import { rankMembers, type Ranking, revisionsDiffer, type SeenPosition } from '.
 import { compareStates, type StateComparison, uncheckedStateFindings } from './states.ts';
 import { quorumOf, comparePositions } from '../../../raft/core/types.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
-import { counted } from '../../../report/words.ts';
 import { areInOneGroup } from '../../inspect/groups.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 export interface PickOptions {
   /** Comparisons that were made with the full readings. By default the logs are compared from the evidence alone. */

@@ -11,8 +11,6 @@ import { commandText } from '../../../model/command.ts';
 import { idChoices, type MemberReport } from '../../../model/member-report.ts';
 import type { LossReport, RankedMember, PickReport } from '../../../model/pick-report.ts';
 import {
-  PLAN_FORMAT,
-  PLAN_VERSION,
   type PlannedCopy,
   type PlannedMember,
   type PlannedOutcome,
@@ -46,7 +44,7 @@ import {
   refuseRunning,
   type UseOverride,
 } from './refusals.ts';
-import { MAX_PLAN_FILES } from '../../../model/plan-format.ts';
+import { MAX_PLAN_FILES, PLAN_FORMAT, PLAN_VERSION } from '../../../model/plan-format.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { FileOps } from '../../../system/file-ops.ts';
 import { type FileProgress, fingerprintTree, listFiles } from '../../../system/tree.ts';

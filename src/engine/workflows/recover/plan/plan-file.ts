@@ -2,9 +2,10 @@ import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import { commandText, helpText, placeholder } from '../../../model/command.ts';
 import { canonicalDigest } from '../../../model/evidence.ts';
 import { isRecord } from '../../../model/is-record.ts';
-import { PLAN_FORMAT, PLAN_VERSION, type RecoveryPlan } from '../../../model/plan.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
 import { STORES } from '../../../products/index.ts';
 import { allTargets } from '../targets.ts';
+import { PLAN_FORMAT, PLAN_VERSION } from '../../../model/plan-format.ts';
 
 /** The size limit of a plan file. Most of a plan is its list of files, at about 150 bytes each. */
 export const MAX_PLAN_BYTES = 8 * 1024 ** 2;

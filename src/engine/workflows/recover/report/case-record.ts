@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { hideSecrets, hideSecretsIn } from '../../../model/secrets.ts';
-import { counted } from '../../../report/words.ts';
 import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
@@ -18,6 +17,7 @@ import {
 } from '../case/case-files.ts';
 import { LOSS_TIME_FILE, MEMBERS_FILE, REHEARSAL_FILE } from '../case/case-results.ts';
 import { RUN_FILE } from './run-record.ts';
+import { counted } from '../../../model/measure-words.ts';
 
 /** The report that `recover run` keeps in its case. */
 export const RUN_PAGE = 'report.html';

@@ -1,10 +1,10 @@
 import type { CheckLine } from '../../../model/check-line.ts';
-import type { DrillStep } from '../../../model/drill-record.ts';
+import type { DrillStep, ReportHost } from '../../../model/drill-record.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
 import { counted, showDuration, showList, showTime } from '../../../model/measure-words.ts';
 import type { LossVerdict } from '../../../model/pick-report.ts';
 import { calledIn, formerMemberId, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
-import { APPLIED, type ReportHost, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
+import { APPLIED, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { listFacts, plainTile } from '../../../report/parts.ts';
 import { lossTimeWords } from '../pick/loss-time.ts';

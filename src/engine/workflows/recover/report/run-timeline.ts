@@ -1,5 +1,4 @@
-import type { DrillTimeline, LaneState } from '../../../model/drill-record.ts';
-import type { ReportEvent } from '../../../model/report-page.ts';
+import type { DrillTimeline, LaneState, ReportEvent } from '../../../model/drill-record.ts';
 import type { HostRow, RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
 import { NO_SERVICE } from '../../../model/drill-names.ts';
 

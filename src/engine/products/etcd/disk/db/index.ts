@@ -11,8 +11,6 @@ import { readSchema, type DbSchema } from './schema.ts';
 import { crc32c } from '../../../../raft/native/crc32c.ts';
 import { type StoredConfState } from '../raft-messages.ts';
 
-export type { DbAlarm } from './schema.ts';
-
 /** The backend of an etcd member (`member/snap/db`), or the image in a snapshot file. */
 export interface EtcdDb extends Omit<DbSchema, 'compaction'> {
   bolt: BoltFile;
