@@ -1,4 +1,4 @@
-import { salvageWords } from '../../engine/model/member-report.ts';
+import { salvageWords, termInRuns } from '../../engine/model/member-report.ts';
 import { readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
 import { describeStartFault } from '../../engine/workflows/recover/pick/advice.ts';
 import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
@@ -100,7 +100,7 @@ function partingParts(surveys: readonly [Survey, Survey], pair: PairComparison, 
   const [shared, at] = [pair.commonPrefixEnd ?? 0, pair.divergesAt ?? 0];
   const first = Math.max(...surveys.map(({ member }) => member.runs[0]?.first ?? 1));
   const longest = Math.max(...surveys.map(({ member }) => member.last.index)) - at + 1;
-  const term = `term ${evidence.log.runs.find((run) => run.first <= shared && run.last >= shared)?.term ?? '?'}`;
+  const term = `term ${termInRuns(evidence.log.runs, shared) ?? '?'}`;
   return surveys.map(({ member }, row) => {
     const own = `term ${pair.a === member.label ? pair.aTerm : pair.bTerm}`;
     const fate = row === 0 ? own : `${own}, ${isProven ? 'never committed' : 'other branch'}`;

@@ -1,5 +1,5 @@
 import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
-import { type DamageReport, emptyLog, type LogReport, type TermRun } from '../../../model/member-report.ts';
+import { type DamageReport, emptyLog, type LogReport, type TermRun, termInRuns } from '../../../model/member-report.ts';
 import { ProtobufError } from '../../../formats/protobuf.ts';
 import { EntryHeader, RECORD, SERVER_MAX_RECORD_BYTES, type WalFrameReader } from './wal-frame.ts';
 import { makesRevision, readMemberWrite, type MemberWrite } from './member-writes.ts';
@@ -344,7 +344,7 @@ class LogRun {
 
   /** Null where the run does not hold the entry. */
   termAt(index: LogIndex): Term | null {
-    return this.termRuns.find(({ first, last }) => first <= index && index <= last)?.term ?? null;
+    return termInRuns(this.termRuns, index) ?? null;
   }
 
   append(entry: EntryHeader): void {

@@ -1,6 +1,6 @@
 import { KvClient } from '../../../raft/client/kv-client.ts';
 import { RaftClient } from '../../../raft/client/raft-client.ts';
-import type { LogReport } from '../../../model/member-report.ts';
+import { type LogReport, termInRuns } from '../../../model/member-report.ts';
 import { CallError } from '../../../raft/ports/node-api.ts';
 import { storeNamed } from '../../../products/index.ts';
 import { padded } from '../traffic.ts';
@@ -158,7 +158,7 @@ export const logDivergence: Scenario = {
       await stage.until(`${old} follows`, follows);
     });
     const { termRuns } = await readLog(stage, old);
-    const now = termRuns.find((run) => run.first <= alone && alone <= run.last)?.term ?? null;
+    const now = termInRuns(termRuns, alone) ?? null;
     recorder.check(
       'its own entries were overwritten',
       now !== lastTerm,
