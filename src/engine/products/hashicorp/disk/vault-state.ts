@@ -7,6 +7,7 @@ import type { RaftServer, Suffrage } from './configuration.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
 import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
+import type { BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
 
 /**
  * Reads vault.db as if it were a snapshot, without reading its data. The bucket `config` holds the last applied
@@ -77,6 +78,15 @@ function server(message: Uint8Array): RaftServer {
     if (reader.field === 3 && reader.wire === WIRE.bytes) found.address = text();
   }
   return found;
+}
+
+/** The bucket of a new vault.db that holds its newest configuration and the entry that it has applied. */
+export function encodeConfigBucket(index: LogIndex, servers: readonly RaftServer[], applied: LogPosition) {
+  const items: BoltPair[] = [
+    [Buffer.from('latest_config'), encodeVaultConfiguration(index, servers)],
+    [Buffer.from('latest_indexes'), encodeVaultPosition(applied)],
+  ];
+  return { name: 'config', items };
 }
 
 /** The value of `latest_config` in vault.db (Vault physical/raft/types.proto `ConfigurationValue`). */

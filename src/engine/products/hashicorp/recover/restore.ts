@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Recipe, RestoreRequest, TargetServer } from '../../../disk/restore-recipe.ts';
 import { badSnapshotError, checkLine, writeText } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
-import { type BoltPair, streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
+import { streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
@@ -13,7 +13,7 @@ import type { RaftServer } from '../disk/configuration.ts';
 import { PROGRAM_NAMES } from '../disk/program.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
-import { encodeVaultConfiguration, encodeVaultPosition } from '../disk/vault-state.ts';
+import { encodeConfigBucket } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
 import { CONSUL_HEADER, NOMAD_HEADER } from '../snapshot/state-content.ts';
 import { StorageEntryReader } from '../snapshot/vault-entries.ts';
@@ -145,10 +145,7 @@ async function buildWithFileSnapshot(job: Job, into: string): Promise<void> {
 async function buildVault(job: Job, into: string): Promise<void> {
   const { snapshot, server, position } = job;
   fs.mkdirSync(path.join(into, 'raft', 'snapshots'), { recursive: true, mode: 0o700 });
-  const config: BoltPair[] = [
-    [Buffer.from('latest_config'), encodeVaultConfiguration(position.index, [server])],
-    [Buffer.from('latest_indexes'), encodeVaultPosition(position)],
-  ];
+  const config = encodeConfigBucket(position.index, [server], position);
   const fill = async (put: (key: Uint8Array, value: Uint8Array) => void): Promise<void> => {
     const reader = new StorageEntryReader(put);
     await job.readState((chunk) => reader.write(chunk));
@@ -156,11 +153,9 @@ async function buildVault(job: Job, into: string): Promise<void> {
     if (reader.problem !== null) throw badSnapshotError(snapshot, reader.problem.message);
   };
   const file = path.join(into, 'vault.db');
-  await streamFreshBolt(file, [{ name: 'config', items: config }], { name: DATA_BUCKET, fill }).catch(
-    (error: unknown) => {
-      throw error instanceof RangeError ? badSnapshotError(snapshot, `is not Vault's: ${error.message}`) : error;
-    },
-  );
+  await streamFreshBolt(file, [config], { name: DATA_BUCKET, fill }).catch((error: unknown) => {
+    throw error instanceof RangeError ? badSnapshotError(snapshot, `is not Vault's: ${error.message}`) : error;
+  });
   writeLogAndId(job, into);
 }
 

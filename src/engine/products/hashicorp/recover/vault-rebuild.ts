@@ -13,7 +13,7 @@ import type { RaftLayout } from '../disk/layout.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { type LastWrite, replayVaultLog, VaultCommands } from '../disk/vault-replay.ts';
 import { findingEffects } from '../store.ts';
-import { encodeVaultConfiguration, encodeVaultPosition } from '../disk/vault-state.ts';
+import { encodeConfigBucket } from '../disk/vault-state.ts';
 import { notStartableError } from './layout-rules.ts';
 import { readResult } from './result-checks.ts';
 
@@ -65,13 +65,9 @@ export function buildVaultState(dataDir: string, into: string, { file }: VaultRe
   const source = readResult(dataDir);
   const { writes } = replayVaultLog(source.records({ to: kept.index }));
   const { index, servers } = newestConfiguration(source, kept);
-  const config: BoltPair[] = [
-    [Buffer.from('latest_config'), encodeVaultConfiguration(index, servers)],
-    [Buffer.from('latest_indexes'), encodeVaultPosition(kept)],
-  ];
   fs.mkdirSync(into, { recursive: true });
   const buckets = [
-    { name: 'config', items: config },
+    encodeConfigBucket(index, servers, kept),
     { name: DATA_BUCKET, items: readPairsInBatches(source, liveKeys(writes), kept) },
   ];
   writeFreshBolt(path.join(into, file), buckets, { freelist: 'none' });
