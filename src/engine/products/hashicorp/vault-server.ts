@@ -25,8 +25,6 @@ export interface VaultOptions extends Pick<FoundProgram, 'binary'>, DrillMember 
   readonly configFile?: string | undefined;
   /** Additional lines of the `storage "raft"` block. */
   readonly storageSettings?: readonly string[] | undefined;
-  /** Additional lines at the top level of the configuration. */
-  readonly settings?: readonly string[] | undefined;
   readonly readyMs?: number | undefined;
   readonly launch?: Launch | undefined;
 }
@@ -79,7 +77,6 @@ export async function startVault(options: VaultOptions): Promise<StartedServer> 
     `cluster_addr = "https://127.0.0.1:${ports.peer}"`,
     'disable_mlock = true',
     'log_level = "warn"',
-    ...(options.settings ?? []),
   ];
   fs.mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   fs.writeFileSync(configFile, `${lines.join('\n')}\n`, { mode: 0o600 });
