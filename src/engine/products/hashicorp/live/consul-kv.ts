@@ -6,13 +6,13 @@ import type { KvExpectation, KvFound } from '../../../raft/native/kv-messages.ts
 import type { CallOptions, ConditionalChange, KvAccess, KvAttributes } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 import { APIS, parseAnswer } from './api.ts';
-import { toDenial, toForeignAnswer } from './failures.ts';
+import { type Effect, toDenial, toForeignAnswer } from './failures.ts';
 
 type Ask = (
   what: string,
   path: string,
   request: HttpRequest,
-  effect: 'none' | 'possible',
+  effect: Effect,
   also?: readonly number[],
 ) => Promise<HttpAnswer & { readonly endpoint: string }>;
 

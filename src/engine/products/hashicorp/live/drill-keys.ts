@@ -12,18 +12,7 @@ import { toHttpFailure, toNoAnswerFailure } from './failures.ts';
 /** A drill lists all of its keys in one response. Node cannot hold a much longer string. */
 const MAX_ANSWER_BYTES = 500 * 1024 * 1024;
 /** Every Vault token that is stored has its own area there, which ends with the token and needs no policy. */
-const CUBBYHOLE = 'cubbyhole';
-
-/** Where a drill writes on the operator's own Nomad or Vault. */
-export function openDrillKeyStore(
-  kind: 'nomad' | 'vault',
-  client: HttpClient,
-  endpoints: readonly string[],
-  scope: Scope = {},
-): DrillKeyStore {
-  if (kind === 'nomad') return new NomadVariables(client, endpoints, scope);
-  return new VaultSecrets(client, endpoints, CUBBYHOLE);
-}
+export const CUBBYHOLE = 'cubbyhole';
 
 /** Sends each call to one server, and moves on to the next after a failure, as a client behind a load balancer does. */
 class Calls {

@@ -5,6 +5,9 @@ import type { Call, HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 
+/** Whether a call may change something. */
+export type Effect = 'none' | 'possible';
+
 const SHOWN_CHARACTERS = 200;
 const SEE_WHO_IS_UP = `See which members are up: ${commandText('member list')}`;
 
@@ -29,7 +32,7 @@ export function toHttpFailure(
   answer: HttpAnswer,
   what: string,
   product: HashicorpApi,
-  effect: 'none' | 'possible' = 'none',
+  effect: Effect = 'none',
   call: Call = { path: product.configuration },
 ): InspectorError {
   const said = errorText(answer.body);
@@ -86,7 +89,7 @@ export function toForeignAnswer(
   what: string,
   endpoint: string,
   { title }: HashicorpApi,
-  effect: 'none' | 'possible' = 'none',
+  effect: Effect = 'none',
 ): InspectorError {
   const problem = `${endpoint} does not answer like ${title}`;
   const hint = 'Check the address and --cluster-kind';
@@ -96,12 +99,7 @@ export function toForeignAnswer(
 }
 
 /** The same for a call that got no answer. */
-export function toNoAnswerFailure(
-  error: unknown,
-  what: string,
-  endpoint: string,
-  effect: 'none' | 'possible',
-): InspectorError {
+export function toNoAnswerFailure(error: unknown, what: string, endpoint: string, effect: Effect): InspectorError {
   const reason = error instanceof Error ? error.message : String(error);
   const unknown = `${what}: it may or may not have taken effect (${endpoint}: ${reason})`;
   if (effect === 'possible' && error instanceof NoAnswerError && error.wasSent)

@@ -28,7 +28,7 @@ import { Patience } from '../../../live/patience.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
-import { openDrillKeyStore } from './drill-keys.ts';
+import { CUBBYHOLE, NomadVariables, VaultSecrets } from './drill-keys.ts';
 import { Contacts, isRunning } from './contacts.ts';
 import { findFailingFollowers } from './confirm-followers.ts';
 import {
@@ -38,6 +38,7 @@ import {
   toForeignAnswer,
   toHttpFailure,
   toNoAnswerFailure,
+  type Effect,
 } from './failures.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
@@ -319,7 +320,8 @@ export class HashicorpCluster implements LiveCluster {
       return new ConsulKv((what, path, request, effect, also) =>
         this.askAny(what, path, { ...request, isFrequent: true }, effect, also),
       );
-    return openDrillKeyStore(this.kind, this.client, this.endpoints, this.named.scope);
+    if (this.kind === 'nomad') return new NomadVariables(this.client, this.endpoints, this.named.scope);
+    return new VaultSecrets(this.client, this.endpoints, CUBBYHOLE);
   }
 
   close(): Promise<void> {
@@ -365,12 +367,8 @@ export class HashicorpCluster implements LiveCluster {
       const endpoint = endpoints[at] ?? '';
       if (result.status === 'rejected') unread.push(unreadEndpoint(endpoint, result.reason));
       else if (!result.value.servers?.length) unread.push({ endpoint, problem: 'it knows no servers' });
-      return toClusterView(
-        endpoint,
-        result.status === 'fulfilled' ? result.value : null,
-        open[at] ?? null,
-        this.product,
-      );
+      const configuration = result.status === 'fulfilled' ? result.value : null;
+      return toClusterView(endpoint, configuration, open[at] ?? null, this.product);
     });
     refuseMixed(views);
     if (first === undefined) throw failure;
@@ -464,13 +462,13 @@ export class HashicorpCluster implements LiveCluster {
     what: string,
     path: string,
     request: HttpRequest,
-    effect: 'none' | 'possible',
+    effect: Effect,
     also: readonly number[] = [],
   ): Promise<Answer> {
-    const endsAt = performance.now() + request.timeoutMs;
+    const left = startTimeout(request.timeoutMs);
     const failures: unknown[] = [];
     for (const [at, endpoint] of this.bestFirst.entries()) {
-      const leftMs = Math.max(1, endsAt - performance.now());
+      const leftMs = left().timeoutMs;
       const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
       try {
         const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
@@ -485,13 +483,7 @@ export class HashicorpCluster implements LiveCluster {
     throw mostUsefulFailure(failures);
   }
 
-  private ask(
-    endpoint: string,
-    what: string,
-    path: string,
-    request: HttpRequest,
-    effect: 'none' | 'possible',
-  ): Promise<HttpAnswer> {
+  private ask(endpoint: string, what: string, path: string, request: HttpRequest, effect: Effect): Promise<HttpAnswer> {
     return this.client.ask(`${endpoint}${withScope(path, this.named.scope ?? {})}`, request).catch((error: unknown) => {
       throw toNoAnswerFailure(error, what, endpoint, effect);
     });
