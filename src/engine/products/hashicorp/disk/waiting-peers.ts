@@ -63,12 +63,8 @@ export function waitingPeers(layout: RaftLayout, facts: PeersFacts): StartEffect
   const peers = readPeersText(text);
   if (peers.kind === 'servers') return checkServerList(file, program, peers.servers, facts);
   if (peers.kind === 'addresses') return listOfAddresses(file, program, facts);
-  return refused(
-    file,
-    program,
-    facts.servers,
-    peers.says === '' ? PARSE_ERRORS[program] : `${PARSE_ERRORS[program]}: ${peers.says}`,
-  );
+  const detail = peers.says === '' ? '' : `: ${peers.says}`;
+  return refused(file, program, facts.servers, `${PARSE_ERRORS[program]}${detail}`);
 }
 
 /** Returns null if the file cannot be read here. The server may run as another user. */
