@@ -3,8 +3,9 @@ import type { HardState } from '../../../raft/core/entry.ts';
 import { META_KEY, TAIL_COPY_KEY } from '../../../raft/native/layout.ts';
 import type { PageDamage, BadMeta } from '../../../raft/native/pages/page.ts';
 import { hasMoved, openLmdb, type LmdbView, laterValues } from '../../../raft/native/pages/lmdb-file.ts';
-import { decodeHardState, decodePosition, type ChainPosition } from '../../../raft/native/position-records.ts';
+import { decodeHardState, decodePosition } from '../../../raft/native/position-records.ts';
 import { FileSource } from '../../../system/file-source.ts';
+import type { PlacedTail } from './stored-records.ts';
 
 const ATTEMPTS = 8;
 
@@ -72,7 +73,7 @@ export function openEnvironment(source: FileSource, name: string): Environment {
 
 /** The small records that can be found of the commit after a view. */
 export interface LaterRecords {
-  readonly tail: { readonly position: ChainPosition; readonly byteOffset: number } | null;
+  readonly tail: PlacedTail | null;
   readonly hardState: HardState | null;
   /** Whether any page of that commit is there. */
   readonly isThere: boolean;
@@ -83,7 +84,7 @@ export interface LaterRecords {
  * log. The file does not show whether that commit was ever finished.
  */
 export function laterRecords(view: LmdbView): LaterRecords {
-  let tail: LaterRecords['tail'] = null;
+  let tail: PlacedTail | null = null;
   let hardState: HardState | null = null;
   let isThere = false;
   for (const { key, value, byteOffset } of laterValues(view)) {

@@ -5,19 +5,17 @@ import { keyIdOf, type Keyring, NO_KEY } from '../../../raft/native/keyring.ts';
 import { META_DATABASE, META_KEY } from '../../../raft/native/layout.ts';
 import type { PageDamage, BadMeta } from '../../../raft/native/pages/page.ts';
 import { hasMoved, openLmdb } from '../../../raft/native/pages/lmdb-file.ts';
-import { type ChainPosition, decodeHardState } from '../../../raft/native/position-records.ts';
+import { decodeHardState } from '../../../raft/native/position-records.ts';
 import type { EntryRange, LogEntry, LogRecord } from '../../../model/reading.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { laterRecords, readEnvironment, type Environment } from './environment.ts';
 import { LogView, placeIn, shownEntry } from './log-view.ts';
 import { LogWalk, type WalkedEntry, type WalkItem } from './log-walk.ts';
 import { LogSurvey } from './log-survey.ts';
-import { readStoredRecords, newestTail, type StoredRecords } from './stored-records.ts';
+import { readStoredRecords, newestTail, type StoredRecords, type PlacedTail } from './stored-records.ts';
 import type { NativeDir } from './data-dir.ts';
 
 const RESTARTS = 8;
-
-type PlacedTail = { readonly position: ChainPosition; readonly byteOffset: number };
 
 /** An unreadable commit that came after the one that was read. */
 export interface LostCommit {
@@ -129,13 +127,8 @@ function keysFor({ format }: StoredRecords, keys: Keyring): Keyring {
 function walkLog(view: LogView, file: string, records: StoredRecords, keys: Keyring, from = 0): Iterable<WalkItem> {
   const newest = newestTail(records);
   const tail = newest && { index: newest.position.index, byteOffset: newest.byteOffset };
-  return new LogWalk(
-    view,
-    file,
-    { base: records.base.value?.index ?? null, tail },
-    keysFor(records, keys),
-    from,
-  ).items();
+  const base = records.base.value?.index ?? null;
+  return new LogWalk(view, file, { base, tail }, keysFor(records, keys), from).items();
 }
 
 /**
@@ -152,7 +145,9 @@ export function* readRecords(
   let from = range.from ?? 0;
   for (let attempt = 1; attempt <= RESTARTS; attempt++) {
     using source = FileSource.open(path.join(directory.root, directory.log), directory.log);
-    const stored = chooseView(openLmdb(source).views, attempt === 1 ? transaction : null);
+    const { views } = openLmdb(source);
+    // The first attempt reads the transaction if that still exists. Otherwise the newest one is read.
+    const stored = views.find(({ meta }) => attempt === 1 && meta.transaction === transaction) ?? views[0];
     if (stored === undefined) return;
     const view = new LogView(stored, directory.root, directory.log);
     let isMoved = false;
@@ -175,11 +170,6 @@ export function* readRecords(
     if (view.walCut !== null && from <= to) yield lostEnd(view.walCut, directory.log, newestTail(records));
     return;
   }
-}
-
-/** The view of a transaction if that still exists, and otherwise the newest one. */
-function chooseView(views: ReturnType<typeof openLmdb>['views'], transaction: number | null) {
-  return views.find((view) => view.meta.transaction === transaction) ?? views[0];
 }
 
 /** Reports the commits that are lost from a write-ahead file. */

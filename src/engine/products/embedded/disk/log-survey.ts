@@ -25,7 +25,6 @@ export function toStored(
 
 export interface LogProblem {
   readonly rule: 'chain-broken' | 'term-falls' | 'configuration-undecodable';
-  readonly index: LogIndex;
   readonly byteOffset: number;
   readonly message: string;
 }
@@ -105,8 +104,8 @@ export class LogSurvey {
     this.noteDamage({ file: this.rules.file, byteOffset, fromIndex: entry.index, toIndex: null, reason: message });
   }
 
-  private problem(rule: LogProblem['rule'], { entry, byteOffset }: WalkedEntry, message: string): void {
-    if (this.problems.length < MAX_KEPT) this.problems.push({ rule, index: entry.index, byteOffset, message });
+  private problem(rule: LogProblem['rule'], { byteOffset }: WalkedEntry, message: string): void {
+    if (this.problems.length < MAX_KEPT) this.problems.push({ rule, byteOffset, message });
   }
 
   private keepChain(index: LogIndex, chainHash: Uint8Array): void {

@@ -68,8 +68,10 @@ function absentIs<T>(value: T, stored: Stored<T>): Stored<T> {
   return 'rule' in stored && stored.rule === 'record-missing' ? { value, byteOffset: stored.byteOffset } : stored;
 }
 
+export type PlacedTail = { readonly position: ChainPosition; readonly byteOffset: number };
+
 /** The tail descriptor, which is stored in two places. If the copies differ, this is the later one. */
-export function newestTail(records: StoredRecords): { position: ChainPosition; byteOffset: number } | null {
+export function newestTail(records: StoredRecords): PlacedTail | null {
   const held = [records.tail, records.tailCopy].flatMap((stored) =>
     stored.value === null ? [] : [{ position: stored.value, byteOffset: stored.byteOffset }],
   );
