@@ -10,6 +10,7 @@ import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { Entry } from '../../../raft/core/entry.ts';
 import type { StoredEntry } from '../../../raft/native/entry-record.ts';
 import { decodeSessionCall } from '../../../raft/native/session-call.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 
 /** Both files of the log share one range of offsets: those of the write-ahead file begin here. See `placeIn`. */
 const WAL_OFFSET = 2 ** 50;
@@ -134,13 +135,9 @@ export function shownEntry({ kind, payload, lockedChain }: StoredEntry): {
 } {
   if (lockedChain !== undefined) return { kind: 'command', data: payload };
   if (kind !== 'session') return { kind, data: payload };
-  try {
-    const { call, command } = decodeSessionCall(payload);
-    // Index 0 opens a session: there is no command.
-    if (call.index === 0) return { kind, data: payload };
-    return { kind: 'command', data: command, requestId: `${call.generation}.${call.index}.${call.sequence}` };
-  } catch (error) {
-    if (error instanceof RangeError) return { kind, data: payload };
-    throw error;
-  }
+  const session = unlessThrown(RangeError, () => decodeSessionCall(payload), null);
+  // Index 0 opens a session: there is no command.
+  if (session === null || session.call.index === 0) return { kind, data: payload };
+  const { call, command } = session;
+  return { kind: 'command', data: command, requestId: `${call.generation}.${call.index}.${call.sequence}` };
 }

@@ -11,6 +11,7 @@ import { type LogReading, storedEntries } from './log-reading.ts';
 import { isInWal } from './log-view.ts';
 import type { WalkedEntry } from './log-walk.ts';
 import type { MemberParts } from './parts.ts';
+import { isOneOf } from './snapshot-directory.ts';
 
 /** One way to rebuild a damaged member: an intact starting point, and the entries that provably follow it. */
 export type Salvage = Way & { readonly committed: LogIndex };
@@ -89,10 +90,7 @@ function soundSnapshots({ snapshots }: MemberParts, { records }: LogReading): Sn
   return snapshots.flatMap(({ id, manifest }) => {
     if (manifest === null || !isSound(id) || manifest.machine !== own?.machine) return [];
     const earlier = marks.filter(({ kept }) => manifest.index <= kept.index).map((mark) => mark.from);
-    const isOwn = [own, ...earlier].some(
-      ({ clusterId, generation }) => clusterId === manifest.clusterId && generation === manifest.generation,
-    );
-    return isOwn ? manifest : [];
+    return isOneOf([own, ...earlier], manifest) ? manifest : [];
   });
 }
 

@@ -209,6 +209,6 @@ function neededIds(snapshots: readonly MemberSnapshot[]): Set<string> {
   return needed;
 }
 
-function isOneOf(lineages: readonly Lineage[] | null, { clusterId, generation }: Lineage): boolean {
+export function isOneOf(lineages: readonly Lineage[] | null, { clusterId, generation }: Lineage): boolean {
   return lineages?.some((lineage) => lineage.clusterId === clusterId && lineage.generation === generation) ?? true;
 }

@@ -176,7 +176,7 @@ function snapshotBaseIndex({ salvage, snapshots }: MemberReport): LogIndex {
   return salvage?.baseIndex ?? snapshots[0]?.index ?? 0;
 }
 
-function chainAt(reading: MemberReading, index: LogIndex): string | null {
+export function chainAt(reading: MemberReading, index: LogIndex): string | null {
   const chain = readEntryAt(reading, index)?.extensions;
   return chain === undefined ? null : Buffer.from(chain).toString('hex');
 }

@@ -5,9 +5,10 @@ import type { PlannedOutcome } from '../../../model/plan.ts';
 import { recoveryOf } from '../../../raft/native/recovery-record.ts';
 import { nativeReader } from '../disk/reader.ts';
 import { buildNative } from './build.ts';
-import { draftNative } from './draft.ts';
+import { chainAt, draftNative } from './draft.ts';
 import { readParameters } from './parameters.ts';
 import { type LogPosition } from '../../../raft/core/types.ts';
+import { readEntryAt } from '../../../model/reading.ts';
 
 export const nativeTarget: RecoveryTarget = {
   serves: () => true,
@@ -39,18 +40,14 @@ function checkNative(directory: string, outcome: PlannedOutcome, raw: Readonly<R
       `${parameters.term}, vote none`,
     ),
   ];
-  let [chain, mark]: [string | null, string | null] = [null, null];
-  for (const record of reading.records({ from: parameters.keepTo, to: parameters.keepTo + 1 })) {
-    if (record.type !== 'entry') continue;
-    if (record.index === parameters.keepTo)
-      chain = record.extensions === undefined ? null : Buffer.from(record.extensions).toString('hex');
-    else mark = recoveryOf(record.data)?.planId ?? null;
-  }
   const { keepTo, keptChain } = parameters;
   if (keptChain !== null) {
+    const chain = chainAt(reading, keepTo);
     const detail = `entries up to ${keepTo} are those of the source, by their chain of hashes`;
     const problem = `the chain of hashes at ${keepTo} is ${chain ?? 'gone'}, planned ${keptChain}`;
     lines.push(checkLine('kept entries', chain === keptChain, detail, problem));
   }
-  return [...lines, compareLine('recovery entry', mark ?? 'none', parameters.why.planId)];
+  const entry = readEntryAt(reading, keepTo + 1);
+  const mark = entry && recoveryOf(entry.data);
+  return [...lines, compareLine('recovery entry', mark?.planId ?? 'none', parameters.why.planId)];
 }
