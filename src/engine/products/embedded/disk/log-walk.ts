@@ -113,11 +113,9 @@ export class LogWalk {
       return;
     }
     const held = batch.rule === 'record-damaged' ? salvageBatch(pair.value, this.keys) : [];
-    if (held[0]?.entry.index === key) yield* this.entries(held, pair);
-    else this.lose(key, pair.byteOffset, batch.problem);
-    const last = held.at(-1);
-    if (held[0]?.entry.index === key && last !== undefined)
-      this.lose(last.entry.index + 1, pair.byteOffset, batch.problem);
+    const last = held[0]?.entry.index === key ? held.at(-1) : undefined;
+    if (last !== undefined) yield* this.entries(held, pair);
+    this.lose(last === undefined ? key : last.entry.index + 1, pair.byteOffset, batch.problem);
   }
 
   private *entries(

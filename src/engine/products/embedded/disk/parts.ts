@@ -106,19 +106,12 @@ function runningOn(directory: NativeDir): { running: HeldLock | null; findings: 
   const held = heldLock(
     [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => readInodes(path.join(root, name))),
   );
-  const findings: Finding[] = [];
-  if (held === null && record !== null && standing === 'elsewhere') {
-    const message =
-      `the lock file names process ${record.pid} on host ${record.host}, since ` +
-      `${record.since}: whether it still runs cannot be seen from here`;
-    findings.push(
-      finding('lock-elsewhere', 'info', message, {
-        file: lock,
-        fix: 'Make sure that no process on that host uses this directory',
-      }),
-    );
-  }
-  return { running: held, findings };
+  if (held !== null || record === null || standing !== 'elsewhere') return { running: held, findings: [] };
+  const message =
+    `the lock file names process ${record.pid} on host ${record.host}, since ` +
+    `${record.since}: whether it still runs cannot be seen from here`;
+  const fix = 'Make sure that no process on that host uses this directory';
+  return { running: null, findings: [finding('lock-elsewhere', 'info', message, { file: lock, fix })] };
 }
 
 function readLock(root: string, name: string): LockRecord | null {

@@ -90,13 +90,8 @@ export function mergeStatuses(statuses: readonly NodeStatus[], isAnyUnread = fal
  * Used when no leader answered. A configuration is in force on a member as soon as it is appended, committed or not.
  */
 function newestConfiguration(statuses: readonly NodeStatus[]): NodeStatus | null {
-  return (
-    [...statuses]
-      .filter((status) => !status.isRemoved)
-      .sort((a, b) => b.configurationIndex - a.configurationIndex)[0] ??
-    statuses[0] ??
-    null
-  );
+  const present = statuses.filter((status) => !status.isRemoved);
+  return present.sort((a, b) => b.configurationIndex - a.configurationIndex)[0] ?? statuses[0] ?? null;
 }
 
 /** The machine that most voters run. Among members of older versions, even the leader may run another one. */

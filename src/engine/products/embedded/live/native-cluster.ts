@@ -63,12 +63,11 @@ class NativeCluster implements LiveCluster {
 
   async memberList(options: CallOptions): Promise<MemberList> {
     const startedMs = performance.now();
-    const { statuses, unread } = await this.surveyPatiently(options);
+    const survey = await this.surveyPatiently(options);
+    const statuses = await this.recheckSilent(survey, performance.now() - startedMs, options);
+    const { unread } = survey;
     return {
-      ...mergeStatuses(
-        await this.recheckSilent({ statuses, unread }, performance.now() - startedMs, options),
-        unread.length > 0,
-      ),
+      ...mergeStatuses(statuses, unread.length > 0),
       ...(this.connection.isNamed === true && unread.length > 0 && { unreadEndpoints: unread }),
     };
   }
