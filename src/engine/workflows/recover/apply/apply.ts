@@ -16,7 +16,7 @@ import { type ApplyOptions, movedOnError } from './work-area.ts';
 import { type ApplyWorld, createJob, type RecoveryJob } from './world.ts';
 import { counted } from '../../../model/measure-words.ts';
 
-const STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
+export const APPLY_STEPS: readonly ApplyStepId[] = ['backup', 'build', 'check', 'swap'];
 
 /**
  * Runs all checks and returns a preview, the refusals, and a function that applies the plan. It backs up the data,
@@ -73,7 +73,7 @@ function buildPreview({ plan, dataDir, options: { into } }: RecoveryJob, preflig
     result: into ?? dataDir,
     backup: into === undefined ? completedBackup(plan, begun) : null,
     // With --into the source does not change, so there is nothing to back up.
-    steps: STEPS.filter((id) => id !== 'backup' || into === undefined).map((id) =>
+    steps: APPLY_STEPS.filter((id) => id !== 'backup' || into === undefined).map((id) =>
       already.includes(id) ? reportedStep(id, 'already', detailOf(id)) : reportedStep(id, 'not-started'),
     ),
     ...checks.report,

@@ -31,7 +31,7 @@ import { differences, digestOfFiles } from '../../../system/tree.ts';
 import { undoCommand } from '../commands.ts';
 import { operatorName } from '../plan/operator.ts';
 import { sourceOnHost } from '../plan/source-place.ts';
-import { prepareApply } from './apply.ts';
+import { APPLY_STEPS, prepareApply } from './apply.ts';
 import { checkAsPlanned, filesNow } from './build.ts';
 import { type FenceReport, type FenceRequest, planForFence, refuseSurvivor } from './fence.ts';
 import { applyOnHost, backupOf, HostRun, mirrorJob, mirrorOf, planForMirror, refresh } from './on-host.ts';
@@ -41,10 +41,9 @@ import { Checks, type Prepared, refuse, reportedStep } from './run-steps.ts';
 import { recordedStatus } from './status.ts';
 import { type ApplyOptions, MOVED_ON } from './work-area.ts';
 import { type ApplyWorld, REAL_WORLD } from './world.ts';
+import { targetTakenError } from './into.ts';
 
 export type HostOptions = ApplyOptions & { readonly caseDir: string };
-
-const APPLY_STEPS = ['backup', 'build', 'check', 'swap'];
 
 /** The last change that a plan, or a fence, has made on a host. */
 interface Progress {
@@ -209,8 +208,7 @@ export async function prepareHostInto(
     if (found.state === 'applying') return found;
     if (listing.files.length === 0) return { ...found, state: 'planned', changeId: found.nextId };
     if (found.state === 'applied') return found;
-    const hint = 'Name a new or an empty directory with --into: nothing is ever overwritten';
-    throw new UsageError(`${placeName(target)} exists already`, hint);
+    throw targetTakenError(placeName(target));
   };
   const isThere = (await look()).state === 'applied';
   return {

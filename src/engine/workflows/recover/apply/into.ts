@@ -39,12 +39,12 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
     if (!isFree(job, target)) {
       if (findBuildDirectory(target, job).names !== null && (await isResult(job, target, home, staging)))
         return 'already-applied';
-      throw taken(target);
+      throw targetTakenError(target);
     }
     await run.build(staging, 'copies');
     await run.step('swap', async () => {
       // The build may have taken hours, and a server may have been started there since.
-      if (!isFree(job, target)) throw taken(target);
+      if (!isFree(job, target)) throw targetTakenError(target);
       if (isArchive(target)) pack(staging, target);
       else {
         const built = ops.facts(staging);
@@ -81,7 +81,7 @@ export function checkIntoTarget(job: RecoveryJob, target: string): CheckOutcome 
   const tops = new Set(resultFiles(job.plan).map((file) => file.split('/')[0]));
   if (names?.every((name) => tops.has(name)))
     return { ok: null, detail: `${target} exists already: it must hold exactly this result` };
-  throw taken(target);
+  throw targetTakenError(target);
 }
 
 /** Whether the target is missing or an empty directory. */
@@ -107,7 +107,7 @@ export function findBuildDirectory(
   return { home: isFilled ? inside : beside, names: isArchive(target) ? null : listContent(ops, target, suffix) };
 }
 
-function taken(target: string): UsageError {
+export function targetTakenError(target: string): UsageError {
   const hint = 'Name a new or an empty directory with --into: nothing is ever overwritten';
   return new UsageError(`${target} exists already`, hint);
 }

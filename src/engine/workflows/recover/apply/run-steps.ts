@@ -182,9 +182,7 @@ export class Run<World extends LocalWorld = LocalWorld> extends ChangeSteps {
       const differ = `${job.plan.changes.length - removed} of ${result.length} files differ`;
       return { detail: removed === 0 ? differ : `${differ}, ${removed} removed` };
     });
-    await this.step('check', async () => {
-      return { detail: await checkResult(job, staging, result), noted: { result } };
-    });
+    await this.step('check', async () => ({ detail: await checkResult(job, staging, result), noted: { result } }));
   }
 }
 
