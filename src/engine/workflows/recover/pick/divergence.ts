@@ -96,9 +96,12 @@ export function comparePairs(
   evidences: readonly Evidence[],
   findReading: (evidence: Evidence) => MemberReading | undefined = () => undefined,
 ): PairComparison[] {
-  return evidences.flatMap((a, i) =>
-    evidences.slice(i + 1).map((b) => comparePair(a, b, { a: findReading(a), b: findReading(b) })),
-  );
+  return listPairs(evidences).map(([a, b]) => comparePair(a, b, { a: findReading(a), b: findReading(b) }));
+}
+
+/** Lists each pair of items once, in the given order. */
+export function listPairs<T>(items: readonly T[]): [T, T][] {
+  return items.flatMap((a, at) => items.slice(at + 1).map((b): [T, T] => [a, b]));
 }
 
 /** Returns the comparison of two members, in whichever order it lists them. */

@@ -1,6 +1,6 @@
 import { comparePositions, quorumOf, type LogIndex, type LogPosition } from '../../../raft/core/types.ts';
 import type { CommittedHistory } from '../../../model/pick-report.ts';
-import { findPair, type PairComparison } from './divergence.ts';
+import { findPair, type PairComparison, listPairs } from './divergence.ts';
 import { labels, type Survey, newestVoters, type SurveyedMember, termAt } from './survey.ts';
 import { counted } from '../../../model/measure-words.ts';
 
@@ -11,16 +11,13 @@ import { counted } from '../../../model/measure-words.ts';
  */
 export function committedHistories(inCluster: readonly Survey[], pairs: readonly PairComparison[]): CommittedHistory[] {
   const committed = new Map(inCluster.map((survey) => [survey, committedBy(survey.member, inCluster)]));
-  for (const [at, a] of inCluster.entries()) {
-    for (const b of inCluster.slice(at + 1)) {
-      const known = [committed.get(a) ?? 0, committed.get(b) ?? 0] as const;
-      const rewritten = rewrittenAt(a, b, known, pairs);
-      const divergesAt = committedDivergence(a.member, b.member, known) ?? rewritten;
-      // A member that is forced to be alone removes the others in the old term, so the logs diverge before the terms
-      // do.
-      if (divergesAt !== null)
-        return splitIntoHistories(inCluster, a, b, divergesAt, Math.min(divergesAt, rewritten ?? divergesAt));
-    }
+  for (const [a, b] of listPairs(inCluster)) {
+    const known = [committed.get(a) ?? 0, committed.get(b) ?? 0] as const;
+    const rewritten = rewrittenAt(a, b, known, pairs);
+    const divergesAt = committedDivergence(a.member, b.member, known) ?? rewritten;
+    // A member that is forced to be alone removes the others in the old term, so the logs diverge before the terms do.
+    if (divergesAt !== null)
+      return splitIntoHistories(inCluster, a, b, divergesAt, Math.min(divergesAt, rewritten ?? divergesAt));
   }
   return [];
 }

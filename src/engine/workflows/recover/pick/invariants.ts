@@ -2,7 +2,7 @@ import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { Evidence } from '../../../model/evidence.ts';
 import { type MemberReport, termInRuns } from '../../../model/member-report.ts';
 import { areInOneGroup, type MemberGroups } from '../../inspect/groups.ts';
-import type { PairComparison } from './divergence.ts';
+import { listPairs, type PairComparison } from './divergence.ts';
 import { describeRivals, rivalLineages } from './lineage.ts';
 import { isStateComparable, stateDifference } from './states.ts';
 
@@ -216,12 +216,9 @@ function statesEqual(evidences: readonly Evidence[], groups: MemberGroups): Inva
   const reports = evidences
     .map((evidence) => evidence.report)
     .filter((report) => report.state !== null && report.appliedIndex !== null);
-  const pairs = reports.flatMap((a, at) =>
-    reports
-      .slice(at + 1)
-      .filter((b) => areInOneGroup(groups, a.label, b.label))
-      .map((b) => ({ a, b, how: stateDifference(a, b) })),
-  );
+  const pairs = listPairs(reports)
+    .filter(([a, b]) => areInOneGroup(groups, a.label, b.label))
+    .map(([a, b]) => ({ a, b, how: stateDifference(a, b) }));
   const broken = pairs.flatMap(({ a, b, how }) => (how === null ? [] : [`${a.label} and ${b.label} ${how}`]));
   const compared = pairs.filter(({ a, b }) => isStateComparable(a, b));
   if (broken.length > 0 || compared.length > 0)

@@ -4,6 +4,7 @@ import { commandText } from '../../../model/command.ts';
 import { hasCorruptAlarm, labels, type Survey } from './survey.ts';
 import { storeNamed } from '../../../products/index.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
+import { listPairs } from './divergence.ts';
 
 /** The result of comparing the members' state machines. */
 export interface StateComparison {
@@ -22,15 +23,13 @@ export function compareStates(inCluster: readonly Survey[]): StateComparison {
   const comparable = inCluster.filter(
     ({ evidence }) => evidence.report.state !== null && evidence.report.appliedIndex !== null,
   );
-  const differences = comparable.flatMap((a, at) =>
-    comparable.slice(at + 1).flatMap((b) => {
-      const how = stateDifference(a.evidence.report, b.evidence.report);
-      return how === null ? [] : [{ a, b, how }];
-    }),
-  );
+  const differences = listPairs(comparable).flatMap(([a, b]) => {
+    const how = stateDifference(a.evidence.report, b.evidence.report);
+    return how === null ? [] : [{ a, b, how }];
+  });
   if (differences.length === 0) {
     const isAlarmed = inCluster.some(hasCorruptAlarm);
-    const hasWitness = comparable.some((a, at) => comparable.slice(at + 1).some((b) => isComparable(a, b)));
+    const hasWitness = listPairs(comparable).some(([a, b]) => isComparable(a, b));
     const unclear =
       'the alarm CORRUPT is raised: one member holds different data, and the members that were read do not show which';
     return { findings: [], unclear: isAlarmed && !hasWitness ? unclear : null, outvoted: null };
