@@ -97,11 +97,7 @@ function adviceForBackup(chosen: Backup, obstacles: readonly string[], aboutMemb
 
 /** If members could be the source and contradict each other, the operator has to settle that first. */
 function isContested({ clusters, isMixed, ranking }: PickOutcome): boolean {
-  return (clusters.length > 1 && isMixed) || ranking.order.some(isCandidate);
-}
-
-function isCandidate({ disqualified }: { disqualified: string | null }): boolean {
-  return disqualified === null;
+  return (clusters.length > 1 && isMixed) || ranking.order.some(({ disqualified }) => disqualified === null);
 }
 
 function disqualify(backup: SnapshotFileReport, servers: readonly string[], needsProof: boolean): string | null {

@@ -65,7 +65,7 @@ export function comparePair(a: Evidence, b: Evidence, readings: PairReadings = {
   const starts = [...diverged.map(({ from }) => from), ...entries];
   const ends = [...diverged.map(({ to }) => to), ...entries];
   const divergesAt = starts.length > 0 ? Math.min(...starts) : null;
-  const at = stretches.find((stretch) => divergesAt !== null && divergesAt >= stretch.from && divergesAt <= stretch.to);
+  const at = divergesAt === null ? undefined : findStretch(stretches, divergesAt);
   const before = stretches
     .filter((stretch) => divergesAt === null || stretch.from < divergesAt)
     .map((stretch) => Math.min(stretch.to, (divergesAt ?? Infinity) - 1));
@@ -151,15 +151,15 @@ function compareConfigurations(
   for (const mine of a.log.configurations) {
     const other = theirs.get(mine.index);
     if (!other || other.term !== mine.term || other.digest === mine.digest) continue;
-    if (!equal.some((stretch) => mine.index >= stretch.from && mine.index <= stretch.to)) continue;
+    if (findStretch(equal, mine.index) === undefined) continue;
     if (sameServers(a, b, mine.index)) reordered.push(mine);
     else conflicts.push({ index: mine.index, upTo: mine.index, term: mine.term });
   }
   return { reordered: reordered.map(({ index, term }) => ({ index, term })), conflicts };
 }
 
-function findStretch(stretches: readonly Stretch[], from: LogIndex, to: LogIndex): Stretch | undefined {
-  return stretches.find((stretch) => from >= stretch.from && to <= stretch.to);
+function findStretch(stretches: readonly Stretch[], index: LogIndex): Stretch | undefined {
+  return stretches.find((stretch) => index >= stretch.from && index <= stretch.to);
 }
 
 function blockRange(block: LogBlock): { first: LogIndex; last: LogIndex; entries: number } {
@@ -184,7 +184,7 @@ function firstCommandConflict(a: Evidence, b: Evidence): Difference | null {
 function kindConflicts(a: Evidence, b: Evidence, equal: readonly Stretch[]): Difference[] {
   const theirs = new Set(b.log.configurations.map(({ index }) => index));
   return a.log.configurations
-    .filter(({ index }) => !theirs.has(index) && findStretch(equal, index, index) !== undefined)
+    .filter(({ index }) => !theirs.has(index) && findStretch(equal, index) !== undefined)
     .map(({ index, term }) => ({ index, upTo: index, term }));
 }
 
@@ -203,7 +203,7 @@ function digestConflict(a: Evidence, b: Evidence, equal: readonly Stretch[]): Di
   };
   const [block] = suspectBlocks(a, b, equal, 'certain');
   if (block === undefined) return firstInTail(equal);
-  const stretch = findStretch(equal, block.from, block.from) as Stretch;
+  const stretch = findStretch(equal, block.from) as Stretch;
   const exact = firstInTail([{ ...stretch, ...block }]);
   return exact ?? { index: block.from, upTo: block.to, term: stretch.aTerm };
 }

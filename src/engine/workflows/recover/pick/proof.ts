@@ -94,9 +94,8 @@ function isUnopened({ evidence }: Survey): boolean {
  */
 export function configurationsFrom(source: SurveyedMember, floor: LogIndex): readonly ConfigurationView[] {
   const all = source.configurations;
-  let inForce = 0;
-  for (let i = 0; i < all.length; i++) if ((all[i] as ConfigurationView).index <= floor) inForce = i;
-  return inForce === 0 ? all : all.slice(inForce);
+  const inForce = all.findLastIndex(({ index }) => index <= floor);
+  return inForce <= 0 ? all : all.slice(inForce);
 }
 
 /**
