@@ -7,6 +7,7 @@ import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import { decodeEtcdEntry } from '../disk/requests.ts';
 import { decodeContent } from './keys.ts';
 import { decodeRequests } from './requests.ts';
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 
 const SEARCHED_REVISIONS = 10_000;
 
@@ -45,8 +46,7 @@ export function compareWithLog(file: string, entries: Iterable<ReplicatedEntry>)
 }
 
 function readNewestPut({ bolt, revision: last }: EtcdDb): { key: Key; value: Buffer; revision: number } | null {
-  const from = Buffer.alloc(8);
-  from.writeBigUInt64BE(BigInt(Math.max(0, (last ?? 0) - SEARCHED_REVISIONS)));
+  const from = boltCounter(Math.max(0, (last ?? 0) - SEARCHED_REVISIONS));
   let newest = null;
   for (const row of bolt.bucket('key')?.items({ from }) ?? []) {
     const [revision, key] = [decodeRevision(row.key), userKeyOf(row.value)];

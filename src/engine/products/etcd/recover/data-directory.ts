@@ -10,6 +10,7 @@ import { type DataDir, findDataDir } from '../disk/data-dir.ts';
 import { holdsOnlyKubernetesDefaults } from '../disk/kubernetes.ts';
 import { followMembership, membershipSources } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 
 /** The port on which etcd serves clients by default. */
 export const CLIENT_PORT = 2379;
@@ -57,13 +58,11 @@ export function readClientAddresses(dataDir: string): ReadonlyMap<string, readon
 
 /** Whether the database is that of a Kubernetes cluster in which nobody has created anything. */
 export function holdsOnlyDefaults(dataDir: string): boolean {
-  try {
+  const read = (): boolean => {
     const snapDir = findDataDir(dataDir)?.snapDir;
     return snapDir != null && readBolt(path.join(snapDir, 'db'), 'db', holdsOnlyKubernetesDefaults);
-  } catch (error) {
-    if (!(error instanceof InspectorError)) throw error;
-    return false;
-  }
+  };
+  return unlessThrown(InspectorError, read, false);
 }
 
 /** The client URL that the recovered member advertises, or else the host of its peer URL with the default port. */

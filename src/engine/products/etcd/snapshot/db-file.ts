@@ -12,6 +12,7 @@ import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } fr
 import type { RecordSink, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { findDataDir } from '../disk/data-dir.ts';
+import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 
 const HASH_BYTES = 32;
 /** A bolt image is a multiple of 512 bytes, so a remainder shows the appended hash (etcd clientv3 snapshot). */
@@ -180,9 +181,8 @@ const SAMPLED_ROWS = 32;
 /** Samples the oldest and the newest revisions. A revision is never rewritten, so one difference is proof enough. */
 function readOrigin({ bolt, revision, compactRevision }: EtcdDb): SnapshotOrigin {
   const samples: Samples = new Map();
-  const newest = Buffer.alloc(8);
-  newest.writeBigUInt64BE(BigInt(Math.max(0, (revision ?? 0) - SAMPLED_ROWS + 1)));
-  for (const from of [Buffer.alloc(8), newest]) {
+  const newest = boltCounter(Math.max(0, (revision ?? 0) - SAMPLED_ROWS + 1));
+  for (const from of [boltCounter(0), newest]) {
     let rows = 0;
     for (const { key, value } of bolt.bucket('key')?.items({ from }) ?? []) {
       samples.set(key.toString('latin1'), sampleDigest(value));
