@@ -110,11 +110,11 @@ export function caseDirectories(workingDirectory = '.'): string[] {
 
 /** Whether a directory is where a case was kept. */
 export function isCaseDirectory(directory: string): boolean {
-  return (
-    path.basename(path.resolve(directory)).startsWith('case-') ||
-    isDirectory(path.join(directory, CASE_EVIDENCE)) ||
-    isFile(path.join(directory, CASE_TRANSCRIPT))
-  );
+  return path.basename(path.resolve(directory)).startsWith('case-') || hasCaseFiles(directory);
+}
+
+function hasCaseFiles(directory: string): boolean {
+  return isDirectory(path.join(directory, CASE_EVIDENCE)) || isFile(path.join(directory, CASE_TRANSCRIPT));
 }
 
 /**
@@ -122,10 +122,7 @@ export function isCaseDirectory(directory: string): boolean {
  * the `data` that was read, because a new file there would change what the plan is made for.
  */
 export function mayKeepIn(readers: Readers, directory: string, data: readonly string[] = []): boolean {
-  const isCase =
-    isDirectory(path.join(directory, CASE_EVIDENCE)) ||
-    isFile(path.join(directory, CASE_TRANSCRIPT)) ||
-    planFiles(directory).length > 0;
+  const isCase = hasCaseFiles(directory) || planFiles(directory).length > 0;
   return isCase && readers.detectReader(directory) === null && directoryHolding(directory, data) === undefined;
 }
 
