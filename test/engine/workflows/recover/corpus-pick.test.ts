@@ -47,12 +47,12 @@ describe('picking from the captured clusters', function () {
       );
 
       const damaged = new Set((truth.expected_errors as { member: string }[]).map((value) => value.member));
-      for (const { members, same_up_to, conflict_first, conflict_last } of truth.divergence) {
+      for (const { members, same_up_to, conflict_first } of truth.divergence) {
         if (members.some((label: string) => damaged.has(label))) continue; // there the library refuses what a reader still can read
         const pair = pairs.find((pair) => members.includes(pair.a) && members.includes(pair.b));
         assert.deepEqual(
-          [pair?.commonPrefixEnd, pair?.divergesAt, pair?.divergesTo],
-          [same_up_to, conflict_first, conflict_last],
+          [pair?.commonPrefixEnd, pair?.divergesAt],
+          [same_up_to, conflict_first],
           members.join(' and '),
         );
       }

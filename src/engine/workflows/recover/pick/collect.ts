@@ -110,7 +110,7 @@ class FingerprintBuilder {
    */
   constructor(
     lastIndex: LogIndex,
-    private readonly keepsFirstCommand = false,
+    private readonly keepsFirstCommand: boolean,
   ) {
     this.tailFrom = lastIndex - TAIL_ENTRIES + 1;
   }

@@ -31,8 +31,6 @@ export interface PairComparison {
   divergesAt: LogIndex | null;
   /** Like `divergesAt`, but ignoring configurations that only list their servers in a different order. */
   splitsAt: LogIndex | null;
-  /** The last shared index at which they differ. */
-  divergesTo: LogIndex | null;
   aTerm: Term | null;
   bTerm: Term | null;
   onlyInA: IndexRange | null;
@@ -63,7 +61,6 @@ export function comparePair(a: Evidence, b: Evidence, readings: PairReadings = {
 
   const entries = [...conflicts, ...reordered].map(({ index }) => index);
   const starts = [...diverged.map(({ from }) => from), ...entries];
-  const ends = [...diverged.map(({ to }) => to), ...entries];
   const divergesAt = starts.length > 0 ? Math.min(...starts) : null;
   const at = divergesAt === null ? undefined : findStretch(stretches, divergesAt);
   const before = stretches
@@ -81,7 +78,6 @@ export function comparePair(a: Evidence, b: Evidence, readings: PairReadings = {
     commonPrefixEnd,
     divergesAt,
     splitsAt: split,
-    divergesTo: ends.length > 0 ? Math.max(...ends) : null,
     aTerm: at?.aTerm ?? null,
     bTerm: at?.bTerm ?? null,
     onlyInA: onlyIn(a, b, split, stretches),

@@ -75,7 +75,7 @@ export async function buildAtomically<T>(
  * verified, which can take a long time.
  * @throws {RefusedError} `not-empty`, also if this call has just finished an earlier restore.
  */
-function cleanUpInterruptedRestore(into: string, ops: FileOps = REAL_FILES): void {
+function cleanUpInterruptedRestore(into: string, ops: FileOps): void {
   const target = followLink(path.resolve(into));
   for (const home of possibleBuildDirectories(target, SUFFIX)) {
     if (ops.facts(home) === null) continue;
@@ -137,7 +137,7 @@ function lockRestore(home: string, ops: FileOps): () => void {
 }
 
 /** @throws {RefusedError} `not-empty` unless the target is missing or an empty directory. */
-function refuseTaken(target: string, ops: FileOps = REAL_FILES): void {
+function refuseTaken(target: string, ops: FileOps): void {
   if (readTargetState(ops, followLink(target), SUFFIX) === 'taken') throw taken(target, ops);
 }
 
