@@ -30,6 +30,9 @@ const HOST_MS = 120_000;
 
 type Hosts = FoundServers & { readonly access: ClusterAccess };
 
+/** `identities` has one entry for each server of `hosts`. */
+type Surroundings = { hosts: Hosts; list: MemberList | null; identities: (ConfiguredIdentity | null)[] };
+
 interface Examined extends ExaminedHost {
   readonly found: HostServer;
   readonly member: LiveMember | undefined;
@@ -43,10 +46,7 @@ export async function gatherPatients(
   list: MemberList | null,
 ): Promise<{ patients: Patient[]; reports: RemoteHostReport[] }> {
   const identities = await Promise.all(hosts.servers.map((server) => unlessFailed(configuredIdentity(server))));
-  const addresses = identities.flatMap((identity) => identity?.address ?? []);
-  const examined = await Promise.all(
-    hosts.servers.map((server, at) => examineServer(server, identities[at] ?? null, addresses, hosts, list)),
-  );
+  const examined = await Promise.all(hosts.servers.map((server) => examineServer(server, { hosts, list, identities })));
   const unusable = hosts.unusable.map(({ host, error }) => ({ ...unusableHost(host, error), error }));
   const patients = [
     ...(await Promise.all(examined.map((each) => toPatient(each, examined, hosts.access, list)))),
@@ -71,17 +71,11 @@ function obstacleOf(error: InspectorError): Patient['obstacle'] {
   return error instanceof UnreadableError || error.cause instanceof UnreadableError ? 'settings' : 'other';
 }
 
-/** @param addresses The peer addresses in the settings of all servers. */
-async function examineServer(
-  found: HostServer,
-  identity: ConfiguredIdentity | null,
-  addresses: readonly string[],
-  hosts: Hosts,
-  list: MemberList | null,
-): Promise<Examined> {
+async function examineServer(found: HostServer, { hosts, list, identities }: Surroundings): Promise<Examined> {
+  const identity = identities[hosts.servers.indexOf(found)] ?? null;
   // A server with a copy of the settings of another one has its id too.
   const isOfAnother = ({ healthy, addresses: [address = ''] }: LiveMember): boolean =>
-    healthy && addresses.includes(address) && address !== (identity?.address ?? address);
+    healthy && identities.some((each) => each?.address === address) && address !== (identity?.address ?? address);
   const names = list && hostsOfMembers(list, { hosts });
   const listed = list?.members
     .filter((each) => !isOfAnother(each))

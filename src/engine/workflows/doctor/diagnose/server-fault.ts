@@ -136,13 +136,8 @@ function fromLog({ checks, brokenLinks, member, unseal }: Patient, server: Serve
   const hasFailed = failsToStart(server);
   const { state } = server.state ?? {};
   if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || state === 'denied')) return null;
-  const explains = ({
-    count,
-    message: {
-      weight,
-      causes: [cause],
-    },
-  }: Sighting): boolean => {
+  const explains = ({ count, message }: Sighting): boolean => {
+    const [{ weight }, [cause]] = [message, message.causes];
     if (weight === 'fatal') return hasFailed || cause !== causes.START_FAILED;
     if (hasFailed || weight !== 'fault' || unseal !== null || OF_CLIENTS.includes(cause)) return false;
     // Members call each other all the time, unless they are sealed.
