@@ -44,7 +44,7 @@ export interface LogReading {
 }
 
 /**
- * Reads the log and the records next to it. Returns null if neither meta page is usable.
+ * Reads the log and the records next to it. Its survey is null if neither meta page is usable.
  * @param snapshotIndex Gives the index of the newest intact snapshot, which covers any entries lost below it.
  * @throws {UnreadableError} When the file cannot be opened.
  */

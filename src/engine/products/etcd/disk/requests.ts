@@ -148,14 +148,7 @@ function decodePut(message: ProtobufReader): DecodedEntry {
 
 /** Messages of the shape {1 L key, 2 L range_end}. */
 function keyed(op: string): Decode {
-  return (message) => {
-    const entry = decoded(op, '');
-    for (; message.next();) {
-      if (message.field === 1) entry.key = message.text;
-      else if (message.field === 2 && message.to > message.from) entry.detail = rangeDetail(message.bytes);
-    }
-    return entry;
-  };
+  return named(op, 2, (end) => (end.to > end.from ? rangeDetail(end.bytes) : ''));
 }
 
 function rangeDetail(end: Uint8Array): string {
@@ -214,12 +207,12 @@ function plain(op: string): Decode {
 }
 
 /** Shows the name in field 1, and optionally one more harmless field. The others may hold passwords and tokens. */
-function named(op: string, second?: number): Decode {
+function named(op: string, second?: number, show = (field: ProtobufReader): string => field.text): Decode {
   return (message) => {
     const entry = decoded(op, '');
     for (; message.next();) {
       if (message.field === 1) entry.key = message.text;
-      else if (message.field === second) entry.detail = message.text;
+      else if (message.field === second) entry.detail = show(message);
     }
     return entry;
   };

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { snapshotMetaSchema, type SnapshotMeta, MAX_META_BYTES } from './snapshot-meta.ts';
+import { parseMeta, type SnapshotMeta, MAX_META_BYTES } from './snapshot-meta.ts';
 import type { LogIndex, Term, LogPosition } from '../../../raft/core/types.ts';
 import { UnreadableError } from '../../../errors.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
@@ -150,12 +150,9 @@ function readMeta(file: string, name: string): SnapshotMeta | string {
   try {
     using source = FileSource.open(file, name);
     if (source.size > MAX_META_BYTES) return `meta.json has ${source.size} bytes`;
-    const parsed = snapshotMetaSchema.safeParse(JSON.parse(source.read(0, source.size).toString('utf8')));
-    if (parsed.success) return parsed.data;
-    return `meta.json: ${parsed.error.issues[0]?.path.join('.') ?? ''} ${parsed.error.issues[0]?.message ?? ''}`;
+    return parseMeta(source.read(0, source.size));
   } catch (error) {
-    if (error instanceof UnreadableError) return `meta.json: ${error.problem}`;
-    return 'meta.json is not JSON';
+    return error instanceof UnreadableError ? `meta.json: ${error.problem}` : 'meta.json is not JSON';
   }
 }
 

@@ -38,3 +38,15 @@ export const snapshotMetaSchema = z.preprocess(
 );
 
 export type SnapshotMeta = z.output<typeof snapshotMetaSchema>;
+
+/** @returns Why it cannot be read, as a string. */
+export function parseMeta(bytes: Buffer): SnapshotMeta | string {
+  try {
+    const parsed = snapshotMetaSchema.safeParse(JSON.parse(bytes.toString('utf8')));
+    if (parsed.success) return parsed.data;
+    const issue = parsed.error.issues[0];
+    return `meta.json is not a snapshot's: ${issue?.path.join('.') ?? ''} ${issue?.message ?? ''}`;
+  } catch {
+    return 'meta.json is not JSON';
+  }
+}

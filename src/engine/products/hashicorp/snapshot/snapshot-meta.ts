@@ -3,22 +3,10 @@ import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { decodeServers, idsBySuffrage, toServers } from '../disk/configuration.ts';
-import { snapshotMetaSchema, type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
+import { parseMeta, type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
 import { type TrialResult, type StateContent, countRecords } from './part-counter.ts';
 import { timeInName } from './name.ts';
-
-/** @returns Why it cannot be read, as a string. */
-export function parseMeta(bytes: Buffer): SnapshotMeta | string {
-  try {
-    const parsed = snapshotMetaSchema.safeParse(JSON.parse(bytes.toString('utf8')));
-    if (parsed.success) return parsed.data;
-    const issue = parsed.error.issues[0];
-    return `meta.json is not a snapshot's: ${issue?.path.join('.') ?? ''} ${issue?.message ?? ''}`;
-  } catch {
-    return 'meta.json is not JSON';
-  }
-}
 
 /** What meta.json says for a report: position, configuration, version, time. */
 export function metaFields(
