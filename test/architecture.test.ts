@@ -26,6 +26,7 @@ const ENGINE = [
   REGISTRY,
   'engine/hosts',
   'engine/places',
+  'engine/cluster',
   'engine/report',
   'engine/workflows',
   'engine/library',
@@ -75,7 +76,8 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'engine/report': ['engine/model', 'engine/raft/core'],
   'engine/hosts': [...BASE, REGISTRY],
   'engine/places': [...BASE, REGISTRY, 'engine/hosts'],
-  'engine/workflows': [...BASE, REGISTRY, 'engine/hosts', 'engine/places', 'engine/report'],
+  'engine/cluster': [...BASE, REGISTRY, 'engine/hosts', 'engine/places'],
+  'engine/workflows': [...BASE, REGISTRY, 'engine/hosts', 'engine/places', 'engine/cluster', 'engine/report'],
 
   cli: ENGINE,
   commands: ['cli', ...ENGINE],

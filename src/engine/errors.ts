@@ -198,3 +198,9 @@ export class CheckFailedError extends InspectorError {
   readonly code = 'CHECK_FAILED';
   readonly exitCode = EXIT.findings;
 }
+
+/** No member can be the source. `recover pick` gives the reason for each. */
+export class NoSourceError extends InspectorError {
+  readonly code = 'NO_CANDIDATE';
+  readonly exitCode = EXIT['no-candidate'];
+}

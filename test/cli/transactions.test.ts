@@ -14,10 +14,10 @@ import {
   decodeRaftEntry,
   decodeVaultEntry,
 } from '../../src/engine/products/hashicorp/disk/commands.ts';
-import { collectEvidence } from '../../src/engine/workflows/recover/pick/collect.ts';
-import { comparePairs } from '../../src/engine/workflows/recover/pick/divergence.ts';
-import { compareMembers } from '../../src/engine/workflows/recover/pick/invariants.ts';
-import { describeDoubt } from '../../src/engine/workflows/recover/pick/loss.ts';
+import { collectEvidence } from '../../src/engine/cluster/pick/collect.ts';
+import { comparePairs } from '../../src/engine/cluster/pick/divergence.ts';
+import { compareMembers } from '../../src/engine/cluster/pick/invariants.ts';
+import { describeDoubt } from '../../src/engine/cluster/pick/loss.ts';
 
 /** A protobuf field of less than 128 bytes. */
 const field = (number: number, ...parts: (Buffer | string)[]): Buffer => {

@@ -6,7 +6,7 @@ import { createStyle } from '../../src/cli/render/style.ts';
 import { fsck } from '../../src/engine/workflows/inspect/fsck.ts';
 import type { MemberReading } from '../../src/engine/model/reading.ts';
 import { openPlaces } from '../../src/engine/places/open.ts';
-import { decoderFor } from '../../src/engine/workflows/inspect/decoders.ts';
+import { decoderFor } from '../../src/engine/cluster/disks/decoders.ts';
 import { unpackCase } from '../helpers/corpus.ts';
 
 async function readCase(name: string, members: string[]): Promise<MemberReading[]> {

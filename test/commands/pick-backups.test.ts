@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { execFileSync } from 'node:child_process';
 import type { PickReport } from '../../src/engine/model/pick-report.ts';
-import type { CompareReport } from '../../src/engine/workflows/recover/pick/invariants.ts';
+import type { CompareReport } from '../../src/engine/cluster/pick/invariants.ts';
 import { runCli, runJson } from '../helpers/cli.ts';
 import { copyMember, unpackMember } from '../helpers/corpus.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';

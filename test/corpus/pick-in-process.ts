@@ -1,7 +1,7 @@
 import type { MemberReading } from '../../src/engine/model/reading.ts';
-import { collectEvidence } from '../../src/engine/workflows/recover/pick/collect.ts';
-import { comparePairs } from '../../src/engine/workflows/recover/pick/divergence.ts';
-import { examine } from '../../src/engine/workflows/recover/pick/pick.ts';
+import { collectEvidence } from '../../src/engine/cluster/pick/collect.ts';
+import { comparePairs } from '../../src/engine/cluster/pick/divergence.ts';
+import { examine } from '../../src/engine/cluster/pick/pick.ts';
 import type { TruthComparison } from '../helpers/truth-fields.ts';
 import { compareCommonPrefixes, comparePick } from './pick-truth.ts';
 

@@ -8,14 +8,14 @@ import { PartialCopy, type PartialLimits } from '../../src/engine/hosts/data/par
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { OpenedMember } from '../../src/engine/places/open.ts';
 import { listFiles } from '../../src/engine/system/tree.ts';
-import { assessMember } from '../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../src/engine/cluster/disks/verdict.ts';
 import {
   applyOnHost,
   examineHostData,
   type HostOpenOptions,
 } from '../../src/engine/workflows/recover/apply/on-host.ts';
-import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
-import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
+import { surveyDisks } from '../../src/engine/cluster/pick/open-survey.ts';
+import { pick } from '../../src/engine/cluster/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../src/engine/workflows/recover/plan/make-plan.ts';
 import { dataOn, readFiles } from './host-data.ts';
 

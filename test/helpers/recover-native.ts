@@ -4,8 +4,8 @@ import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { openPlaces } from '../../src/engine/places/open.ts';
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
-import { surveyDisks } from '../../src/engine/workflows/recover/pick/open-survey.ts';
-import { pick } from '../../src/engine/workflows/recover/pick/pick.ts';
+import { surveyDisks } from '../../src/engine/cluster/pick/open-survey.ts';
+import { pick } from '../../src/engine/cluster/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../src/engine/workflows/recover/plan/make-plan.ts';
 
 /** Picks among the disks and plans, as `recover plan` does. */

@@ -10,7 +10,7 @@ import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import type { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { identityIn } from '../../src/engine/raft/node/environment.ts';
-import type { CompareReport } from '../../src/engine/workflows/recover/pick/invariants.ts';
+import type { CompareReport } from '../../src/engine/cluster/pick/invariants.ts';
 import { restoreNativeSnapshot } from '../../src/engine/products/embedded/recover/restore.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import {

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ChildServer } from '../../src/engine/live/servers/child-server.ts';
 import { encodeKvCommand } from '../../src/engine/raft/native/kv-messages.ts';
-import type { CompareReport } from '../../src/engine/workflows/recover/pick/invariants.ts';
+import type { CompareReport } from '../../src/engine/cluster/pick/invariants.ts';
 import { BIN, ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { CALL, EmbeddedMembers, type MemberConfig } from '../helpers/embedded-members.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';

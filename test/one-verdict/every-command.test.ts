@@ -12,7 +12,7 @@ import { parsePlan } from '../../src/engine/workflows/recover/plan/plan-file.ts'
 import { applyPlan } from '../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../src/engine/workflows/recover/apply/world.ts';
 import { type Assessment } from '../../src/engine/model/assessment.ts';
-import { assessMember } from '../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../src/engine/cluster/disks/verdict.ts';
 import type { Evidence } from '../../src/engine/model/evidence.ts';
 import type { Finding } from '../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';

@@ -2,7 +2,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import type { Progress } from '../../engine/model/reading.ts';
 import { STORES } from '../../engine/products/index.ts';
-import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
+import { decoderFor } from '../../engine/cluster/disks/decoders.ts';
 import type { RestoreReport } from '../../engine/workflows/recover/restore/restore.ts';
 import { describeRange, planReplay, type Replay } from '../../engine/workflows/replay/plan.ts';
 import { openSnapshotSource, openSources } from '../../engine/workflows/replay/sources.ts';

@@ -1,7 +1,7 @@
 import type { OpenedMember } from '../../engine/places/open.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import { checkAgreement, type Agreement } from '../../engine/workflows/recover/pick/agreement.ts';
-import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
+import { checkAgreement, type Agreement } from '../../engine/cluster/pick/agreement.ts';
+import { compareDisks, surveyDisks } from '../../engine/cluster/pick/open-survey.ts';
 
 /** Compares the places that were opened. A single place is not read again. */
 export async function compareOpened(opened: readonly OpenedMember[], tool: string): Promise<Agreement> {

@@ -4,12 +4,11 @@ import type { Progress } from '../../engine/model/reading.ts';
 import { BIND_MOUNT_DATA_AND_WAL } from '../../engine/disk/recovery-description.ts';
 import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
 import type { OpenedMember } from '../../engine/places/open.ts';
-import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
-import { compareDisks, surveyDisks, type SurveyedDisk } from '../../engine/workflows/recover/pick/open-survey.ts';
-import { withBackups } from '../../engine/workflows/recover/pick/backups.ts';
-import { examine } from '../../engine/workflows/recover/pick/pick.ts';
-import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
-import { NoSourceError } from '../../engine/workflows/recover/plan/refusals.ts';
+import type { OperatorFacts } from '../../engine/cluster/pick/facts.ts';
+import { compareDisks, surveyDisks, type SurveyedDisk } from '../../engine/cluster/pick/open-survey.ts';
+import { withBackups } from '../../engine/cluster/pick/backups.ts';
+import { examine } from '../../engine/cluster/pick/pick.ts';
+import type { PickOutcome } from '../../engine/cluster/pick/pick-outcome.ts';
 import {
   openNamed,
   placeFlags,
@@ -21,17 +20,13 @@ import {
 import { keysFrom } from '../flags/encryption.ts';
 import { hashKey, type Redaction } from '../frame/escape.ts';
 import type { LogPosition } from '../../engine/raft/core/types.ts';
-import { RefusedError, UsageError } from '../../engine/errors.ts';
+import { NoSourceError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { flagsIn, givenFlags, splitCommas, type Values } from '../flags/common.ts';
 import type { MemberReport } from '../../engine/model/member-report.ts';
-import {
-  hasRestorableDb,
-  findRestorableSnapshot,
-  adviceFromFindings,
-} from '../../engine/workflows/recover/pick/advice.ts';
+import { hasRestorableDb, findRestorableSnapshot, adviceFromFindings } from '../../engine/cluster/pick/advice.ts';
 import { storeNamed } from '../../engine/products/index.ts';
 import { isFile } from '../../engine/system/file-source.ts';
-import { whichCluster } from '../../engine/workflows/recover/pick/lineage.ts';
+import { whichCluster } from '../../engine/cluster/pick/lineage.ts';
 import { UNVERIFIED } from '../../engine/workflows/recover/restore/restore.ts';
 import { command, type Command, shellCommand } from '../../engine/model/command.ts';
 import { type Evidence } from '../../engine/model/evidence.ts';

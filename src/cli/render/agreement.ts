@@ -1,8 +1,8 @@
 import { CHECKS } from '../../engine/workflows/inspect/fsck-member.ts';
 import type { FsckReport } from '../../engine/workflows/inspect/fsck.ts';
-import type { MembershipView } from '../../engine/workflows/inspect/membership.ts';
+import type { MembershipView } from '../../engine/cluster/disks/membership.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import type { CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
+import type { CompareReport } from '../../engine/cluster/pick/invariants.ts';
 import { checks, findingLines, head, mark, paragraphs, table } from './screen.ts';
 import { type Lines, type Style, padTo } from './style.ts';
 import { listOf, formatRange } from './words.ts';

@@ -1,5 +1,5 @@
-import { holdsRange, readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
-import { findFault } from '../../engine/workflows/inspect/verdict.ts';
+import { holdsRange, readableSpans, showSpans } from '../../engine/cluster/disks/coverage.ts';
+import { findFault } from '../../engine/cluster/disks/verdict.ts';
 import type { UnreadableMember } from '../../engine/places/unreadable.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { type MemberReport, nameOf } from '../../engine/model/member-report.ts';

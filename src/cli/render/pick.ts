@@ -1,18 +1,18 @@
 import { salvageWords, termInRuns } from '../../engine/model/member-report.ts';
-import { readableSpans, showSpans } from '../../engine/workflows/inspect/coverage.ts';
-import { describeStartFault } from '../../engine/workflows/recover/pick/advice.ts';
-import type { OperatorFacts } from '../../engine/workflows/recover/pick/facts.ts';
-import { describeEntries, lacksCommitIndex, highestHeldIndex } from '../../engine/workflows/recover/pick/loss.ts';
-import { FACT_RULES } from '../../engine/workflows/recover/pick/check-facts.ts';
-import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
-import type { Survey } from '../../engine/workflows/recover/pick/survey.ts';
+import { readableSpans, showSpans } from '../../engine/cluster/disks/coverage.ts';
+import { describeStartFault } from '../../engine/cluster/pick/advice.ts';
+import type { OperatorFacts } from '../../engine/cluster/pick/facts.ts';
+import { describeEntries, lacksCommitIndex, highestHeldIndex } from '../../engine/cluster/pick/loss.ts';
+import { FACT_RULES } from '../../engine/cluster/pick/check-facts.ts';
+import type { PickOutcome } from '../../engine/cluster/pick/pick-outcome.ts';
+import type { Survey } from '../../engine/cluster/pick/survey.ts';
 import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
 import { quorumOf } from '../../engine/raft/core/types.ts';
 import { hang, head, type Paragraph, paragraphs, shortList, shortTable } from './screen.ts';
 import { type Lines, type Style, displayWidth } from './style.ts';
 import type { Column } from './table.ts';
 import { describeCluster, healthWords, listOf, lossWords, formatPosition, formatRange } from './words.ts';
-import type { PairComparison } from '../../engine/workflows/recover/pick/divergence.ts';
+import type { PairComparison } from '../../engine/cluster/pick/divergence.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 
 /** A part of a log drawn as a bar: `1 ==== safe ==== 554`. */

@@ -4,7 +4,7 @@ import { bumpedRevision, type FileChange, type RecoveryPlan, shortPlanId } from 
 import { keepsVoters, targetNamed } from '../../engine/workflows/recover/targets.ts';
 import { storeNamed } from '../../engine/products/index.ts';
 import { type Redaction, showStoredKey } from '../frame/escape.ts';
-import { describeEntries } from '../../engine/workflows/recover/pick/loss.ts';
+import { describeEntries } from '../../engine/cluster/pick/loss.ts';
 import type { PlanDifference } from '../../engine/workflows/recover/plan/diff.ts';
 import { marginWords } from '../../engine/workflows/recover/plan/plan-notes.ts';
 import { grid, hang, head, paragraphs, rest, shortList, unwrapped } from './screen.ts';

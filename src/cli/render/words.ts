@@ -1,4 +1,4 @@
-import { showSpans } from '../../engine/workflows/inspect/coverage.ts';
+import { showSpans } from '../../engine/cluster/disks/coverage.ts';
 import { type MemberReport, nameOf } from '../../engine/model/member-report.ts';
 import type { LossReport } from '../../engine/model/pick-report.ts';
 import type { Style } from './style.ts';

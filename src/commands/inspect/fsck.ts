@@ -16,7 +16,7 @@ import { describeCluster } from '../../cli/render/words.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { fsck, type FsckReport } from '../../engine/workflows/inspect/fsck.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
-import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
+import { decoderFor } from '../../engine/cluster/disks/decoders.ts';
 import { command } from '../../engine/model/command.ts';
 
 /** The walk over the entries reports this conflict itself, with every entry that differs. */

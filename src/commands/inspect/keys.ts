@@ -17,7 +17,7 @@ import { escapeBytes } from '../../cli/frame/escape.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { CheckFailedError, UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
-import { decodeValue } from '../../engine/workflows/inspect/decoders.ts';
+import { decodeValue } from '../../engine/cluster/disks/decoders.ts';
 import { selectKeys } from '../../engine/workflows/keys/key-sources.ts';
 import { listKeys } from '../../engine/workflows/keys/listing.ts';
 import type { KeyGroup } from '../../engine/workflows/keys/usage.ts';

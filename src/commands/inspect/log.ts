@@ -9,7 +9,7 @@ import { type LogSelection, rangeOf, selectRecords } from '../../engine/workflow
 import { UsageError } from '../../engine/errors.ts';
 import type { EntryDecoder, MemberReading } from '../../engine/model/reading.ts';
 import { storeNamed } from '../../engine/products/index.ts';
-import { decoderFor } from '../../engine/workflows/inspect/decoders.ts';
+import { decoderFor } from '../../engine/cluster/disks/decoders.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectLog extends BaseCommand<{ label: string; entries: Iterable<LogRow> }> {

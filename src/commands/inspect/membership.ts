@@ -5,7 +5,7 @@ import { oneReading, openNamed, placeFlags } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { membershipLines } from '../../cli/render/agreement.ts';
-import { describeMembership, type MembershipView } from '../../engine/workflows/inspect/membership.ts';
+import { describeMembership, type MembershipView } from '../../engine/cluster/disks/membership.ts';
 import { command } from '../../engine/model/command.ts';
 
 export default class InspectMembership extends BaseCommand<MembershipView> {

@@ -27,7 +27,7 @@ import { refuse } from '../../engine/workflows/recover/apply/run-steps.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/workflows/recover/case/case-directory.ts';
 import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
 import { keepLossTimes } from '../../engine/workflows/recover/case/case-results.ts';
-import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
+import { keepEvidence } from '../../engine/workflows/recover/case/keep-evidence.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { repeatableHex } from '../../engine/workflows/recover/plan/repeatable-chance.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';

@@ -15,7 +15,7 @@ import {
   refuseInsideData,
 } from '../../engine/workflows/recover/case/case-directory.ts';
 import { CASE_EVIDENCE } from '../../engine/workflows/recover/case/case-files.ts';
-import { surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
+import { surveyDisks } from '../../engine/cluster/pick/open-survey.ts';
 import { fileNameFor } from '../../engine/model/file-names.ts';
 import { command } from '../../engine/model/command.ts';
 import { showSize } from '../../engine/model/measure-words.ts';

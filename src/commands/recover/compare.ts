@@ -6,10 +6,10 @@ import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { EXIT, UsageError } from '../../engine/errors.ts';
 import { openPlaces } from '../../engine/places/open.ts';
-import { isStateDamaged } from '../../engine/workflows/inspect/verdict.ts';
-import { checkAgreement, withAgreement } from '../../engine/workflows/recover/pick/agreement.ts';
-import { compareMembers, type CompareReport } from '../../engine/workflows/recover/pick/invariants.ts';
-import { compareDisks, surveyDisks } from '../../engine/workflows/recover/pick/open-survey.ts';
+import { isStateDamaged } from '../../engine/cluster/disks/verdict.ts';
+import { checkAgreement, withAgreement } from '../../engine/cluster/pick/agreement.ts';
+import { compareMembers, type CompareReport } from '../../engine/cluster/pick/invariants.ts';
+import { compareDisks, surveyDisks } from '../../engine/cluster/pick/open-survey.ts';
 import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { command } from '../../engine/model/command.ts';
 

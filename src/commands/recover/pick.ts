@@ -20,8 +20,8 @@ import { EXIT, type ExitCode, type InspectorError } from '../../engine/errors.ts
 import type { LossVerdict, PickReport } from '../../engine/model/pick-report.ts';
 import { CONFIGURED_ID_UNKNOWN } from '../../engine/places/configured-id.ts';
 import { caseDirectory } from '../../engine/workflows/recover/case/case-directory.ts';
-import { isAlarmed } from '../../engine/workflows/recover/pick/advice.ts';
-import type { PickOutcome } from '../../engine/workflows/recover/pick/pick-outcome.ts';
+import { isAlarmed } from '../../engine/cluster/pick/advice.ts';
+import type { PickOutcome } from '../../engine/cluster/pick/pick-outcome.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
 
 const WORSE: readonly LossVerdict[] = ['none', 'possible', 'unknown', 'certain'];

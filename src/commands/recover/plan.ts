@@ -22,7 +22,7 @@ import {
 } from '../../engine/workflows/recover/case/case-directory.ts';
 import { newPlanFile } from '../../engine/workflows/recover/case/case-files.ts';
 import { keepLossTimes } from '../../engine/workflows/recover/case/case-results.ts';
-import { keepEvidence } from '../../engine/workflows/recover/pick/keep-evidence.ts';
+import { keepEvidence } from '../../engine/workflows/recover/case/keep-evidence.ts';
 import { plansPerMember } from '../../engine/workflows/recover/plan/copies.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
 import { encryptionFlags, type EncryptionFlagValues } from '../../cli/flags/encryption.ts';

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { summaryOf } from '../../../src/engine/report/words.ts';
-import { lossTimeWords } from '../../../src/engine/workflows/recover/pick/loss-time.ts';
+import { lossTimeWords } from '../../../src/engine/cluster/pick/loss-time.ts';
 import { operatorName } from '../../../src/engine/workflows/recover/plan/operator.ts';
 import { buildRunPage, writeRunReport } from '../../../src/engine/workflows/recover/report/run-page.ts';
 import { readRunRecord } from '../../../src/engine/workflows/recover/report/run-record.ts';

@@ -2,8 +2,8 @@
 import { CLEAR_FORECAST } from '../../model/forecast.ts';
 import { openPlaces } from '../../places/open.ts';
 import { productNamed } from '../../products/index.ts';
-import type { OperatorFacts } from '../recover/pick/facts.ts';
-import type { About, CourseFacts } from '../recover/run/decide/facts.ts';
+import type { OperatorFacts } from '../../cluster/pick/facts.ts';
+import type { About, CourseFacts } from '../../cluster/situation/facts.ts';
 import { examineDisk } from '../recover/run/disks.ts';
 import { type Answering, askAboutVoters, decideWith, describeProduct } from '../recover/run/gather.ts';
 import { type HostsPick, type RankedDisk, Rankings } from '../recover/run/ranking.ts';

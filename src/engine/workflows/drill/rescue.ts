@@ -4,7 +4,7 @@ import type { PickReport } from '../../model/pick-report.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
 import { productNamed, storeNamed } from '../../products/index.ts';
 import { applyPlan } from '../recover/apply/apply.ts';
-import type { SurveyedDisk } from '../recover/pick/open-survey.ts';
+import type { SurveyedDisk } from '../../cluster/pick/open-survey.ts';
 import { verifyRecovery } from '../rehearsal/verify.ts';
 import { numbersWrites } from './engines.ts';
 import { growBy } from './membership.ts';

@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
-import { isStateDamaged } from './verdict.ts';
+import { isStateDamaged } from '../../cluster/disks/verdict.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 
 export const CHECKS = ['indexes', 'terms', 'checksums', 'hard state', 'vote', 'snapshots', 'state', 'content'] as const;

@@ -2,11 +2,11 @@ import type { LogIndex } from '../../raft/core/types.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { EntryDecoder, LogEntry, MemberReading } from '../../model/reading.ts';
 import { type Check, summariseChecks, fitFindings, LogChecker } from './fsck-member.ts';
-import { findFault } from './verdict.ts';
-import { areInOneGroup, type MemberGroups } from './groups.ts';
-import { voteFindings } from './votes.ts';
-import { firstComparedIndex } from './coverage.ts';
-import { sameServers } from './membership.ts';
+import { findFault } from '../../cluster/disks/verdict.ts';
+import { areInOneGroup, type MemberGroups } from '../../cluster/disks/groups.ts';
+import { voteFindings } from '../../cluster/disks/votes.ts';
+import { firstComparedIndex } from '../../cluster/disks/coverage.ts';
+import { sameServers } from '../../cluster/disks/membership.ts';
 
 export interface FsckMember {
   label: string;

@@ -2,7 +2,7 @@ import type { LogIndex, Term } from '../../raft/core/types.ts';
 import { type MemberReport, type TermRun, termInRuns } from '../../model/member-report.ts';
 import { type ConfigurationChange, type MemberReading, readEntryAt } from '../../model/reading.ts';
 import { storeNamed } from '../../products/index.ts';
-import { firstComparedIndex, readableSpans, subtractSpans } from './coverage.ts';
+import { firstComparedIndex, readableSpans, subtractSpans } from '../../cluster/disks/coverage.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
 
 /** The log of one member as runs of terms, with its snapshots, membership changes and damage. */

@@ -6,7 +6,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import type { StateAsOf } from '../../model/state-as-of.ts';
 import type { Product } from '../../products/product.ts';
 import type { LogIndex } from '../../raft/core/types.ts';
-import { assessMember } from '../inspect/verdict.ts';
+import { assessMember } from '../../cluster/disks/verdict.ts';
 import { mergeSources } from '../replay/proof.ts';
 import {
   identifyProduct,

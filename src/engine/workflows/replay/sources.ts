@@ -9,7 +9,7 @@ import { type OpenedMember, openPlaces } from '../../places/open.ts';
 import { parsePlace } from '../../places/place.ts';
 import { findProduct, productNamed, SNAPSHOT_FORMATS } from '../../products/index.ts';
 import type { Product, ProductData } from '../../products/product.ts';
-import { findFault } from '../inspect/verdict.ts';
+import { findFault } from '../../cluster/disks/verdict.ts';
 import type { ComparedMember } from '../snapshot/against.ts';
 import { isBackupFile } from '../snapshot/backups.ts';
 import { openSnapshot, verifyOne } from '../snapshot/one-snapshot.ts';

@@ -5,7 +5,7 @@ import { type MemberReading, readEntryAt } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { Sameness, SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { PRODUCTS, SNAPSHOT_FORMATS, storeNamed } from '../../products/index.ts';
-import { isStateDamaged } from '../inspect/verdict.ts';
+import { isStateDamaged } from '../../cluster/disks/verdict.ts';
 
 /** A member that snapshots are compared with, and the local directory of its files. */
 export interface ComparedMember {

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { InspectorError } from '../../errors.ts';
 import { HostError } from '../../hosts/host.ts';
 import { withLocalCopies } from '../../places/ssh.ts';
-import { assessMember } from '../inspect/verdict.ts';
+import { assessMember } from '../../cluster/disks/verdict.ts';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';

@@ -1,6 +1,6 @@
 import type { LogPosition } from '../../../../src/engine/raft/core/types.ts';
 import type { TermRun } from '../../../../src/engine/model/member-report.ts';
-import type { ConfigurationView, SurveyedMember } from '../../../../src/engine/workflows/recover/pick/survey.ts';
+import type { ConfigurationView, SurveyedMember } from '../../../../src/engine/cluster/pick/survey.ts';
 
 /** Small, fast, seeded (mulberry32). */
 export function randomFrom(seed: number): (below: number) => number {

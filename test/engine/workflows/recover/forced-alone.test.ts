@@ -3,9 +3,9 @@ import fs from 'node:fs';
 import { openPlaces } from '../../../../src/engine/places/open.ts';
 import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
 import type { PickReport } from '../../../../src/engine/model/pick-report.ts';
-import { comparePairs } from '../../../../src/engine/workflows/recover/pick/divergence.ts';
-import { surveyDisks } from '../../../../src/engine/workflows/recover/pick/open-survey.ts';
-import { pick } from '../../../../src/engine/workflows/recover/pick/pick.ts';
+import { comparePairs } from '../../../../src/engine/cluster/pick/divergence.ts';
+import { surveyDisks } from '../../../../src/engine/cluster/pick/open-survey.ts';
+import { pick } from '../../../../src/engine/cluster/pick/pick.ts';
 import { readCase } from '../../../helpers/read-cases.ts';
 
 const CASES = new URL('../../../../fixtures/cases/pick/', import.meta.url);

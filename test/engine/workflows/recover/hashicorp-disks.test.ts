@@ -3,9 +3,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { evidenceText } from '../../../../src/engine/model/evidence.ts';
 import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
-import { checkAgreement } from '../../../../src/engine/workflows/recover/pick/agreement.ts';
-import { comparePairs } from '../../../../src/engine/workflows/recover/pick/divergence.ts';
-import { examine, pick } from '../../../../src/engine/workflows/recover/pick/pick.ts';
+import { checkAgreement } from '../../../../src/engine/cluster/pick/agreement.ts';
+import { comparePairs } from '../../../../src/engine/cluster/pick/divergence.ts';
+import { examine, pick } from '../../../../src/engine/cluster/pick/pick.ts';
 import { raftAppendTarget } from '../../../../src/engine/products/hashicorp/recover/raft-append.ts';
 import {
   decisionFor,

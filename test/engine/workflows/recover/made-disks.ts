@@ -5,7 +5,7 @@ import type { MemberReading } from '../../../../src/engine/model/reading.ts';
 import { Crc64 } from '../../../../src/engine/formats/crc64.ts';
 import type { RaftServer } from '../../../../src/engine/products/hashicorp/disk/configuration.ts';
 import { readerFor } from '../../../helpers/readers.ts';
-import { collectEvidence } from '../../../../src/engine/workflows/recover/pick/collect.ts';
+import { collectEvidence } from '../../../../src/engine/cluster/pick/collect.ts';
 import {
   encodeConfiguration,
   encodeMsgpackLog,

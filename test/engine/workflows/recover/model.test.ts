@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { prove } from '../../../../src/engine/workflows/recover/pick/proof.ts';
-import { rankMembers } from '../../../../src/engine/workflows/recover/pick/rank.ts';
-import type { SurveyedMember } from '../../../../src/engine/workflows/recover/pick/survey.ts';
+import { prove } from '../../../../src/engine/cluster/pick/proof.ts';
+import { rankMembers } from '../../../../src/engine/cluster/pick/rank.ts';
+import type { SurveyedMember } from '../../../../src/engine/cluster/pick/survey.ts';
 import { AbstractCluster, randomFrom } from './abstract-cluster.ts';
 import type { ModelRules } from './abstract-cluster.ts';
 import { rounds } from '../../../helpers/scope.ts';

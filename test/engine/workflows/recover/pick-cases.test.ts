@@ -3,9 +3,9 @@ import fs from 'node:fs';
 import type { Evidence } from '../../../../src/engine/model/evidence.ts';
 import { finding } from '../../../../src/engine/model/finding.ts';
 import { parseEvidence } from '../../../../src/engine/places/evidence-file.ts';
-import type { OperatorFacts } from '../../../../src/engine/workflows/recover/pick/facts.ts';
-import { examine } from '../../../../src/engine/workflows/recover/pick/pick.ts';
-import type { PickOutcome } from '../../../../src/engine/workflows/recover/pick/pick-outcome.ts';
+import type { OperatorFacts } from '../../../../src/engine/cluster/pick/facts.ts';
+import { examine } from '../../../../src/engine/cluster/pick/pick.ts';
+import type { PickOutcome } from '../../../../src/engine/cluster/pick/pick-outcome.ts';
 import { disk } from './build.ts';
 import { evidenceOf, type MadeDisk, removeDisks, server } from './made-disks.ts';
 

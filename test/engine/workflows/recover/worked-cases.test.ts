@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { finding } from '../../../../src/engine/model/finding.ts';
-import { pick } from '../../../../src/engine/workflows/recover/pick/pick.ts';
+import { pick } from '../../../../src/engine/cluster/pick/pick.ts';
 import { disk } from './build.ts';
 
 const FIVE: [number, ...string[]] = [0, 'A', 'B', 'C', 'D', 'E'];

@@ -16,7 +16,7 @@ import type { HostServer } from '../../hosts/find-server.ts';
 import { configuredIdentity } from '../../hosts/join.ts';
 import { unsealLine } from '../../hosts/start-server.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
-import { isConfiguredAs } from '../../recover/run/decide/members.ts';
+import { isConfiguredAs } from '../../../cluster/situation/members.ts';
 import { hostsOfMembers } from '../cluster/survey.ts';
 import { type ExaminedHost, examineFound, type RemoteHostReport, unusableHost } from '../host/examine-remote.ts';
 import { isBlank, reportOf } from '../host/member-checks.ts';

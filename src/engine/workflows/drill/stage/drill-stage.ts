@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { decoderFor } from '../../inspect/decoders.ts';
+import { decoderFor } from '../../../cluster/disks/decoders.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import type { ConfiguredIdentity } from '../../../live/join-rules.ts';

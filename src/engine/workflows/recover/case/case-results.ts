@@ -5,8 +5,8 @@ import type { RehearsalReport, VerifyReport } from '../../../model/verify-report
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
-import { findLossTimes, type LossTimes } from '../pick/loss-time.ts';
-import type { SurveyedDisk } from '../pick/open-survey.ts';
+import { findLossTimes, type LossTimes } from '../../../cluster/pick/loss-time.ts';
+import type { SurveyedDisk } from '../../../cluster/pick/open-survey.ts';
 import { mayKeepIn } from './case-files.ts';
 import type { Readers } from '../../../products/index.ts';
 

@@ -1,23 +1,17 @@
-import { EXIT, InspectorError, RefusedError } from '../../../errors.ts';
+import { NoSourceError, RefusedError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
 import type { StoreName } from '../../../model/member-report.ts';
 import type { LossReport, PickReport, RankedMember } from '../../../model/pick-report.ts';
 import type { DirectoryUser } from '../../../places/directory-use.ts';
 import type { OVERRIDES } from '../../../rules/overrides.ts';
-import { adviceIfMoved } from '../pick/advice.ts';
-import type { OperatorFacts } from '../pick/facts.ts';
-import { assessLoss, highestHeldIndex } from '../pick/loss.ts';
-import { clusterSurveys, type PickOutcome } from '../pick/pick-outcome.ts';
-import { proveFrom } from '../pick/proof.ts';
-import type { Survey } from '../pick/survey.ts';
+import { adviceIfMoved } from '../../../cluster/pick/advice.ts';
+import type { OperatorFacts } from '../../../cluster/pick/facts.ts';
+import { assessLoss, highestHeldIndex } from '../../../cluster/pick/loss.ts';
+import { clusterSurveys, type PickOutcome } from '../../../cluster/pick/pick-outcome.ts';
+import { proveFrom } from '../../../cluster/pick/proof.ts';
+import type { Survey } from '../../../cluster/pick/survey.ts';
 
 export type PlanOverride = (typeof OVERRIDES)['recover plan'][number];
-
-/** No member can be the source. `recover pick` gives the reason for each. */
-export class NoSourceError extends InspectorError {
-  readonly code = 'NO_CANDIDATE';
-  readonly exitCode = EXIT['no-candidate'];
-}
 
 /** Returns whether the operator overrode a rule. If so, the call also records the override in the plan. */
 export type UseOverride = (rule: PlanOverride) => boolean;

@@ -7,7 +7,7 @@ import { calledIn, formerMemberId, type RecoveryPlan, shortPlanId } from '../../
 import { APPLIED, type ReportPage, type ReportTile } from '../../../model/report-page.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { listFacts, plainTile } from '../../../report/parts.ts';
-import { lossTimeWords } from '../pick/loss-time.ts';
+import { lossTimeWords } from '../../../cluster/pick/loss-time.ts';
 import { canBeAsked, ownTools } from '../plan-product.ts';
 import { keepsVoters } from '../targets.ts';
 import { type CaseRecord, findMilestones, lastRun, type Milestones, wasUndone } from './case-record.ts';

@@ -7,13 +7,13 @@ import { describeRange, findReach, planReplay, type Replay } from '../../replay/
 import { refuseRepositoryWithLog } from '../../replay/repository-as-source.ts';
 import { openSnapshotSource } from '../../replay/sources.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
-import { endsAfter } from '../pick/backups.ts';
-import { describeObstacle, findLogs } from '../pick/reach.ts';
+import { endsAfter } from '../../../cluster/pick/backups.ts';
+import { describeObstacle, findLogs } from '../reach.ts';
 import { requireChecksum, verifyForRestore } from '../restore/restore.ts';
 import { names } from './course.ts';
-import type { RestoreFacts } from './decide/facts.ts';
+import type { RestoreFacts } from '../../../cluster/situation/facts.ts';
 import type { HostsPick } from './ranking.ts';
-import { describeAmount } from './decide/judge.ts';
+import { describeAmount } from '../../../cluster/situation/judge.ts';
 import type { RunOptions } from './options.ts';
 
 /** What `--snapshot` or `--repo` names. */

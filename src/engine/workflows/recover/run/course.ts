@@ -1,9 +1,9 @@
 import type { InstallerProcedure } from '../../../model/cluster-installer.ts';
 import type { Replay } from '../../replay/plan.ts';
-import type { Decision, HostDecision } from './decide/decision.ts';
+import type { Decision, HostDecision } from '../../../cluster/situation/decision.ts';
 import type { SurveyedHost } from './survey.ts';
 
-export { hostsWith, names } from './decide/decision.ts';
+export { hostsWith, names } from '../../../cluster/situation/decision.ts';
 
 export interface HostCourse extends Omit<HostDecision, 'host'> {
   readonly host: SurveyedHost;

@@ -1,11 +1,12 @@
 import crypto from 'node:crypto';
+import type { Rebuild } from '../../../cluster/situation/facts.ts';
 import { UsageError } from '../../../errors.ts';
 import { journalsOf } from '../../../hosts/data.ts';
 import { type HostJournal, listData } from '../../../hosts/data/listing.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { Course } from './course.ts';
 import { readDisks } from './disks.ts';
-import type { Rebuild, RunJournal } from './journal.ts';
+import type { RunJournal } from './journal.ts';
 import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';

@@ -4,7 +4,7 @@ import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import type { Product } from '../../../products/product.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import type { RunBackup } from './backup.ts';
-import { decideCourse, type Decided } from './decide/decide.ts';
+import { decideCourse, type Decided } from '../../../cluster/situation/decide.ts';
 import {
   type BackupFacts,
   type CourseFacts,
@@ -16,7 +16,7 @@ import {
   keyOf,
   type Question,
   type QuestionKind,
-} from './decide/facts.ts';
+} from '../../../cluster/situation/facts.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';

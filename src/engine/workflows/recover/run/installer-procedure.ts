@@ -14,7 +14,7 @@ import { showList } from '../../../model/measure-words.ts';
 import { parseHostPath } from '../../../places/host-path.ts';
 import type { Owner } from '../../hosts/find/installers.ts';
 import { type Course, hostsWith, names } from './course.ts';
-import { findMember } from './decide/members.ts';
+import { findMember } from '../../../cluster/situation/members.ts';
 import type { Sources } from './gather.ts';
 import type { HostsPick } from './ranking.ts';
 import type { SurveyedHost } from './survey.ts';

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import type { Rebuild, RejoinStage } from '../../../cluster/situation/facts.ts';
 import { CorruptDataError } from '../../../errors.ts';
 import type { HostNames } from '../../../hosts/named-hosts.ts';
 import { isRecord } from '../../../model/is-record.ts';
@@ -8,21 +9,6 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import type { ServerHints } from '../../hosts/find-server.ts';
 
 export const RUN_JOURNAL = 'run.ndjson';
-
-/** The decision to make a cluster of one on a host, from its own data or from a snapshot. */
-export interface Rebuild {
-  readonly host: string;
-  readonly changeId: string;
-  /** The name of the plan, or of the restored directory, in the case. */
-  readonly from: { readonly plan: string } | { readonly restored: string; readonly revision: number | null };
-  /** The id that the member has in the new data, if it is known. */
-  readonly memberId: string | null;
-  /** The members of the old cluster, and the last of its entries that is kept. */
-  readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
-  readonly isKubernetes: boolean;
-  /** What the operator has to know about the new data, for the report. */
-  readonly notes?: readonly string[];
-}
 
 /** A change of a host's data and settings, which the host keeps under this id. */
 export interface HostChange {
@@ -70,7 +56,7 @@ type Line<Event extends JournalEntry['event']> = JournalLine & { readonly event:
 
 /** How far the last attempt to bring a host into the cluster has got. */
 export interface Rejoin extends HostChange {
-  readonly stage: 'setting-aside' | 'joining' | 'ended';
+  readonly stage: RejoinStage;
 }
 
 /**

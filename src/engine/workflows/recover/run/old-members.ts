@@ -1,10 +1,10 @@
 import path from 'node:path';
+import type { Rebuild } from '../../../cluster/situation/facts.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { readPlanText } from '../case/case-files.ts';
 import { parsePlan } from '../plan/plan-file.ts';
 import { targetNamed } from '../targets.ts';
 import type { HostDisk } from './disks.ts';
-import type { Rebuild } from './journal.ts';
 
 // Hosts that were missing during a rebuild come back with the data of the old cluster, unless someone has added them
 // to the new one in the meantime.

@@ -10,14 +10,14 @@ import { retry, sleep } from '../../../system/wait.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { findServer } from '../../hosts/platforms.ts';
 import { configuredIdentity } from '../../hosts/join.ts';
-import { answersAsMember } from './decide/decide.ts';
-import type { Move } from './decide/decision.ts';
-import type { HostFacts } from './decide/facts.ts';
-import { groupClusters, isConfiguredAs } from './decide/members.ts';
-import { isUnsettled, mayServe } from './decide/unsettled.ts';
+import { answersAsMember } from '../../../cluster/situation/decide.ts';
+import type { Move } from '../../../cluster/situation/decision.ts';
+import type { HostFacts } from '../../../cluster/situation/facts.ts';
+import { groupClusters, isConfiguredAs } from '../../../cluster/situation/members.ts';
+import { isUnsettled, mayServe } from '../../../cluster/situation/unsettled.ts';
 import type { RunOptions } from './options.ts';
 
-export { findMember, isConfiguredAs } from './decide/members.ts';
+export { findMember, isConfiguredAs } from '../../../cluster/situation/members.ts';
 
 const ASK_MS = 3000;
 const ASK_AGAIN_MS = 12_000;

@@ -6,7 +6,7 @@ import {
   decodeTrailer,
   encodeSnapshotEnd,
 } from '../../../../../src/engine/raft/native/snapshot-layout.ts';
-import { decoderFor } from '../../../../../src/engine/workflows/inspect/decoders.ts';
+import { decoderFor } from '../../../../../src/engine/cluster/disks/decoders.ts';
 import { verifySnapshotPath } from '../../../../../src/engine/workflows/snapshot/index.ts';
 import { verifyAll } from '../../../../../src/engine/workflows/snapshot/verify-all.ts';
 import type { SnapshotFileReport } from '../../../../../src/engine/model/snapshot-file.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
-import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../../../../src/engine/cluster/disks/verdict.ts';
 import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { unpackMember } from '../../../../helpers/corpus.ts';
 import { FAULTS } from '../../../../helpers/etcd-faults.ts';

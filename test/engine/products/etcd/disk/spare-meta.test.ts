@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../../../../src/engine/cluster/disks/verdict.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 

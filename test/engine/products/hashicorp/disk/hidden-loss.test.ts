@@ -7,7 +7,7 @@ import { findCommandFault } from '../../../../../src/engine/products/hashicorp/d
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { LOG_TYPE } from '../../../../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { encodeMsgpackLog } from '../../../../../src/engine/products/hashicorp/write/msgpack-bytes.ts';
-import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../../../../src/engine/cluster/disks/verdict.ts';
 import { SNAPSHOT_INDEX, unpackConsul } from '../../../../helpers/broken-consul.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { zeroPage } from '../../../../helpers/vault-disks.ts';

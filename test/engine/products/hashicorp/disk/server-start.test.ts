@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { assessMember } from '../../../../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../../../../src/engine/cluster/disks/verdict.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';

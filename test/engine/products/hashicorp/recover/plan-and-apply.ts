@@ -5,9 +5,9 @@ import { parsePlan, planText } from '../../../../../src/engine/workflows/recover
 import { openPlaces } from '../../../../../src/engine/places/open.ts';
 import { applyPlan } from '../../../../../src/engine/workflows/recover/apply/apply.ts';
 import { OFFLINE_WORLD } from '../../../../../src/engine/workflows/recover/apply/world.ts';
-import { comparePairs } from '../../../../../src/engine/workflows/recover/pick/divergence.ts';
-import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
-import { examine } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
+import { comparePairs } from '../../../../../src/engine/cluster/pick/divergence.ts';
+import { surveyDisks } from '../../../../../src/engine/cluster/pick/open-survey.ts';
+import { examine } from '../../../../../src/engine/cluster/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
 import { type Truth, truthOf, unpackCase } from '../../../../helpers/corpus.ts';
 import { scratch } from './recover-directory.ts';

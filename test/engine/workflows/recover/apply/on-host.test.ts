@@ -6,8 +6,8 @@ import { type HostData, undoDataChange } from '../../../../../src/engine/hosts/d
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { applyOnHost, backupOf, buildAhead } from '../../../../../src/engine/workflows/recover/apply/on-host.ts';
 import { recordedEvents } from '../../../../../src/engine/workflows/recover/apply/status.ts';
-import { surveyDisks } from '../../../../../src/engine/workflows/recover/pick/open-survey.ts';
-import { pick } from '../../../../../src/engine/workflows/recover/pick/pick.ts';
+import { surveyDisks } from '../../../../../src/engine/cluster/pick/open-survey.ts';
+import { pick } from '../../../../../src/engine/cluster/pick/pick.ts';
 import type { PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
 import { rehearse } from '../../../../../src/engine/workflows/rehearsal/rehearse.ts';
 import { BUILT_PROGRAM, ensureBuilt, ROOT } from '../../../../helpers/cli.ts';

@@ -327,7 +327,7 @@ describe('making a plan', () => {
 
   it('leaves the data directory open when the source is an unpacked copy', async () => {
     const { makePlan } = await import('../../../../../src/engine/workflows/recover/plan/make-plan.ts');
-    const { examine } = await import('../../../../../src/engine/workflows/recover/pick/pick.ts');
+    const { examine } = await import('../../../../../src/engine/cluster/pick/pick.ts');
     const { disk } = await import('../build.ts');
     const { surveyed } = await import('./plan-builder.ts');
     const surveyedDisk = surveyed(disk(LONE), directory, false);

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { BoltFile } from '../../../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { raftBoltdbReader } from '../../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
-import { assessMember } from '../../../../../../src/engine/workflows/inspect/verdict.ts';
+import { assessMember } from '../../../../../../src/engine/cluster/disks/verdict.ts';
 import { CONSUL_DISKS, layConsulDisk } from '../../../../../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 

@@ -1,0 +1,107 @@
+import { RefusedError, UsageError } from '../../errors.ts';
+import { command } from '../../model/command.ts';
+import { showList } from '../../model/measure-words.ts';
+import { type Decision, names, NO_CHANGE } from './decision.ts';
+import type { Deliberation } from './deliberation.ts';
+import type { HostFacts, RunFacts } from './facts.ts';
+import { isBlank, isUnused } from './judge.ts';
+import { type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
+
+// An earlier command has begun or finished a rebuild. Hosts that were missing then come back with the data of the old
+// cluster, unless someone has added them to the new one in the meantime.
+
+type BegunRebuild = NonNullable<RunFacts['rebuild']>;
+
+/** Gives up the data of old members, which may come back even with their majority. Returns the conflict, if there is one. */
+export function discardOldMembers(
+  notes: Deliberation,
+  rebuild: BegunRebuild,
+  clusters: readonly ServingCluster[],
+): Decision | null {
+  const source = rebuild.host;
+  const next = [command('recover undo', [], { case: notes.facts.run.caseDir })];
+  const { old, disks } = findOldMembers(notes, rebuild, clusters);
+  if (notes.kept !== null && old.includes(notes.kept))
+    throw new UsageError(
+      `--keep ${notes.kept.name} names a host of the old cluster, and ${source} has been chosen in its place`,
+      'To go back to the old cluster, undo this run first',
+      { next },
+    );
+  notes.discard(old);
+  const ahead = findLaterWrites(notes, rebuild, disks);
+
+  const serving = clusters.find((cluster) => cluster.hosts.some((host) => old.includes(host)) && !isUnused(cluster));
+  if (serving === undefined) return null;
+  const where = showList(names(serving.hosts));
+  notes.risks.push(`The old cluster serves again on ${where}, and will be stopped.`);
+  // Before the source was changed, a majority that has returned makes the rebuild needless.
+  const isHarmless = rebuild.stage !== 'decided' && !serving.hosts.some((host) => ahead.includes(host));
+  if (notes.kept !== null || isHarmless) return null;
+  return notes.conflict(
+    new RefusedError(
+      'hosts-disagree',
+      `the old cluster serves again on ${where}, and may hold writes that ${source} lacks`,
+      `To keep ${source} and set the old data aside, add --keep ${source}. To go back to the old cluster, undo this run`,
+      { next },
+    ),
+  );
+}
+
+function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: readonly ServingCluster[]) {
+  const unadded = notes.hosts.filter((host) => notes.historyOf(host).mayHoldOldData);
+  // Nobody can have joined a cluster that has not been verified yet.
+  if (rebuild.stage !== 'verified')
+    return { old: unadded, disks: notes.read(unadded.filter(({ view }) => view !== null)) };
+  const joined = clusters.find(({ hosts }) => names(hosts).includes(rebuild.host))?.hosts ?? [];
+  const disks = notes
+    .read(unadded.filter((host) => !joined.includes(host)))
+    .filter((disk) => isLeftBehind(disk, rebuild, notes.facts.product.rejoinsWithOldId));
+  return { old: disks.map(({ host }) => host), disks };
+}
+
+/** Whether a disk is that of a member which the rebuild has left behind. */
+function isLeftBehind(disk: ReadDisk, { former }: BegunRebuild, rejoinsWithOldId: boolean): boolean {
+  const { report } = disk.evidence;
+  const id = report.memberId ?? recordedMember(disk)?.id;
+  if (id === undefined || !former.ids.includes(id)) return false;
+  // A server that keeps its id has joined the new cluster only if it knows a later change of the members.
+  return !rejoinsWithOldId || (report.confState?.index ?? 0) <= former.lastIndex;
+}
+
+/** Notes what is lost with the old disks, in addition to the loss of the rebuild. Returns the hosts that may hold more. */
+function findLaterWrites(notes: Deliberation, rebuild: BegunRebuild, disks: readonly ReadDisk[]): HostFacts[] {
+  const used = disks.filter((disk) => !isBlank(disk)).map(({ host }) => host);
+  const subjects = used.map(({ name }) => ({ host: name }));
+  const answers = 'plan' in rebuild.from ? notes.inquiry.askAll('laterWrites', subjects) : used.map(() => true);
+  const ahead = used.filter((_, at) => answers[at]);
+  notes.loss = rebuild.loss;
+  if (ahead.length === 0) return ahead;
+  const line = `The old data on ${showList(names(ahead))} may hold writes that ${rebuild.host} lacked. They are kept only in the data that is set aside.`;
+  notes.loss = {
+    verdict: rebuild.loss.verdict === 'certain' ? 'certain' : 'possible',
+    lines: [...rebuild.loss.lines, line],
+  };
+  return ahead;
+}
+
+/** @throws {InspectorError} If the host of the rebuild cannot be reached, or is not named. */
+export function continueRebuild(notes: Deliberation, rebuild: BegunRebuild): Decision {
+  const { missing, run } = notes.facts;
+  const source = rebuild.host;
+  const failure = missing.find(({ host }) => host === source);
+  if (failure !== undefined) throw failure;
+  if (!names(notes.hosts).includes(source))
+    throw new UsageError(
+      `the unfinished run in ${run.caseDir} rebuilds the cluster on ${source}, which is not named`,
+      `Add --host ${source}, or begin again with --case <new directory>`,
+    );
+  const action = 'plan' in rebuild.from ? 'recover' : 'restore';
+  return {
+    ...NO_CHANGE,
+    situation: action,
+    summary: `An earlier run began to rebuild the cluster on ${source}, and this one continues it.`,
+    hosts: notes.aroundSource(source, action),
+    source: rebuild.source ?? source,
+    loss: rebuild.loss,
+  };
+}

@@ -1,0 +1,213 @@
+import type { InspectorError, RefusedError } from '../../errors.ts';
+import type { MissingCredentials } from '../../live/client-conventions.ts';
+import type { Contents } from '../../live/cluster.ts';
+import type { EndpointState } from '../../live/endpoint-state.ts';
+import type { ConfiguredIdentity } from '../../live/join-rules.ts';
+import type { MemberList } from '../../live/member-list.ts';
+import type { MembershipRules } from '../../live/membership-rules.ts';
+import type { Evidence } from '../../model/evidence.ts';
+import type { Forecast } from '../../model/forecast.ts';
+import type { VoterAnswer } from '../../model/other-voters.ts';
+import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { PickOutcome } from '../pick/pick-outcome.ts';
+import type { Decision } from './decision.ts';
+
+/** A host that could be reached, and the state of its server. */
+export interface HostFacts {
+  readonly name: string;
+  /** `[user@]name`, as the operator wrote it. */
+  readonly target: string;
+  readonly dataDir: string;
+  readonly identity: ConfiguredIdentity;
+  readonly isRunning: boolean;
+  readonly hasFiles: boolean;
+  /** Null if its server is not running. */
+  readonly state: EndpointState | null;
+  /** The cluster as its server sees it, if that cluster was seen to serve. */
+  readonly view: {
+    readonly list: MemberList;
+    readonly contents: Contents | null;
+    /** Set if the server did not tell the id of its cluster, as when it does not know the token yet. */
+    readonly isUnnamed?: boolean;
+  } | null;
+}
+
+/** The decision to make a cluster of one on a host, from its own data or from a snapshot. */
+export interface Rebuild {
+  readonly host: string;
+  readonly changeId: string;
+  /** The name of the plan, or of the restored directory, in the case. */
+  readonly from: { readonly plan: string } | { readonly restored: string; readonly revision: number | null };
+  /** The id that the member has in the new data, if it is known. */
+  readonly memberId: string | null;
+  /** The members of the old cluster, and the last of its entries that is kept. */
+  readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
+  readonly isKubernetes: boolean;
+  /** What the operator has to know about the new data, for the report. */
+  readonly notes?: readonly string[];
+}
+
+/** How far an attempt to bring a host into the cluster has got. */
+export type RejoinStage = 'setting-aside' | 'joining' | 'ended';
+
+/** What the journal says about a host. */
+export interface HostHistory {
+  /** How far the last attempt to add it has got. */
+  readonly rejoin: RejoinStage | null;
+  /** Whether it has not been added since the rebuild. */
+  readonly mayHoldOldData: boolean;
+  /** Whether the run has rebuilt it or added it. */
+  readonly isRenewed: boolean;
+}
+
+/** What the journal says about the incident. */
+export interface RunFacts {
+  readonly caseDir: string;
+  readonly rebuild:
+    | (Rebuild & Pick<RunReport, 'source' | 'loss'> & { readonly stage: 'decided' | 'rebuilt' | 'verified' })
+    | null;
+  /** The old voters that were unaccounted for when the rebuild was confirmed. */
+  readonly oldVoters: OldVoters | null;
+  /** The words of `--replace` that an earlier command was given too. */
+  readonly repeated: readonly string[];
+  readonly hosts: ReadonlyMap<string, HostHistory>;
+}
+
+export interface BackupFacts {
+  readonly snapshot: SnapshotFileReport;
+  readonly flag: '--snapshot' | '--repo';
+  /** The last entry that the log of the repository proves committed, or 0. */
+  readonly shippedTo: number;
+  /** Null if the format does not show it. */
+  readonly product: { readonly name: string; readonly title: string } | null;
+}
+
+/** Everything that is known before the first question. */
+export interface CourseFacts {
+  readonly product: Pick<MembershipRules, 'rejoinsWithOldId' | 'learnsNewAddresses'> & {
+    readonly name: string;
+    readonly title: string;
+    /** Whether a disk can show that a cluster holds only what the programs beside it create in any empty one. */
+    readonly recognisesDefaults: boolean;
+    /** Whether the question `unwritten` can be answered. */
+    readonly recognisesOwnCommands: boolean;
+  };
+  /** The title of the installer that owns the cluster. Its own commands then carry the course out. */
+  readonly installer?: string | undefined;
+  readonly hosts: readonly HostFacts[];
+  /** The hosts that do not answer at all. */
+  readonly missing: readonly (InspectorError & { readonly host: string })[];
+  readonly backup: BackupFacts | null;
+  readonly run: RunFacts;
+  readonly flags: {
+    readonly keep: string | null;
+    readonly replace: readonly string[];
+    readonly selfAddress: string | null;
+    readonly overrides: readonly string[];
+  };
+}
+
+export interface DiskFacts {
+  readonly evidence: Evidence;
+  /** Why a server could not start on it, or null if one could. */
+  readonly fault: string | null;
+  /** Whether it is a cluster of one that holds only what the programs beside it create in any empty cluster. */
+  readonly hasOnlyDefaults: boolean;
+}
+
+export interface RankingFacts {
+  readonly outcome: PickOutcome;
+  /** What a recovery from the best of these disks may lose. */
+  readonly loss: RunReport['loss'];
+}
+
+/** What restoring the backup would do, with the logs of some hosts. */
+export interface RestoreFacts extends Pick<Decision, 'loss' | 'risks'> {
+  /** Completes "…, so ". */
+  readonly effect: string;
+  /** Whether a log is replayed on the snapshot. With a rival, that means that the result holds more than the rival. */
+  readonly isReplayed: boolean;
+  /** Set if going on without the replay would give up writes. */
+  readonly refusal: RefusedError | null;
+  /** Set if the log could not be examined, so that this is not known. */
+  readonly doubt: string | null;
+}
+
+export interface NetworkFacts {
+  /** The IP addresses of the host, without loopback and link-local ones. */
+  readonly own: readonly string[];
+  /** The IP addresses of each name that was asked for, as the host resolves it. Empty if it does not. */
+  readonly resolved: Readonly<Record<string, readonly string[]>>;
+}
+
+/** The facts that take time or bandwidth to get. The decision asks for those that it needs. */
+export interface Questions {
+  disk: { about: { host: string }; answer: DiskFacts };
+  /** How far the cluster that serves on a host has got by now, or null if it does not say. */
+  position: { about: { host: string }; answer: Pick<MemberList, 'commitIndex' | 'term'> | null };
+  ranking: { about: { hosts: readonly string[] }; answer: RankingFacts };
+  /** Whether a disk of the old cluster may hold writes of clients that the rebuild did not keep. */
+  laterWrites: { about: { host: string }; answer: boolean };
+  /** Whether voters on other machines run, as the host reaches them. */
+  otherVoters: { about: { host: string; voters: readonly OldVoter[] }; answer: readonly VoterAnswer[] };
+  /** `rival` is the host that is recovered unless the restore keeps more. */
+  restore: { about: { hosts: readonly string[]; rival: string | null }; answer: RestoreFacts };
+  /** Whether a host has its whole log, and no client has written any of it. */
+  unwritten: { about: { host: string }; answer: boolean };
+  network: { about: { host: string; names: readonly string[] }; answer: NetworkFacts };
+  /**
+   * What stands in the way of stopping, configuring and starting the server on a host. `joins` is a host of the cluster
+   * that the server is going to join, if that cluster serves already.
+   */
+  server: { about: { host: string; change: 'restart' | 'first' | 'join'; joins?: string }; answer: Forecast };
+  /** Why this machine could not connect to the server of a host once it runs, or null if it could. */
+  connection: { about: { host: string }; answer: InspectorError | null };
+  /** The credentials that the cluster will ask for and the operator has not given, or null. */
+  credentials: {
+    about: { host: string; data: 'disk' | 'backup' | 'live'; removesMembers: boolean };
+    answer: MissingCredentials | null;
+  };
+  /** What stands in the way of building and installing the new data. */
+  rebuild: { about: { decision: Decision }; answer: Forecast };
+}
+
+export type QuestionKind = keyof Questions;
+export type About<Kind extends QuestionKind> = Questions[Kind]['about'];
+export type AnswerTo<Kind extends QuestionKind> = Questions[Kind]['answer'];
+export type Question = { [Kind in QuestionKind]: { readonly kind: Kind; readonly about: About<Kind> } }[QuestionKind];
+
+/** The answers so far, by `keyOf` their questions. */
+export type Answers = ReadonlyMap<string, unknown>;
+
+export function keyOf(question: Question): string {
+  return JSON.stringify(question);
+}
+
+/** Ends a decision that cannot go on without these answers. It never leaves `decideCourse`. */
+export class Unanswered extends Error {
+  constructor(readonly questions: readonly Question[]) {
+    super('the decision needs more facts');
+  }
+}
+
+/** Looks up answers. */
+export class Inquiry {
+  constructor(private readonly answers: Answers) {}
+
+  /** @throws {Unanswered} With all of these questions that are open, so that they are asked at the same time. */
+  require(questions: readonly Question[]): void {
+    const open = questions.filter((question) => !this.answers.has(keyOf(question)));
+    if (open.length > 0) throw new Unanswered(open);
+  }
+
+  askAll<Kind extends QuestionKind>(kind: Kind, subjects: readonly About<Kind>[]): AnswerTo<Kind>[] {
+    const questions = subjects.map((about) => ({ kind, about }) as Question);
+    this.require(questions);
+    return questions.map((question) => this.answers.get(keyOf(question)) as AnswerTo<Kind>);
+  }
+
+  ask<Kind extends QuestionKind>(kind: Kind, about: About<Kind>): AnswerTo<Kind> {
+    return this.askAll(kind, [about])[0] as AnswerTo<Kind>;
+  }
+}

@@ -1,0 +1,92 @@
+import { RefusedError } from '../../errors.ts';
+import type { MemberInfo } from '../../model/member-report.ts';
+import type { VoterAnswer } from '../../model/other-voters.ts';
+import type { OldVoter, OldVoters } from '../../model/run-report.ts';
+import { quorumOf } from '../../raft/core/types.ts';
+import { withoutHost } from './addresses.ts';
+import type { Decision } from './decision.ts';
+import type { Deliberation } from './deliberation.ts';
+import { isBlank } from './judge.ts';
+import { type ReadDisk, recordedMember, votersOn } from './members.ts';
+
+// A rebuild stops the servers on the hosts that it reaches. Any other voter of the old cluster may run, or return.
+
+function toOldVoter({ id, name, addresses }: MemberInfo): OldVoter {
+  return { id, name, addresses };
+}
+
+/** Asks the voters whose recorded addresses belong to none of the hosts. */
+export function askOtherVoters(notes: Deliberation, source: ReadDisk): readonly VoterAnswer[] {
+  const inPlace = [...notes.disks.values()].filter(({ host }) => !notes.moves.has(host) && !notes.discarded.has(host));
+  const held = inPlace.map((disk) => recordedMember(disk)?.id);
+  const others = votersOn(source).filter(({ id }) => !held.includes(id));
+  const voters = withoutHost(notes, others.map(toOldVoter));
+  return voters.length === 0 ? [] : notes.inquiry.ask('otherVoters', { host: source.host.name, voters });
+}
+
+/** The ids of members that run at their old addresses, although one of the hosts has their data at a new one. */
+export function findOriginals(notes: Deliberation, source: ReadDisk): string[] {
+  const moved = [...notes.disks.values()].filter(({ host }) => notes.moves.has(host));
+  const alive = askOtherVoters(notes, source).filter(({ life }) => life === 'lives');
+  return alive.map(({ id }) => id).filter((id) => moved.some((disk) => recordedMember(disk)?.id === id));
+}
+
+/** The run asks again before it changes the data. What would refuse it then is known now. */
+export function checkOtherVoters(notes: Deliberation, source: ReadDisk): void {
+  const voters = votersOn(source);
+  const answering = askOtherVoters(notes, source).filter(({ life }) => life === 'lives' || life === 'unidentified');
+  const alive = answering.filter(({ life }) => life === 'lives');
+  const quorum = quorumOf(voters.length);
+  const describe = ({ id, life, address, detail }: VoterAnswer): string => {
+    const name = voters.find((voter) => voter.id === id)?.name ?? id;
+    return life === 'lives' ? `${name} is alive` : `something answers at ${address} (${name}), ${detail}`;
+  };
+  if (alive.length >= quorum)
+    notes.obstacles.push(
+      new RefusedError(
+        'others-alive',
+        `a majority of the ${voters.length} voters is running: ${alive.map(describe).join('; ')}`,
+        'Add their hosts to --host',
+      ),
+    );
+  else if (answering.length >= quorum && !notes.isOverridden('others-unidentified'))
+    notes.obstacles.push(
+      new RefusedError(
+        'others-unidentified',
+        `a majority of the ${voters.length} voters may be running: ${answering.map(describe).join('; ')}`,
+        'Add their hosts to --host. If you have checked that they do not run, add --override others-unidentified',
+      ),
+    );
+}
+
+/**
+ * The voters of the old cluster that the run neither stops nor keeps. A voter is accounted for if one of the hosts has
+ * its data or its address. Its name is not enough, because a new machine may have been given the same one.
+ */
+export function findOldVoters(notes: Deliberation, decision: Decision): OldVoters | null {
+  const former =
+    decision.ranked !== null && decision.source !== null ? readVoters(notes, decision) : notes.facts.run.oldVoters;
+  if (former === null) return null;
+  const disks = [...notes.disks.values()].filter((disk) => !isBlank(disk));
+  const source = decision.situation === 'recover' ? disks.find(({ host }) => host.name === decision.source) : undefined;
+  const originals = source === undefined || decision.ranked === null ? [] : findOriginals(notes, source);
+  const held = disks.map((disk) => recordedMember(disk)?.id).filter((id) => !originals.includes(id ?? ''));
+  const elsewhere = former.voters.filter(({ id }) => !held.includes(id));
+  const voters = withoutHost(notes, elsewhere);
+  return voters.length === 0 ? null : { ...former, voters };
+}
+
+/** A snapshot names the ids of its voters, and only a disk has their addresses. */
+function readVoters(notes: Deliberation, { situation, source, ranked }: Decision): OldVoters {
+  const rebuild = situation === 'restore' ? 'restore' : 'recover';
+  const disks = [...notes.disks.values()].filter(({ host }) => ranked?.includes(host.name));
+  const indexOf = ({ evidence }: ReadDisk): number => evidence.report.confState?.index ?? -1;
+  const newest = disks.find(({ host }) => host.name === source) ?? disks.toSorted((a, b) => indexOf(b) - indexOf(a))[0];
+  const recorded = newest === undefined ? [] : votersOn(newest).map(toOldVoter);
+  if (recorded.length > 0) return { rebuild, formerCount: recorded.length, voters: recorded };
+  const ids = notes.facts.backup?.snapshot.confState?.voters ?? [];
+  const isKnown = (id: string): boolean =>
+    notes.hosts.some(({ identity, state }) => identity.id === id || state?.memberId === id);
+  const voters = ids.filter((id) => !isKnown(id)).map((id) => ({ id, name: null, addresses: [] }));
+  return { rebuild, formerCount: ids.length, voters };
+}

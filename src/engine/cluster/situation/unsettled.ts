@@ -1,0 +1,29 @@
+import { quorumOf } from '../../raft/core/types.ts';
+import type { HostFacts } from './facts.ts';
+import { findMember, groupClusters, type ServingCluster } from './members.ts';
+
+/**
+ * Whether a slow answer or an election may explain what the servers have said. One such look must not decide that a
+ * server has to be started or replaced, so they are asked again.
+ * @param named The number of hosts, with those that cannot be reached.
+ */
+export function isUnsettled(hosts: readonly HostFacts[], named: number): boolean {
+  const candidates = hosts.filter(mayServe);
+  const clusters = groupClusters(hosts);
+  const unconfirmed = hosts.filter(({ state, view }) => state?.state === 'serving' && view === null);
+  if (unconfirmed.length > 1 && unconfirmed.some(({ state }) => state?.isLeader)) return true;
+  if (clusters.length === 0) return named > 1 && candidates.length >= quorumOf(named);
+  return clusters.some((cluster) => candidates.some((host) => isMissedBy(cluster, host)));
+}
+
+/** Whether a server runs, and has said nothing that would keep it from serving. */
+export function mayServe({ state }: HostFacts): boolean {
+  return state !== null && ['serving', 'no-leader', 'silent'].includes(state.state);
+}
+
+function isMissedBy({ list, hosts }: ServingCluster, host: HostFacts): boolean {
+  const member = findMember(list, host);
+  if (member === undefined) return false;
+  if (hosts.includes(host)) return !member.healthy;
+  return host.view === null && (host.state?.memberId ?? member.id) === member.id;
+}

@@ -1,0 +1,306 @@
+// Turns the text of a case in test/testdata/courses into the facts of `decideCourse`, and its decision back into text.
+// The README in that folder explains the lines. Disks are ranked by the real pick; all other answers stand in the case.
+import { InspectorError, RefusedError } from '../../../src/engine/errors.ts';
+import { HostError } from '../../../src/engine/hosts/host.ts';
+import { endpointState } from '../../../src/engine/live/endpoint-state.ts';
+import { toleranceOf } from '../../../src/engine/live/member-list.ts';
+import { CLEAR_FORECAST } from '../../../src/engine/model/forecast.ts';
+import { productNamed } from '../../../src/engine/products/index.ts';
+import { type Decided, decideCourse } from '../../../src/engine/cluster/situation/decide.ts';
+import {
+  type CourseFacts,
+  type DiskFacts,
+  type HostFacts,
+  keyOf,
+  type Question,
+} from '../../../src/engine/cluster/situation/facts.ts';
+import { describeLoss, pickAmong } from '../../../src/engine/workflows/recover/run/ranking.ts';
+import { disk } from '../workflows/recover/build.ts';
+
+type Words = Record<string, string | undefined>;
+
+const list = (text: string | undefined): string[] => (text === undefined || text === '' ? [] : text.split(','));
+const ipOf = (name: string): string => `10.0.0.${name.charCodeAt(0) - 96}`;
+const addressOf = (name: string): string => `${ipOf(name)}:2380`;
+
+/** Remembers which words were read, so that a misspelt one fails the case. */
+function parseLine(line: string, unread: Set<string>): { kind: string; words: Words } {
+  const [kind = '', ...rest] = line.match(/(?:[^\s"]|"[^"]*")+/g) ?? [];
+  const entries = rest.map((word) => {
+    const [name = '', ...value] = word.split('=');
+    return [name, value.join('=').replaceAll('"', '')] as const;
+  });
+  const name = ['host', 'product', 'missing', 'elsewhere'].includes(kind) ? entries.shift()?.[0] : undefined;
+  for (const [word] of entries) unread.add(word);
+  return { kind, words: { ...Object.fromEntries(entries), $: name } };
+}
+
+const KNOWN_WORDS = new Set(
+  `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
+   name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
+   keep replace self-address override host stage from repeated old-voters recorded installer now`.split(/\s+/),
+);
+
+export class Described {
+  private readonly lines: { kind: string; words: Words }[];
+  readonly facts: CourseFacts;
+
+  constructor(text: string) {
+    const used = new Set<string>();
+    this.lines = text.split('\n').flatMap((line) => (/^(#|$)/.test(line) ? [] : [parseLine(line, used)]));
+    const unknown = [...used].filter((word) => !KNOWN_WORDS.has(word));
+    if (unknown.length > 0) throw new Error(`unknown words: ${unknown.join(', ')}`);
+    const { name, title, membership, recovery } = productNamed(this.first('product')?.['$'] ?? 'etcd');
+    const { rejoinsWithOldId, learnsNewAddresses } = membership;
+    const flags = this.first('flags') ?? {};
+    this.facts = {
+      product: {
+        name,
+        title,
+        rejoinsWithOldId,
+        learnsNewAddresses,
+        recognisesDefaults: !!recovery.holdsOnlyDefaults,
+        recognisesOwnCommands: !!recovery.loadOwnCommandTest,
+      },
+      installer: this.first('product')?.['installer'],
+      hosts: this.all('host').map((words) => this.host(words)),
+      missing: this.all('missing').map(({ $ }) => new HostError($!, 'unreachable', `${$} does not answer`, 'Check it')),
+      backup: this.backup(),
+      run: this.run(),
+      flags: {
+        keep: flags['keep'] ?? null,
+        replace: list(flags['replace']),
+        selfAddress: flags['self-address'] ?? null,
+        overrides: list(flags['override']),
+      },
+    };
+  }
+
+  private all(kind: string): Words[] {
+    return this.lines.filter((line) => line.kind === kind).map(({ words }) => words);
+  }
+
+  private first(kind: string): Words | undefined {
+    return this.all(kind)[0];
+  }
+
+  private wordsOf(host: string): Words {
+    return this.all('host').find(({ $ }) => $ === host)!;
+  }
+
+  /** The address that the configuration records for a member. */
+  private recorded(id: string): string {
+    return this.all('host').find(({ $ }) => $ === id)?.['recorded'] ?? addressOf(id);
+  }
+
+  private host(words: Words): HostFacts {
+    const { $: name = '', state = 'stopped', address = addressOf(name) } = words;
+    const isServing = state === 'serving';
+    const known = { state: state === 'unconfirmed' ? 'serving' : state, memberId: words['id'] ?? name } as const;
+    const hasId = this.first('product')?.['$'] === 'vault';
+    return {
+      name,
+      target: name,
+      dataDir: '/var/lib/server',
+      identity: {
+        name: words['name'] ?? name,
+        id: hasId ? name : null,
+        address: address === 'template' ? null : address,
+      },
+      isRunning: state !== 'stopped',
+      hasFiles: (words['files'] ?? (isServing || 'log' in words ? 'yes' : 'no')) === 'yes',
+      state: state === 'stopped' ? null : endpointState(name, { ...(known as object), isLeader: 'leader' in words }),
+      view: isServing ? this.view(words) : null,
+    };
+  }
+
+  private view(words: Words): HostFacts['view'] {
+    const members = list(words['voters'] ?? 'a,b,c').map((id) => ({
+      id,
+      name: id,
+      addresses: [this.recorded(id)],
+      role: list(words['learner']).includes(id) ? 'learner' : 'voter',
+      healthy: !list(words['down']).includes(id),
+    }));
+    const facts = { clusterId: words['cluster'] ?? 'c1', term: Number(words['term'] ?? 2) };
+    const commitIndex = Number(words['commit'] ?? 50);
+    return {
+      list: {
+        ...facts,
+        ...('diverged' in words && { unequalStates: 'their revisions differ' }),
+        commitIndex,
+        members,
+        ...toleranceOf(members as never),
+      } as never,
+      contents: { revision: Number(words['revision'] ?? 40), keys: 1, usedBytes: 4096 },
+    };
+  }
+
+  private backup(): CourseFacts['backup'] {
+    const words = this.first('snapshot');
+    if (words === undefined) return null;
+    const state = words['revision'] === undefined ? null : { revision: Number(words['revision']) };
+    const confState = { voters: list(words['voters'] ?? 'a,b,c'), learners: [] };
+    return {
+      snapshot: { path: 'night.db', index: Number(words['index']), state, confState } as never,
+      flag: 'shipped' in words ? '--repo' : '--snapshot',
+      shippedTo: Number(words['shipped'] ?? 0),
+      product: words['of'] === undefined ? null : { name: words['of'], title: productNamed(words['of']).title },
+    };
+  }
+
+  private run(): CourseFacts['run'] {
+    const words = this.first('rebuild');
+    const source = words?.['host'];
+    const isRestore = words?.['from'] === 'snapshot';
+    const voters = list(words?.['old-voters']).map((id) => ({ id, name: id, addresses: [addressOf(id)] }));
+    const history = ({ $, rejoin, added }: Words) => ({
+      rejoin: rejoin ?? null,
+      mayHoldOldData: source !== undefined && source !== $ && added === undefined && rejoin !== 'joining',
+      isRenewed: source === $ || added !== undefined,
+    });
+    return {
+      caseDir: 'case-a',
+      rebuild:
+        words === undefined
+          ? null
+          : ({
+              host: source,
+              stage: words['stage'],
+              from: isRestore ? { restored: 'restored-1', revision: null } : { plan: 'plan.json' },
+              former: { ids: ['a', 'b', 'c'], lastIndex: 40 },
+              source: isRestore ? 'night.db' : source,
+              loss: { verdict: 'possible', lines: ['The loss of the rebuild.'] },
+            } as never),
+      oldVoters: voters.length === 0 ? null : { rebuild: 'recover', formerCount: 3, voters },
+      repeated: list(this.first('flags')?.['repeated']),
+      hosts: new Map(this.all('host').map((each) => [each['$']!, history(each) as never])),
+    };
+  }
+
+  private disk(host: string): DiskFacts {
+    const words = this.wordsOf(host);
+    const runs = list(words['log']).map((run) => run.split(/[:-]/).map(Number) as [number, number, number]);
+    const voters = list(words['voters'] ?? 'a,b,c');
+    const members = voters.map((id) => ({ id, name: id, addresses: [this.recorded(id)], role: 'voter' as const }));
+    const [id, clusterId] = [words['id'] ?? host, words['cluster'] ?? 'c1'];
+    const fault = words['damaged'] === undefined ? null : 'its log is damaged';
+    const evidence = disk({
+      label: host,
+      runs,
+      commit: Number(words['commit'] ?? runs.at(-1)?.[2] ?? 0),
+      configurations: [[Number(words['index'] ?? 3), ...voters]],
+      report: {
+        memberId: id === 'none' ? null : id,
+        clusterId: clusterId === 'none' ? null : clusterId,
+        confState: { voters, learners: [], index: Number(words['index'] ?? 3), pending: false, members },
+        ...(words['revision'] !== undefined && { state: { revision: Number(words['revision']) } as never }),
+        ...(fault !== null && { health: 'unreadable', startable: { ok: false, reason: fault } as never }),
+      },
+    });
+    return { evidence, fault, hasOnlyDefaults: 'defaults' in words };
+  }
+
+  answer({ kind, about }: Question): unknown {
+    if (kind === 'ranking') {
+      const disks = about.hosts.map((name) => {
+        return { ...this.disk(name), host: this.facts.hosts.find((each) => each.name === name), reading: null };
+      });
+      const pick = pickAmong(disks as never);
+      return { outcome: pick.outcome, loss: describeLoss(pick) };
+    }
+    if (kind === 'restore') return this.restore(about.rival);
+    if (kind === 'rebuild') return forecast(this.first('data') ?? {}, '');
+    const words = this.wordsOf(about.host);
+    switch (kind) {
+      case 'disk':
+        return this.disk(about.host);
+      case 'position': {
+        const [term, commitIndex] = words['now']?.split(':').map(Number) ?? [];
+        return term === undefined ? null : { term, commitIndex };
+      }
+      case 'unwritten':
+        return 'unwritten' in words;
+      case 'laterWrites':
+        return 'later' in words;
+      case 'otherVoters':
+        return about.voters.map(({ id, addresses }) => {
+          const life = this.all('elsewhere').find(({ $ }) => $ === id)?.['life'] ?? 'silent';
+          return { id, life, address: addresses[0], detail: 'and did not identify itself' };
+        });
+      case 'network': {
+        const known = Object.fromEntries(list(words['names']).map((pair) => pair.split('>')));
+        const resolve = (name: string): string[] => (/^\d/.test(name) ? [name] : list(known[name]));
+        const resolved = Object.fromEntries(about.names.map((name) => [name, resolve(name)]));
+        return { own: list(words['ips'] ?? /^[\d.]+/.exec(words['address'] ?? '')?.[0] ?? ipOf(about.host)), resolved };
+      }
+      case 'server':
+        return forecast(words, about.host);
+      case 'connection':
+        return 'barrier' in words ? new HostError(about.host, 'forwarding', words['barrier']!, 'Allow it') : null;
+      case 'credentials':
+        if (words['credentials'] === undefined) return null;
+        return { reason: words['credentials'], hint: 'Give them', isCertain: !('uncertain' in words) };
+    }
+  }
+
+  private restore(rival: string | null): unknown {
+    const { replay, refusal, doubt = null } = this.first('snapshot')!;
+    return {
+      effect:
+        replay === undefined ? 'the snapshot is restored' : `the snapshot is restored, with a replay to ${replay}`,
+      isReplayed: replay !== undefined,
+      refusal: refusal === undefined ? null : new RefusedError('no-server', refusal, 'Name the server program'),
+      doubt: rival === null ? null : doubt,
+      loss: { verdict: 'possible', lines: ['The loss of the restore.'] },
+      risks: [],
+    };
+  }
+}
+
+function forecast({ obstacle, warning, edit }: Words, host: string) {
+  return {
+    ...CLEAR_FORECAST,
+    ...(obstacle !== undefined && { obstacles: [new RefusedError('no-space', obstacle, 'Correct it')] }),
+    ...(warning !== undefined && { warnings: [warning] }),
+    ...(edit !== undefined && { edits: [{ host, file: edit, settings: ['initial-cluster'] }] }),
+  };
+}
+
+function show({ decision, forecast }: Decided, read: readonly string[]): string[] {
+  const { situation, summary, hosts, loss, risks, oldVoters, conflict } = decision;
+  return [
+    `${situation}: ${summary}`,
+    ...hosts.map(({ host, action, found, move }) => {
+      return `  ${host}  ${action.padEnd(7)}  ${found}${move === undefined ? '' : `, moved to ${move.to ?? 'an unknown address'}`}`;
+    }),
+    `disks read: ${read.join(', ') || 'none'}`,
+    ...(conflict === null ? [`loss: ${[loss.verdict, ...loss.lines].join(' | ')}`] : [`decide: ${conflict.hint}`]),
+    ...[...risks, ...forecast.warnings].map((risk) => `note: ${risk}`),
+    ...(oldVoters === null
+      ? []
+      : [`old voters: ${oldVoters.voters.map(({ id }) => id).join(', ')} of ${oldVoters.formerCount}`]),
+    ...forecast.edits.map(({ host, file }) => `edit: ${host}:${file}`),
+    ...forecast.obstacles.map(({ message, hint }) => `obstacle: ${message} | ${hint}`),
+  ];
+}
+
+/** Returns the lines that describe the course for these hosts. */
+export function courseFor(text: string): string[] {
+  const described = new Described(text);
+  const answers = new Map<string, unknown>();
+  const read: string[] = [];
+  try {
+    for (;;) {
+      const result = decideCourse(described.facts, answers);
+      if (!('questions' in result)) return show(result, read.sort());
+      for (const question of result.questions) {
+        if (question.kind === 'disk') read.push(question.about.host);
+        answers.set(keyOf(question), described.answer(question));
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof InspectorError)) throw error;
+    return [`error ${error.exitCode}: ${error.message}`];
+  }
+}
