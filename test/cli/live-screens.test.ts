@@ -12,7 +12,7 @@ import { createStyle } from '../../src/cli/render/style.ts';
 import { jsonValue } from '../../src/cli/flags/kv.ts';
 import { clusterFindings } from '../../src/commands/member/list.ts';
 import { finding } from '../../src/engine/model/finding.ts';
-import { hostsOfMembers, type Surveyed } from '../../src/engine/workflows/doctor/cluster/survey.ts';
+import { hostsOfMembers, type Surveyed } from '../../src/engine/cluster/endpoints.ts';
 import { planMembership } from '../../src/engine/workflows/membership/plan.ts';
 import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
 import { prometheusLines } from '../../src/cli/render/prometheus.ts';

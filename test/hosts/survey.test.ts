@@ -4,7 +4,7 @@ import type { Envelope } from '../../src/cli/frame/failure.ts';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import type { VoterAnswer } from '../../src/engine/model/other-voters.ts';
 import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/examine.ts';
-import type { EndpointRow } from '../../src/engine/workflows/doctor/cluster/survey.ts';
+import type { EndpointRow } from '../../src/engine/cluster/endpoints.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { sampled } from '../helpers/scope.ts';
 import { type Bed, type CliOptions, useBed, waitFor } from './bed/bed.ts';

@@ -1,5 +1,6 @@
 import path from 'node:path';
-import { isLoopback, parseHost } from '../../engine/workflows/doctor/cluster/host-commands.ts';
+import { parseHost } from '../../engine/system/route.ts';
+import { isLoopback } from '../../engine/workflows/doctor/cluster/host-commands.ts';
 import { isAmong } from '../../engine/workflows/doctor/cluster/checks.ts';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../../engine/live/member-list.ts';

@@ -1,9 +1,10 @@
 import os from 'node:os';
+import { parseHost } from '../../engine/system/route.ts';
 import { namesHosts } from './live-flags.ts';
 import path from 'node:path';
 import { type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
-import { parseHost, isLoopback } from '../../engine/workflows/doctor/cluster/host-commands.ts';
+import { isLoopback } from '../../engine/workflows/doctor/cluster/host-commands.ts';
 import {
   waitForMember,
   runMembership,
@@ -56,7 +57,7 @@ import {
   type StartAdvice,
   startAdviceLines,
 } from '../render/new-member.ts';
-import { listAfterElection } from '../../engine/live/election.ts';
+import { listAfterElection } from '../../engine/cluster/election.ts';
 import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 

@@ -20,7 +20,7 @@ import { consentTo } from '../frame/change-command.ts';
 import { withCluster, type LiveFlagValues, type OpenedCluster } from '../cluster/live-command.ts';
 import { showOnStderr } from '../frame/output-options.ts';
 import { stagingPlanScreen } from '../render/drill.ts';
-import { listAfterElection } from '../../engine/live/election.ts';
+import { listAfterElection } from '../../engine/cluster/election.ts';
 import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
 
 const ASK_MS = 10_000;

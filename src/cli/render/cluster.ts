@@ -1,4 +1,4 @@
-import { possibleVoters } from '../../engine/live/election.ts';
+import { possibleVoters } from '../../engine/cluster/election.ts';
 import type { StepdownReport } from '../../engine/live/leader-gap.ts';
 import {
   certificateWarning,

@@ -2,7 +2,7 @@ import type { InspectorError } from '../../engine/errors.ts';
 import { SILENT } from '../../engine/live/endpoint-state.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
-import { type EndpointRow, hasTold } from '../../engine/workflows/doctor/cluster/survey.ts';
+import { type EndpointRow, hasTold } from '../../engine/cluster/endpoints.ts';
 import { withPartialResult } from '../frame/failure.ts';
 import { hang, table } from './screen.ts';
 import { createStyle, type Lines, type Style } from './style.ts';

@@ -45,7 +45,7 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
   const edits = (report.edits ?? []).map(({ host, file, settings }) => `${host}:${file} (${settings.join(', ')})`);
   const lines = [
     ...labelled(style, 'Source', source),
-    ...(isIdle ? [] : lossLines(report, style)),
+    ...(isIdle && situation !== 'conflict' ? [] : lossLines(report, style)),
     ...labelled(style, 'Edits', edits.length === 0 ? null : [...edits, EDITS_STAY]),
     ...noteLines(report.risks, style),
     ...storedValueLines(report, style),
@@ -107,9 +107,19 @@ export function* standingLines(report: RunReport, style: Style): Lines {
     yield* ['', ...labelled(style, 'Now', sentences.join(' '), style.caution), ...storedValueLines(report, style), ''];
 }
 
-function lossLines({ loss }: RunReport, style: Style): string[] {
-  const lines = loss.lines.length > 0 ? loss.lines : ['None: the majority holds every acknowledged write.'];
-  return labelled(style, 'Loss', lines, loss.verdict === 'none' ? undefined : style.caution);
+function lossLines({ loss, givenUp = [] }: RunReport, style: Style): string[] {
+  const isProven = loss.verdict === 'none';
+  const lines =
+    loss.lines.length === 0 && isProven ? ['None: the cluster keeps every write that these hosts hold.'] : loss.lines;
+  return lines.flatMap((line, at) => {
+    const isCommand = givenUp.some(({ listCommand }) => listCommand === line);
+    return labelled(
+      isCommand ? unwrapped(style) : style,
+      at === 0 ? 'Loss' : '',
+      line,
+      isProven ? undefined : style.caution,
+    );
+  });
 }
 
 function* resultLines(report: RunReport, style: Style): Lines {

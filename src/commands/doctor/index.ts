@@ -89,7 +89,9 @@ not be read. With --log, it exits 3 if it recognises a fault.`;
 
   /** @param offersSteps False once they have been taken, so that the same command is not suggested again. */
   private async look(opened: OpenedCluster, offersSteps: boolean): Promise<[Examination, Investigation]> {
-    const { cluster, connection, hosts } = opened;
+    const { cluster, connection } = opened;
+    const hosts =
+      opened.hosts && (await import('../../engine/workflows/doctor/diagnose/gather.ts')).beginExamination(opened.hosts);
     const subject = { kind: cluster.kind, connection, hosts, execute: null };
     this.progress(0, 0, 'asking the members, twice');
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;

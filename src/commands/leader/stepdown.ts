@@ -11,7 +11,7 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { listAfterElection } from '../../engine/live/election.ts';
+import { listAfterElection } from '../../engine/cluster/election.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';

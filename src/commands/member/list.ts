@@ -22,12 +22,7 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { command, type Command, commandText, helpText } from '../../engine/model/command.ts';
 import { sleep } from '../../engine/system/wait.ts';
 import type { Naming } from '../../engine/workflows/doctor/cluster/next-steps.ts';
-import {
-  type EndpointRow,
-  hostsOfMembers,
-  isWorthShowing,
-  lookAt,
-} from '../../engine/workflows/doctor/cluster/survey.ts';
+import { type EndpointRow, hostsOfMembers, isWorthShowing, lookAt } from '../../engine/cluster/endpoints.ts';
 import { parseDuration } from '../../engine/model/measure-words.ts';
 
 /** `endpoints` is present if there is no leader, or the endpoints disagree. */

@@ -25,7 +25,7 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
-import { listAfterElection } from '../../engine/live/election.ts';
+import { listAfterElection } from '../../engine/cluster/election.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */

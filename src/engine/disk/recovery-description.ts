@@ -122,11 +122,12 @@ export interface ProductRecovery {
    * false in any doubt. Null if the product has no such clients.
    */
   readonly holdsOnlyDefaults: ((dataDir: string) => Promise<boolean>) | null;
-  /**
-   * Loads a test for the commands that the servers of a new cluster write by themselves. It is false in any doubt. Only
-   * a product whose empty servers found a cluster, and that has no revision to show this, needs it.
-   */
-  readonly loadOwnCommandTest?: () => Promise<(command: Uint8Array) => boolean>;
+  /** Whether empty servers found a cluster by themselves, and only its log shows that no client has written to it. */
+  readonly foundsWithoutRevision: boolean;
+  /** Loads a test for the commands that servers write without any client, as after an election. It is false in any doubt. */
+  readonly loadHousekeepingTest: (() => Promise<(command: Uint8Array) => boolean>) | null;
+  /** Whether the product's own way to force a cluster of one can cut entries from the log that its database has applied. */
+  readonly forcingCutsLog: boolean;
   /** The client addresses of the members by id, as far as a data directory records them. */
   readClientAddresses(dataDir: string): Promise<ReadonlyMap<string, readonly string[]>>;
 }

@@ -2,10 +2,12 @@ import { UnreachableError } from '../errors.ts';
 import { hasTimeLimit, withinTimeLimit } from '../system/time-limit.ts';
 
 const LEAST_MS = 100;
+/** Without `--timeout`, the second attempt gets this many times as long as the first. */
+const SECOND_ATTEMPT = 3;
 
 /**
  * The time that one member gets to answer. It is short, so that a member that is down delays nothing. If no member is
- * that fast and the operator has given `--timeout`, they get the rest of that time, and later requests get as long.
+ * that fast, they are asked again for longer, or for the rest of the operator's `--timeout`. Later requests get as long.
  */
 export class Patience {
   constructor(private attemptMs: number) {}
@@ -23,8 +25,8 @@ export class Patience {
       const againAt = performance.now();
       const leftMs = withinTimeLimit(timeoutMs - (againAt - startedAt));
       const wasSlow = error instanceof UnreachableError && againAt - startedAt >= this.attemptMs * 0.9;
-      if (!wasSlow || !hasTimeLimit() || leftMs < LEAST_MS) throw error;
-      const answer = await askAll(leftMs);
+      if (!wasSlow || leftMs < LEAST_MS) throw error;
+      const answer = await askAll(hasTimeLimit() ? leftMs : Math.min(leftMs, SECOND_ATTEMPT * this.attemptMs));
       this.attemptMs = Math.max(this.attemptMs, 2 * (performance.now() - againAt));
       return answer;
     }

@@ -378,6 +378,14 @@ export const OTHER_CLUSTER: Cause = {
   returns: 'recover',
 };
 
+export const OTHER_HISTORY: Cause = {
+  id: 'other-history',
+  summary: 'The data of the server has another history than the cluster',
+  check: 'Its log holds committed entries that the others lack, as after a forced start or a restore on one of them',
+  repair: 'Do not start it by hand. Choose the history to keep, which need not be the one that serves',
+  returns: 'recover',
+};
+
 export const DIVERGED: Cause = {
   id: 'diverged',
   summary: 'The members hold different data',

@@ -66,6 +66,8 @@ export interface MemberReading {
   records(range?: EntryRange): IterableIterator<LogRecord>;
   /** Set if only the end of the log has been fetched from its host. It asks for the entries from `index` on. */
   wantLogFrom?(index: number): void;
+  /** Set if its database may hold writes that its log lacks, although new members would be built from that log. */
+  mayBeAheadOfLog?: true;
   /** A digest of the log store, which identifies copies of one member. Only for stores without a server id. */
   storeDigest?(): string | null;
   /** Identifies the gossip keys, if the member has any. The key that encrypts comes first. */

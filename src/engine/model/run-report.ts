@@ -67,6 +67,23 @@ export interface OldVoters {
   readonly voters: readonly OldVoter[];
 }
 
+/** Writes on a host that the cluster does not get, or is not proven to have. */
+export interface GivenUpWrites {
+  readonly host: string;
+  /** Null if the histories could not be compared. `count` is null if some of the entries are no longer in the log. */
+  readonly entries: {
+    readonly from: number;
+    readonly to: number;
+    readonly count: number | null;
+    readonly isCommitted: boolean;
+  } | null;
+  /** Whether they have been copied or set aside yet. */
+  readonly isKept: boolean;
+  /** Where they are now, as `inspect` and `kv restore` take it. */
+  readonly place: string;
+  readonly listCommand: string | null;
+}
+
 /** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
 export interface RunReport {
   /** `partial` means that the cluster does not have all its voters yet. */
@@ -82,6 +99,7 @@ export interface RunReport {
   readonly source: string | null;
   /** What may be lost, as sentences. `verdict` is `none` only if that is proven. */
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
+  readonly givenUp?: readonly GivenUpWrites[];
   /** What else the operator should know before confirming, as sentences. */
   readonly risks: readonly string[];
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */

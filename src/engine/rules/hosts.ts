@@ -8,6 +8,15 @@ export const RUNNING = {
         'The hosts hold different clusters or histories, or a host or the snapshot has more than the serving cluster.',
       remedy: 'Check the host names. Choose the data with `--keep <host>`, or give it up with `--replace <host>`.',
     },
+    'start-cannot-help': {
+      cause: 'A server runs without finding the leader, and the last `recover run` has already waited for it in vain.',
+      remedy:
+        'Run `doctor` on the hosts, and repair what it finds. Otherwise give up its data with `--replace <host>`.',
+    },
+    'ambiguous-server': {
+      cause: 'A server would be stopped, and it is not certain which member it is.',
+      remedy: 'Give each server its own name, id and address, or stop the right one yourself.',
+    },
     'server-without-data': {
       cause: 'A server answers, and the data directory that its settings name is empty.',
       remedy:

@@ -41,7 +41,7 @@ export const PLANNING = {
     },
     'quorum-present': {
       cause: 'A majority of the voters is intact, so there is nothing to recover.',
-      remedy: 'Start those members.',
+      remedy: 'Start those members. If they already run without a leader, `doctor` tests the connections between them.',
     },
     'majority-missing': {
       cause: 'You gave `--new-address`, but fewer than a majority of the voters could be read completely.',

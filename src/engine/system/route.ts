@@ -29,3 +29,9 @@ export function joinAddress(host: string, port: number): string {
 export function hostOf(address: string): string {
   return splitAddress(addressOf(address)).host;
 }
+
+/** Returns the host of `host:port` or a URL without brackets, or an empty string. */
+export function parseHost(address: string): string {
+  const host = /^(?:https?:\/\/)?(\[[^\]]+\]|[^/:]+)(?::\d+)?\/?$/i.exec(address)?.[1] ?? '';
+  return host.replace(/^\[(.*)\]$/, '$1');
+}

@@ -1,20 +1,19 @@
 // Turns the text of a case in test/testdata/courses into the facts of `decideCourse`, and its decision back into text.
-// The README in that folder explains the lines. Disks are ranked by the real pick; all other answers stand in the case.
+// The README in that folder explains the lines. Disks are really ranked and compared; all other answers stand in the case.
+import { type Fact, observed, unknown } from '../../../src/engine/cluster/fact.ts';
+import { type ComparedDisk, compareHistories } from '../../../src/engine/cluster/history.ts';
+import { describeProduct } from '../../../src/engine/cluster/inquire.ts';
+import { describeLoss, pickAmong } from '../../../src/engine/cluster/rankings.ts';
+import type { Decision } from '../../../src/engine/cluster/situation/decision.ts';
+import type { HostFacts, ServedCluster } from '../../../src/engine/cluster/view.ts';
 import { InspectorError, RefusedError } from '../../../src/engine/errors.ts';
 import { HostError } from '../../../src/engine/hosts/host.ts';
 import { endpointState } from '../../../src/engine/live/endpoint-state.ts';
 import { toleranceOf } from '../../../src/engine/live/member-list.ts';
 import { CLEAR_FORECAST } from '../../../src/engine/model/forecast.ts';
 import { productNamed } from '../../../src/engine/products/index.ts';
-import { type Decided, decideCourse } from '../../../src/engine/cluster/situation/decide.ts';
-import {
-  type CourseFacts,
-  type DiskFacts,
-  type HostFacts,
-  keyOf,
-  type Question,
-} from '../../../src/engine/cluster/situation/facts.ts';
-import { describeLoss, pickAmong } from '../../../src/engine/workflows/recover/run/ranking.ts';
+import { decideCourse, type Decided, decideSituation } from '../../../src/engine/cluster/situation/decide.ts';
+import { type CourseFacts, type DiskFacts, keyOf, type Question } from '../../../src/engine/cluster/situation/facts.ts';
 import { disk } from '../workflows/recover/build.ts';
 
 type Words = Record<string, string | undefined>;
@@ -38,7 +37,9 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
-   keep replace self-address override host stage from repeated old-voters recorded installer now`.split(/\s+/),
+   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed`.split(
+    /\s+/,
+  ),
 );
 
 export class Described {
@@ -48,20 +49,12 @@ export class Described {
   constructor(text: string) {
     const used = new Set<string>();
     this.lines = text.split('\n').flatMap((line) => (/^(#|$)/.test(line) ? [] : [parseLine(line, used)]));
-    const unknown = [...used].filter((word) => !KNOWN_WORDS.has(word));
-    if (unknown.length > 0) throw new Error(`unknown words: ${unknown.join(', ')}`);
-    const { name, title, membership, recovery } = productNamed(this.first('product')?.['$'] ?? 'etcd');
-    const { rejoinsWithOldId, learnsNewAddresses } = membership;
+    const misspelt = [...used].filter((word) => !KNOWN_WORDS.has(word));
+    if (misspelt.length > 0) throw new Error(`unknown words: ${misspelt.join(', ')}`);
+    const product = productNamed(this.first('product')?.['$'] ?? 'etcd');
     const flags = this.first('flags') ?? {};
     this.facts = {
-      product: {
-        name,
-        title,
-        rejoinsWithOldId,
-        learnsNewAddresses,
-        recognisesDefaults: !!recovery.holdsOnlyDefaults,
-        recognisesOwnCommands: !!recovery.loadOwnCommandTest,
-      },
+      product: describeProduct(product),
       installer: this.first('product')?.['installer'],
       hosts: this.all('host').map((words) => this.host(words)),
       missing: this.all('missing').map(({ $ }) => new HostError($!, 'unreachable', `${$} does not answer`, 'Check it')),
@@ -108,13 +101,15 @@ export class Described {
         address: address === 'template' ? null : address,
       },
       isRunning: state !== 'stopped',
-      hasFiles: (words['files'] ?? (isServing || 'log' in words ? 'yes' : 'no')) === 'yes',
+      files: observed((words['files'] ?? (isServing || 'log' in words ? 'yes' : 'no')) === 'yes'),
       state: state === 'stopped' ? null : endpointState(name, { ...(known as object), isLeader: 'leader' in words }),
-      view: isServing ? this.view(words) : null,
+      cluster: ['unconfirmed', 'silent'].includes(state)
+        ? unknown('it does not answer')
+        : observed(isServing ? this.view(words) : null),
     };
   }
 
-  private view(words: Words): HostFacts['view'] {
+  private view(words: Words): ServedCluster {
     const members = list(words['voters'] ?? 'a,b,c').map((id) => ({
       id,
       name: id,
@@ -128,6 +123,7 @@ export class Described {
       list: {
         ...facts,
         ...('diverged' in words && { unequalStates: 'their revisions differ' }),
+        leader: 'a',
         commitIndex,
         members,
         ...toleranceOf(members as never),
@@ -154,9 +150,11 @@ export class Described {
     const source = words?.['host'];
     const isRestore = words?.['from'] === 'snapshot';
     const voters = list(words?.['old-voters']).map((id) => ({ id, name: id, addresses: [addressOf(id)] }));
-    const history = ({ $, rejoin, added }: Words) => ({
+    const history = ({ $, rejoin, added, failed }: Words) => ({
       rejoin: rejoin ?? null,
       mayHoldOldData: source !== undefined && source !== $ && added === undefined && rejoin !== 'joining',
+      isGivenUp: false,
+      failedStart: failed ?? null,
       isRenewed: source === $ || added !== undefined,
     });
     return {
@@ -180,7 +178,9 @@ export class Described {
 
   private disk(host: string): DiskFacts {
     const words = this.wordsOf(host);
-    const runs = list(words['log']).map((run) => run.split(/[:-]/).map(Number) as [number, number, number]);
+    const runs = list(words['log'] ?? (words['state'] === 'serving' ? `2:1-${words['commit'] ?? 50}` : '')).map(
+      (run) => run.split(/[:-]/).map(Number) as [number, number, number],
+    );
     const voters = list(words['voters'] ?? 'a,b,c');
     const members = voters.map((id) => ({ id, name: id, addresses: [this.recorded(id)], role: 'voter' as const }));
     const [id, clusterId] = [words['id'] ?? host, words['cluster'] ?? 'c1'];
@@ -201,6 +201,17 @@ export class Described {
     return { evidence, fault, hasOnlyDefaults: 'defaults' in words };
   }
 
+  /** Every entry of a described log is the write of a client. */
+  private logOf(host: string): ComparedDisk {
+    const { evidence, fault } = this.disk(host);
+    function* records({ from = 0, to = Infinity } = {}) {
+      for (const { term, first, last } of evidence.log.runs)
+        for (let index = Math.max(first, from); index <= Math.min(last, to); index++)
+          yield { type: 'entry', kind: 'command', index, term, data: Buffer.from(`${term}:${index}`) };
+    }
+    return { evidence, reading: fault === null ? ({ report: evidence.report, records } as never) : null };
+  }
+
   answer({ kind, about }: Question): unknown {
     if (kind === 'ranking') {
       const disks = about.hosts.map((name) => {
@@ -209,6 +220,8 @@ export class Described {
       const pick = pickAmong(disks as never);
       return { outcome: pick.outcome, loss: describeLoss(pick) };
     }
+    if (kind === 'states') return observed(null);
+    if (kind === 'leader') return about.hosts.some((host) => 'elects' in this.wordsOf(host));
     if (kind === 'restore') return this.restore(about.rival);
     if (kind === 'rebuild') return forecast(this.first('data') ?? {}, '');
     const words = this.wordsOf(about.host);
@@ -217,12 +230,18 @@ export class Described {
         return this.disk(about.host);
       case 'position': {
         const [term, commitIndex] = words['now']?.split(':').map(Number) ?? [];
-        return term === undefined ? null : { term, commitIndex };
+        return term === undefined ? unknown('it does not say') : observed({ term, commitIndex });
       }
       case 'unwritten':
         return 'unwritten' in words;
       case 'laterWrites':
-        return 'later' in words;
+        return observed(
+          'later' in words ? { from: 41, to: 45, count: 5, isCommitted: words['later'] === 'committed' } : null,
+        );
+      case 'aheadOfLog':
+        return observed('forced' in words);
+      case 'history':
+        return compareHistories(this.logOf(about.host), this.logOf(about.survivor), () => false);
       case 'otherVoters':
         return about.voters.map(({ id, addresses }) => {
           const life = this.all('elsewhere').find(({ $ }) => $ === id)?.['life'] ?? 'silent';
@@ -302,5 +321,16 @@ export function courseFor(text: string): string[] {
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     return [`error ${error.exitCode}: ${error.message}`];
+  }
+}
+
+/** The situation of these hosts, as `doctor` gets it. */
+export function situationFor(text: string): Fact<Decision> {
+  const described = new Described(text);
+  const answers = new Map<string, unknown>();
+  for (;;) {
+    const result = decideSituation(described.facts, answers);
+    if (!('questions' in result)) return observed(result.decision);
+    for (const question of result.questions) answers.set(keyOf(question), described.answer(question));
   }
 }

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import { observed } from '../../../src/engine/cluster/fact.ts';
 import { groupClusters } from '../../../src/engine/cluster/situation/members.ts';
-import { isUnsettled } from '../../../src/engine/cluster/situation/unsettled.ts';
+import { isUnsettled } from '../../../src/engine/cluster/unsettled.ts';
+import { provenCluster } from '../../../src/engine/cluster/view.ts';
 import { Described } from './described-hosts.ts';
 
 /** The states of the hosts a, b and c, in the words of test/testdata/courses. */
@@ -19,7 +21,10 @@ const CASES: [title: string, isAskedAgain: boolean, ...states: string[]][] = [
 describe('the survey of recover run', () => {
   it('does not take a server that has not told its cluster id for another cluster', () => {
     const [a, ...others] = new Described('host a state=serving cluster=nomad\nhost b state=serving').facts.hosts;
-    const clusters = groupClusters([{ ...a!, view: { ...a!.view!, isUnnamed: true } }, ...others]);
+    const clusters = groupClusters([
+      { ...a!, cluster: observed({ ...provenCluster(a!)!, isUnnamed: true }) },
+      ...others,
+    ]);
     assert.deepEqual(
       clusters.map(({ list }) => list.clusterId),
       ['c1'],

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { UnreachableError } from '../../../src/engine/errors.ts';
-import { listAfterElection } from '../../../src/engine/live/election.ts';
+import { listAfterElection } from '../../../src/engine/cluster/election.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
 import { down, listOf, member } from '../../helpers/fake-live-cluster.ts';
 import { NoLeaderError } from '../../../src/engine/live/failures.ts';

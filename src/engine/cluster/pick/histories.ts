@@ -60,7 +60,7 @@ function committedDivergence(
 }
 
 /** Returns the indexes at which the terms of the two logs could begin to differ. */
-function termBoundaries(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
+export function termBoundaries(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
   const points = [a, b].flatMap((member) => [
     ...member.runs.map((run) => run.first),
     ...(member.snapshot === null ? [] : [member.snapshot.index]),
@@ -72,7 +72,12 @@ function termBoundaries(a: SurveyedMember, b: SurveyedMember): LogIndex[] {
  * Terms never decrease within one history. So if `early` has committed an entry of a higher term than a later entry
  * that `late` has committed, they have different histories, even if compaction has left no index that both hold.
  */
-function divergenceAfterCompaction(early: SurveyedMember, known: LogIndex, late: SurveyedMember, lateKnown: LogIndex) {
+export function divergenceAfterCompaction(
+  early: SurveyedMember,
+  known: LogIndex,
+  late: SurveyedMember,
+  lateKnown: LogIndex,
+) {
   const term = termAt(early, known);
   const next = firstEntryAfter(late, known);
   if (term === null || next === null || next.index > lateKnown || next.term >= term) return null;

@@ -127,7 +127,7 @@ export function* compareTails(a: Evidence, b: Evidence, ranges: readonly Stretch
 }
 
 /** Returns the digest of one entry, or null if it is not in the tail of the fingerprint. */
-function tailDigest(evidence: Evidence, index: LogIndex): string | null {
+export function tailDigest(evidence: Evidence, index: LogIndex): string | null {
   const tail = evidence.log.tail;
   if (!tail || index < tail.first) return null;
   return tail.digests.slice((index - tail.first) * tail.width, (index - tail.first + 1) * tail.width) || null;

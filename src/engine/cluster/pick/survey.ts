@@ -305,7 +305,7 @@ function isFromFirstEntry(report: MemberReport): boolean {
 }
 
 /** Whether the member holds entries that were written after its restore. */
-function hasLaterEntries({ snapshots, lastEntry }: MemberReport): boolean {
+export function hasLaterEntries({ snapshots, lastEntry }: MemberReport): boolean {
   return lastEntry.index > Math.min(lastEntry.index, ...snapshots.map((snapshot) => snapshot.index));
 }
 
@@ -443,6 +443,9 @@ export function presentQuorum(inCluster: readonly Survey[], source: Survey): Not
   const start = found.filter((survey) => isWhole(survey) && survey.hasOtherKeys !== true);
   const running = found.filter(isRunning);
   if (start.length + running.length < quorumOf(voters.length)) return null;
+  // An intact log proves its entries committed even if the member cannot be started. A majority without them loses them.
+  const held = Math.max(...start.map(({ member }) => Math.max(member.last.index, member.floor)));
+  if (running.length === 0 && source.member.floor > held) return null;
   const present = new Set([...start, ...running].map(({ member }) => member.serverId));
   const parts = {
     start: labels(start).sort(),

@@ -1,8 +1,9 @@
 import { isLoopback, isWildcard } from '../../live/client-listener.ts';
 import { addressOf, joinAddress, splitAddress, hostOf } from '../../system/route.ts';
+import type { HostFacts } from '../view.ts';
 import type { Move } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import type { HostFacts, NetworkFacts } from './facts.ts';
+import type { NetworkFacts } from './facts.ts';
 
 // The members of a cluster know each other by the addresses in their data. These have to lead to the hosts.
 

@@ -1,10 +1,12 @@
 import { RefusedError, UsageError } from '../../errors.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
 import { showList } from '../../model/measure-words.ts';
-import { type Decision, names } from './decision.ts';
+import { answersAsMember, type HostFacts, mayHaveFiles } from '../view.ts';
+import { accountForWrites } from './accounts.ts';
+import { type Decision, type Draft, hostsWith, names } from './decision.ts';
 import { Deliberation } from './deliberation.ts';
 import { continueRebuild, discardOldMembers } from './earlier-rebuild.ts';
-import { type Answers, type CourseFacts, type HostFacts, Inquiry, type Question, Unanswered } from './facts.ts';
+import { type Answers, type CourseFacts, Inquiry, type OpenQuestions } from './facts.ts';
 import { fromDisks } from './from-disks.ts';
 import { describeAmount, isForeign, isUnused } from './judge.ts';
 import { groupClusters, type ServingCluster } from './members.ts';
@@ -25,21 +27,40 @@ export interface Decided {
  * is called again with their answers.
  * @throws {InspectorError} If the flags do not fit the hosts.
  */
-export function decideCourse(
-  facts: CourseFacts,
-  answers: Answers,
-): Decided | { readonly questions: readonly Question[] } {
-  try {
-    refuseOtherProduct(facts);
-    const notes = new Deliberation(facts, new Inquiry(answers));
-    const chosen = choose(notes);
+export function decideCourse(facts: CourseFacts, answers: Answers): Decided | OpenQuestions {
+  refuseOtherProduct(facts);
+  return Inquiry.attempt(answers, (inquiry) => {
+    const notes = new Deliberation(facts, inquiry);
+    const chosen = accountForWrites(notes, choose(notes));
     if (chosen.conflict !== null) return { decision: chosen, forecast: CLEAR_FORECAST };
-    const decision = { ...chosen, risks: notes.risks, oldVoters: findOldVoters(notes, chosen) };
+    const decision = {
+      ...chosen,
+      risks: [...notes.risks, ...describeFailedStarts(notes, chosen)],
+      oldVoters: findOldVoters(notes, chosen),
+    };
     return { decision, forecast: forecastDecision(notes, decision) };
-  } catch (error) {
-    if (error instanceof Unanswered) return { questions: error.questions };
-    throw error;
-  }
+  });
+}
+
+/** The same choice for a diagnosis, which does not look for the obstacles on the hosts. */
+export function decideSituation(facts: CourseFacts, answers: Answers): Decided | OpenQuestions {
+  return Inquiry.attempt(answers, (inquiry) => {
+    const notes = new Deliberation(facts, inquiry);
+    const decision = accountForWrites(notes, choose(notes));
+    return {
+      decision: { ...decision, risks: notes.risks },
+      forecast: { ...CLEAR_FORECAST, obstacles: notes.obstacles },
+    };
+  });
+}
+
+/** The operator may have removed the cause in a way that no fact shows, so a server that has ended is tried again. */
+function describeFailedStarts(notes: Deliberation, decision: Decision): string[] {
+  return notes.hosts.flatMap((host) => {
+    const { failedStart } = notes.historyOf(host);
+    if (failedStart === null || host.isRunning || !hostsWith(decision, 'start').includes(host.name)) return [];
+    return `The last start of ${host.name} failed: ${failedStart}. Unless you have removed the cause, run doctor first, or add --replace ${host.name}.`;
+  });
 }
 
 function refuseOtherProduct({ backup, product }: CourseFacts): void {
@@ -50,7 +71,7 @@ function refuseOtherProduct({ backup, product }: CourseFacts): void {
   );
 }
 
-function choose(notes: Deliberation): Decision {
+function choose(notes: Deliberation): Draft {
   const contradiction = findServerWithoutData(notes);
   if (contradiction !== null) return contradiction;
   const clusters = groupClusters(notes.hosts).map((cluster) => checkForWrites(notes, checkForDefaults(notes, cluster)));
@@ -62,6 +83,7 @@ function choose(notes: Deliberation): Decision {
   }
   // Data that was half set aside is no member's data.
   notes.discard(notes.hosts.filter((host) => notes.historyOf(host).rejoin === 'setting-aside'));
+  for (const host of clusters.filter(isUnused).flatMap(({ hosts }) => hosts)) notes.unused.add(host);
 
   const serving = clusters.filter(({ hosts }) => hosts.some((host) => !notes.discarded.has(host)));
   const wanted =
@@ -73,17 +95,24 @@ function choose(notes: Deliberation): Decision {
     ({ hosts, list, contents }) =>
       `one on ${showList(names(hosts))} (${list.clusterId}, ${describeAmount(list.commitIndex, contents?.revision)})`,
   );
-  return notes.disagreement(`${wanted.length} separate clusters serve: ${showList(each)}`);
+  return notes.dispute(
+    'clusters',
+    wanted.flatMap(({ hosts }) => hosts),
+    `${wanted.length} separate clusters serve: ${showList(each)}`,
+  );
 }
 
 /**
  * Every server creates files before it answers. If there are none, its data is elsewhere, or has been deleted and lives
  * only as long as the process. Either may be the best data that there is.
  */
-function findServerWithoutData(notes: Deliberation): Decision | null {
+function findServerWithoutData(notes: Deliberation): Draft | null {
   const host = notes.hosts.find(
     (each) =>
-      answersAsMember(each) && !each.hasFiles && !notes.replaced.has(each) && notes.historyOf(each).rejoin === null,
+      answersAsMember(each) &&
+      !mayHaveFiles(each) &&
+      !notes.replaced.has(each) &&
+      notes.historyOf(each).rejoin === null,
   );
   if (host === undefined) return null;
   return notes.conflict(
@@ -95,10 +124,6 @@ function findServerWithoutData(notes: Deliberation): Decision | null {
         `To give up what it holds, add --replace ${host.name}`,
     ),
   );
-}
-
-export function answersAsMember({ state }: Pick<HostFacts, 'state'>): boolean {
-  return state !== null && ['serving', 'no-leader', 'sealed', 'removed'].includes(state.state);
 }
 
 /**
@@ -130,14 +155,6 @@ function onlyKeptCluster(notes: Deliberation, kept: HostFacts, serving: readonly
   const own = serving.filter(({ hosts }) => hosts.includes(kept));
   const others = serving.filter((cluster) => !own.includes(cluster));
   for (const { hosts } of others) notes.discard(hosts);
-  const used = others.filter((cluster) => !isUnused(cluster)).flatMap(({ hosts }) => names(hosts));
-  if (used.length > 0) {
-    const line = `What clients wrote to the cluster on ${showList(used)} is kept only in the data that is set aside.`;
-    notes.loss = {
-      verdict: notes.loss.verdict === 'certain' ? 'certain' : 'possible',
-      lines: [...notes.loss.lines, line],
-    };
-  }
   return own;
 }
 
@@ -162,5 +179,7 @@ function hasDataOutside(notes: Deliberation, clusters: readonly ServingCluster[]
   if (notes.facts.product.recognisesOwnCommands && clusters.some((each) => isBackupForeign(notes.facts, each)))
     return true;
   const outside = notes.hosts.filter((host) => !clusters.some(({ hosts }) => hosts.includes(host)));
-  return notes.read(outside).some(({ evidence }) => (evidence.report.state?.revision ?? 0) > 1);
+  return notes
+    .read(outside)
+    .some(({ evidence }) => (evidence.report.revisionAtEnd ?? evidence.report.state?.revision ?? 0) > 1);
 }

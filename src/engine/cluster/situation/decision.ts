@@ -1,5 +1,6 @@
 import type { InspectorError } from '../../errors.ts';
 import type { HostAction, OldVoters, RunReport, Situation } from '../../model/run-report.ts';
+import type { Health, Loss, WritesAtRisk } from '../verdicts.ts';
 
 /** A member whose data records a peer address that does not lead to its host. */
 export interface Move {
@@ -15,10 +16,28 @@ export interface HostDecision {
   /** What was found there, in a few words. */
   readonly found: string;
   readonly move?: Move;
+  /** Set if a cluster serves without this host, and its disk was read. */
+  readonly relation?: DiskRelation;
+  /** Set if it is started only once the others have a leader. */
+  readonly startsLast?: true;
 }
 
-/** The way in which a cluster is brought back to full strength. */
-export interface Decision {
+/**
+ * How a disk relates to the cluster that serves. Only a `member` can be started on it.
+ * - `copy`: the member that it belongs to is on another host.
+ * - `forked`: it has left the history of the cluster.
+ * - `foreign`: it is of another cluster.
+ */
+export type DiskRelation = 'member' | 'blank' | 'damaged' | 'removed' | 'copy' | 'forked' | 'foreign';
+
+/** What a conflict is about, and the hosts that it concerns. */
+export interface Dispute {
+  readonly about: 'clusters' | 'histories' | 'states' | 'election' | 'loss';
+  readonly hosts: readonly string[];
+}
+
+/** The way in which a cluster is brought back to full strength, before the writes on each host are accounted for. */
+export interface Draft {
   readonly situation: Situation;
   readonly summary: string;
   readonly hosts: readonly HostDecision[];
@@ -27,7 +46,8 @@ export interface Decision {
   readonly memberId: string | null;
   /** The voters that the cluster had, or 0 if nothing shows that. */
   readonly voters: number;
-  readonly healthyVoters: number;
+  /** Null unless a cluster serves and is kept. */
+  readonly health: Health | null;
   readonly source: string | null;
   /** The hosts whose disks were compared, if no cluster serves and the course was chosen from them. */
   readonly ranked: readonly string[] | null;
@@ -35,18 +55,24 @@ export interface Decision {
   readonly rival: string | null;
   /** With a rebuild, the voters of the old cluster that the run neither stops nor keeps. */
   readonly oldVoters: OldVoters | null;
-  readonly loss: RunReport['loss'];
-  /** With `recover`, the part of `loss` that comes from the hosts' history, and that no ranking of disks shows. */
-  readonly doubts: RunReport['loss'];
+  /** The hosts whose history may be the one that survives, the most likely first. Empty if a backup is restored. */
+  readonly survivors: readonly string[];
+  /** With `recover`, set if the source gets a new log that begins with a snapshot of its database. */
+  readonly renewsLog: boolean;
+  /** What a rebuild may lose. */
+  readonly rebuildLoss: RunReport['loss'] | null;
+  /** With `recover`, the parts of the loss that no ranking of disks shows. */
+  readonly doubts: readonly RunReport['loss'][];
   readonly risks: readonly string[];
   /** With `conflict`, what a person has to decide. */
   readonly conflict: InspectorError | null;
+  /** Set if the conflict is in the cluster, and not in the operator's flags. */
+  readonly dispute: Dispute | null;
 }
 
-export const NO_LOSS: RunReport['loss'] = { verdict: 'none', lines: [] };
-
-export function withDoubts(loss: RunReport['loss'], doubts: Decision['doubts']): RunReport['loss'] {
-  return { verdict: loss.verdict === 'none' ? doubts.verdict : loss.verdict, lines: [...loss.lines, ...doubts.lines] };
+export interface Decision extends Draft {
+  readonly loss: Loss;
+  readonly atRisk: readonly WritesAtRisk[];
 }
 
 /** A decision that changes nothing, with fields to be filled in. */
@@ -54,16 +80,19 @@ export const NO_CHANGE = {
   clusterId: null,
   memberId: null,
   voters: 0,
-  healthyVoters: 0,
+  health: null,
   source: null,
   ranked: null,
   rival: null,
   oldVoters: null,
-  loss: NO_LOSS,
-  doubts: NO_LOSS,
+  survivors: [],
+  renewsLog: false,
+  rebuildLoss: null,
+  doubts: [],
+  dispute: null,
   risks: [],
   conflict: null,
-} as const satisfies Partial<Decision>;
+} as const satisfies Partial<Draft>;
 
 export function names(hosts: readonly { readonly name: string }[]): string[] {
   return hosts.map(({ name }) => name);

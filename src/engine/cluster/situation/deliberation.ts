@@ -1,11 +1,28 @@
 import { type InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { asSentence, showList } from '../../model/measure-words.ts';
-import { type Decision, type HostDecision, type Move, names, NO_CHANGE, NO_LOSS } from './decision.ts';
-import type { BackupFacts, CourseFacts, HostFacts, HostHistory, Inquiry } from './facts.ts';
-import { hasLog, isBlank } from './judge.ts';
+import { type Fact, observed } from '../fact.ts';
+import { type HistoryComparison, notCompared, type UnsharedWrites } from '../history.ts';
+import { type HostFacts, mayHaveFiles, provenCluster } from '../view.ts';
+import {
+  type DiskRelation,
+  type Dispute,
+  type Draft,
+  type HostDecision,
+  type Move,
+  names,
+  NO_CHANGE,
+} from './decision.ts';
+import type { BackupFacts, CourseFacts, HostHistory, Inquiry } from './facts.ts';
+import { hasLog, isBlank, isCommittedOn } from './judge.ts';
 import type { ReadDisk } from './members.ts';
 
-const NO_HISTORY: HostHistory = { rejoin: null, mayHoldOldData: false, isRenewed: false };
+const NO_HISTORY: HostHistory = {
+  rejoin: null,
+  mayHoldOldData: false,
+  isRenewed: false,
+  isGivenUp: false,
+  failedStart: null,
+};
 
 /** The working notes of one decision. It begins empty in every call of `decideCourse`, and does no input or output. */
 export class Deliberation {
@@ -20,8 +37,17 @@ export class Deliberation {
   readonly moves = new Map<HostFacts, Move>();
   readonly risks: string[] = [];
   readonly obstacles: InspectorError[] = [];
-  /** The writes that are given up although a cluster serves or can be started. */
-  loss = NO_LOSS;
+  readonly relations = new Map<HostFacts, DiskRelation>();
+  /** The hosts that follow the leader of the cluster that is kept, and hold the same data. */
+  readonly followers = new Set<HostFacts>();
+  /** The hosts of a cluster to which no client has written. */
+  readonly unused = new Set<HostFacts>();
+  /** The hosts for which a comparison of logs would prove nothing, with what they hold. */
+  readonly strangers = new Map<HostFacts, Fact<UnsharedWrites>>();
+  /** The hosts of the old cluster that have returned after a rebuild, with the writes that it did not keep. */
+  readonly leftBehind = new Map<HostFacts, HistoryComparison['unshared']>();
+  /** Whether a start counts on voters that run on other machines. */
+  hasUnreadVoters = false;
 
   /** @throws {UsageError} If `--keep` or `--replace` names no host that can be reached, or both name the same. */
   constructor(
@@ -63,7 +89,11 @@ export class Deliberation {
 
   /** Reads the disks of those of the hosts whose data may be kept. */
   read(hosts: readonly HostFacts[]): ReadDisk[] {
-    const wanted = hosts.filter((host) => host.hasFiles && !this.discarded.has(host));
+    return this.readAll(hosts.filter((host) => !this.discarded.has(host)));
+  }
+
+  readAll(hosts: readonly HostFacts[]): ReadDisk[] {
+    const wanted = hosts.filter(mayHaveFiles);
     const subjects = wanted.map(({ name }) => ({ host: name }));
     return this.inquiry.askAll('disk', subjects).map((facts, at) => {
       const disk = { ...facts, host: wanted[at] as HostFacts };
@@ -72,14 +102,28 @@ export class Deliberation {
     });
   }
 
+  /** Compares a disk with the history of another host. The other disks may prove its writes committed. */
+  compare(disk: ReadDisk, survivor: HostFacts): HistoryComparison {
+    // The logs of servers that follow a leader grow while they are read.
+    if ([disk.host, survivor].every(({ state, cluster }) => state?.state === 'serving' && !cluster.isKnown))
+      return notCompared('its log may still be growing');
+    const found = this.inquiry.ask('history', { host: disk.host.name, survivor: survivor.name });
+    const writes = found.unshared.isKnown ? found.unshared.value : null;
+    const others = [...this.disks.values()].filter(({ host }) => host !== survivor && !this.followers.has(host));
+    if (writes === null || !isCommittedOn(others, disk, writes.from)) return found;
+    return { unshared: observed({ ...writes, isCommitted: true }), isForked: true };
+  }
+
   act(host: HostFacts, action: HostDecision['action']): HostDecision {
     const move = this.moves.get(host);
-    return { host: host.name, action, found: describeHost(host, this.disks.get(host)), ...(move && { move }) };
+    const relation = this.relations.get(host);
+    const found = describeHost(host, this.disks.get(host));
+    return { host: host.name, action, found, ...(move && { move }), ...(relation && { relation }) };
   }
 
   /** The host enters the cluster as a new member, after its files have been set aside. */
   join(host: HostFacts): HostDecision {
-    return this.act(host, host.hasFiles ? 'rejoin' : 'join');
+    return this.act(host, mayHaveFiles(host) ? 'rejoin' : 'join');
   }
 
   /** The source becomes a cluster of one, and the other hosts join it. */
@@ -92,7 +136,7 @@ export class Deliberation {
     this.risks.push(`The snapshot is not used, because ${why}. To go back to it anyway, add --replace ${all}.`);
   }
 
-  foreignSnapshot({ snapshot, flag }: BackupFacts, holders: readonly HostFacts[]): Decision {
+  foreignSnapshot({ snapshot, flag }: BackupFacts, holders: readonly HostFacts[]): Draft {
     return this.disagreement(
       `the snapshot ${snapshot.path} shares no server with the data on ${showList(names(holders))}, ` +
         'so it seems to be of another cluster',
@@ -101,14 +145,19 @@ export class Deliberation {
     );
   }
 
+  /** A disagreement between the hosts themselves. */
+  dispute(about: Dispute['about'], hosts: readonly HostFacts[], reason: string, hint?: string): Draft {
+    return { ...this.disagreement(reason, hint), dispute: { about, hosts: names(hosts) } };
+  }
+
   disagreement(
     reason: string,
     hint = 'Check the host names. To keep the cluster of one host and set all other data aside, add --keep <host>',
-  ): Decision {
+  ): Draft {
     return this.conflict(new RefusedError('hosts-disagree', reason, hint));
   }
 
-  conflict(conflict: InspectorError): Decision {
+  conflict(conflict: InspectorError): Draft {
     const reason = conflict instanceof RefusedError ? conflict.reason : conflict.message;
     return {
       ...NO_CHANGE,
@@ -123,15 +172,16 @@ export class Deliberation {
 /** Describes a host by the state of its server and, if it was read, by its disk. */
 function describeHost(host: HostFacts, disk: ReadDisk | undefined): string {
   const state = describeServer(host);
-  if (!host.hasFiles) return `${state}, no data`;
+  if (!mayHaveFiles(host)) return `${state}, no data`;
   if (disk === undefined) return state;
   if (isBlank(disk) && !hasLog(disk)) return `${state}, empty data`;
   return `${state}, ${disk.fault === null ? `log to ${disk.evidence.report.lastEntry.index}` : 'data damaged'}`;
 }
 
-function describeServer({ state, view }: HostFacts): string {
+function describeServer(host: HostFacts): string {
+  const { state } = host;
   if (state === null) return 'stopped';
-  if (view !== null) return state.isLeader ? 'leader' : 'serving';
+  if (provenCluster(host) !== null) return state.isLeader ? 'leader' : 'serving';
   switch (state.state) {
     case 'sealed':
     case 'removed':

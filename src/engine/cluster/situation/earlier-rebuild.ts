@@ -1,9 +1,10 @@
 import { RefusedError, UsageError } from '../../errors.ts';
 import { command } from '../../model/command.ts';
 import { showList } from '../../model/measure-words.ts';
-import { type Decision, names, NO_CHANGE } from './decision.ts';
+import { type HostFacts, provenCluster } from '../view.ts';
+import { type Draft, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import type { HostFacts, RunFacts } from './facts.ts';
+import type { RunFacts } from './facts.ts';
 import { isBlank, isUnused } from './judge.ts';
 import { type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
 
@@ -17,7 +18,7 @@ export function discardOldMembers(
   notes: Deliberation,
   rebuild: BegunRebuild,
   clusters: readonly ServingCluster[],
-): Decision | null {
+): Draft | null {
   const source = rebuild.host;
   const next = [command('recover undo', [], { case: notes.facts.run.caseDir })];
   const { old, disks } = findOldMembers(notes, rebuild, clusters);
@@ -28,7 +29,7 @@ export function discardOldMembers(
       { next },
     );
   notes.discard(old);
-  const ahead = findLaterWrites(notes, rebuild, disks);
+  const ahead = findLaterWrites(notes, disks);
 
   const serving = clusters.find((cluster) => cluster.hosts.some((host) => old.includes(host)) && !isUnused(cluster));
   if (serving === undefined) return null;
@@ -51,7 +52,7 @@ function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: re
   const unadded = notes.hosts.filter((host) => notes.historyOf(host).mayHoldOldData);
   // Nobody can have joined a cluster that has not been verified yet.
   if (rebuild.stage !== 'verified')
-    return { old: unadded, disks: notes.read(unadded.filter(({ view }) => view !== null)) };
+    return { old: unadded, disks: notes.read(unadded.filter((host) => provenCluster(host) !== null)) };
   const joined = clusters.find(({ hosts }) => names(hosts).includes(rebuild.host))?.hosts ?? [];
   const disks = notes
     .read(unadded.filter((host) => !joined.includes(host)))
@@ -69,23 +70,16 @@ function isLeftBehind(disk: ReadDisk, { former }: BegunRebuild, rejoinsWithOldId
 }
 
 /** Notes what is lost with the old disks, in addition to the loss of the rebuild. Returns the hosts that may hold more. */
-function findLaterWrites(notes: Deliberation, rebuild: BegunRebuild, disks: readonly ReadDisk[]): HostFacts[] {
+function findLaterWrites(notes: Deliberation, disks: readonly ReadDisk[]): HostFacts[] {
   const used = disks.filter((disk) => !isBlank(disk)).map(({ host }) => host);
   const subjects = used.map(({ name }) => ({ host: name }));
-  const answers = 'plan' in rebuild.from ? notes.inquiry.askAll('laterWrites', subjects) : used.map(() => true);
-  const ahead = used.filter((_, at) => answers[at]);
-  notes.loss = rebuild.loss;
-  if (ahead.length === 0) return ahead;
-  const line = `The old data on ${showList(names(ahead))} may hold writes that ${rebuild.host} lacked. They are kept only in the data that is set aside.`;
-  notes.loss = {
-    verdict: rebuild.loss.verdict === 'certain' ? 'certain' : 'possible',
-    lines: [...rebuild.loss.lines, line],
-  };
-  return ahead;
+  for (const [at, writes] of notes.inquiry.askAll('laterWrites', subjects).entries())
+    notes.leftBehind.set(used[at] as HostFacts, writes);
+  return [...notes.leftBehind].filter(([, writes]) => !writes.isKnown || writes.value !== null).map(([host]) => host);
 }
 
 /** @throws {InspectorError} If the host of the rebuild cannot be reached, or is not named. */
-export function continueRebuild(notes: Deliberation, rebuild: BegunRebuild): Decision {
+export function continueRebuild(notes: Deliberation, rebuild: BegunRebuild): Draft {
   const { missing, run } = notes.facts;
   const source = rebuild.host;
   const failure = missing.find(({ host }) => host === source);
@@ -102,6 +96,6 @@ export function continueRebuild(notes: Deliberation, rebuild: BegunRebuild): Dec
     summary: `An earlier run began to rebuild the cluster on ${source}, and this one continues it.`,
     hosts: notes.aroundSource(source, action),
     source: rebuild.source ?? source,
-    loss: rebuild.loss,
+    rebuildLoss: rebuild.loss,
   };
 }

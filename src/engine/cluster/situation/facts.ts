@@ -1,8 +1,5 @@
 import type { InspectorError, RefusedError } from '../../errors.ts';
 import type { MissingCredentials } from '../../live/client-conventions.ts';
-import type { Contents } from '../../live/cluster.ts';
-import type { EndpointState } from '../../live/endpoint-state.ts';
-import type { ConfiguredIdentity } from '../../live/join-rules.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { MembershipRules } from '../../live/membership-rules.ts';
 import type { Evidence } from '../../model/evidence.ts';
@@ -10,28 +7,12 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { VoterAnswer } from '../../model/other-voters.ts';
 import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { Fact } from '../fact.ts';
+import type { HistoryComparison } from '../history.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
+import type { StateDifference } from '../verdicts.ts';
+import type { HostFacts } from '../view.ts';
 import type { Decision } from './decision.ts';
-
-/** A host that could be reached, and the state of its server. */
-export interface HostFacts {
-  readonly name: string;
-  /** `[user@]name`, as the operator wrote it. */
-  readonly target: string;
-  readonly dataDir: string;
-  readonly identity: ConfiguredIdentity;
-  readonly isRunning: boolean;
-  readonly hasFiles: boolean;
-  /** Null if its server is not running. */
-  readonly state: EndpointState | null;
-  /** The cluster as its server sees it, if that cluster was seen to serve. */
-  readonly view: {
-    readonly list: MemberList;
-    readonly contents: Contents | null;
-    /** Set if the server did not tell the id of its cluster, as when it does not know the token yet. */
-    readonly isUnnamed?: boolean;
-  } | null;
-}
 
 /** The decision to make a cluster of one on a host, from its own data or from a snapshot. */
 export interface Rebuild {
@@ -42,7 +23,11 @@ export interface Rebuild {
   /** The id that the member has in the new data, if it is known. */
   readonly memberId: string | null;
   /** The members of the old cluster, and the last of its entries that is kept. */
-  readonly former: { readonly ids: readonly string[]; readonly lastIndex: number };
+  readonly former: {
+    readonly ids: readonly string[];
+    readonly lastIndex: number;
+    readonly lastTerm?: number | undefined;
+  };
   readonly isKubernetes: boolean;
   /** What the operator has to know about the new data, for the report. */
   readonly notes?: readonly string[];
@@ -59,6 +44,10 @@ export interface HostHistory {
   readonly mayHoldOldData: boolean;
   /** Whether the run has rebuilt it or added it. */
   readonly isRenewed: boolean;
+  /** Whether the operator has confirmed a preview that gave up its committed writes, and its data is still in place. */
+  readonly isGivenUp: boolean;
+  /** Why its last start failed, unless the run has done something else there since. */
+  readonly failedStart: string | null;
 }
 
 /** What the journal says about the incident. */
@@ -73,6 +62,8 @@ export interface RunFacts {
   readonly repeated: readonly string[];
   readonly hosts: ReadonlyMap<string, HostHistory>;
 }
+
+export const NO_RUN: RunFacts = { caseDir: '', rebuild: null, oldVoters: null, repeated: [], hosts: new Map() };
 
 export interface BackupFacts {
   readonly snapshot: SnapshotFileReport;
@@ -92,6 +83,8 @@ export interface CourseFacts {
     readonly recognisesDefaults: boolean;
     /** Whether the question `unwritten` can be answered. */
     readonly recognisesOwnCommands: boolean;
+    /** Whether the question `aheadOfLog` can have the answer yes. */
+    readonly forcingCutsLog: boolean;
   };
   /** The title of the installer that owns the cluster. Its own commands then carry the course out. */
   readonly installer?: string | undefined;
@@ -114,6 +107,8 @@ export interface DiskFacts {
   readonly fault: string | null;
   /** Whether it is a cluster of one that holds only what the programs beside it create in any empty cluster. */
   readonly hasOnlyDefaults: boolean;
+  /** Set if none of its files is a log, a snapshot or a database. */
+  readonly holdsNoStore?: boolean;
 }
 
 export interface RankingFacts {
@@ -123,7 +118,7 @@ export interface RankingFacts {
 }
 
 /** What restoring the backup would do, with the logs of some hosts. */
-export interface RestoreFacts extends Pick<Decision, 'loss' | 'risks'> {
+export interface RestoreFacts extends Pick<RunReport, 'loss' | 'risks'> {
   /** Completes "…, so ". */
   readonly effect: string;
   /** Whether a log is replayed on the snapshot. With a rival, that means that the result holds more than the rival. */
@@ -144,11 +139,19 @@ export interface NetworkFacts {
 /** The facts that take time or bandwidth to get. The decision asks for those that it needs. */
 export interface Questions {
   disk: { about: { host: string }; answer: DiskFacts };
-  /** How far the cluster that serves on a host has got by now, or null if it does not say. */
-  position: { about: { host: string }; answer: Pick<MemberList, 'commitIndex' | 'term'> | null };
+  /** How far the cluster that serves on a host has got by now. */
+  position: { about: { host: string }; answer: Fact<Pick<MemberList, 'commitIndex' | 'term'>> };
+  /** How the disk of a host relates to the log of another, whose history survives. */
+  history: { about: { host: string; survivor: string }; answer: HistoryComparison };
+  /** Whether the database of a host may hold writes that new members would not get from its log. */
+  aheadOfLog: { about: { host: string }; answer: Fact<boolean> };
+  /** Whether the members of the cluster that serves on these hosts hold different data. */
+  states: { about: { hosts: readonly string[] }; answer: StateDifference };
+  /** Whether one of these running servers gets a leader, and keeps it, within the time that elections take. */
+  leader: { about: { hosts: readonly string[] }; answer: boolean };
   ranking: { about: { hosts: readonly string[] }; answer: RankingFacts };
-  /** Whether a disk of the old cluster may hold writes of clients that the rebuild did not keep. */
-  laterWrites: { about: { host: string }; answer: boolean };
+  /** The writes on a disk of the old cluster that the rebuild did not keep. */
+  laterWrites: { about: { host: string }; answer: HistoryComparison['unshared'] };
   /** Whether voters on other machines run, as the host reaches them. */
   otherVoters: { about: { host: string; voters: readonly OldVoter[] }; answer: readonly VoterAnswer[] };
   /** `rival` is the host that is recovered unless the restore keeps more. */
@@ -177,6 +180,10 @@ export type About<Kind extends QuestionKind> = Questions[Kind]['about'];
 export type AnswerTo<Kind extends QuestionKind> = Questions[Kind]['answer'];
 export type Question = { [Kind in QuestionKind]: { readonly kind: Kind; readonly about: About<Kind> } }[QuestionKind];
 
+export interface OpenQuestions {
+  readonly questions: readonly Question[];
+}
+
 /** The answers so far, by `keyOf` their questions. */
 export type Answers = ReadonlyMap<string, unknown>;
 
@@ -184,8 +191,8 @@ export function keyOf(question: Question): string {
   return JSON.stringify(question);
 }
 
-/** Ends a decision that cannot go on without these answers. It never leaves `decideCourse`. */
-export class Unanswered extends Error {
+/** Ends a decision that cannot go on without these answers. It never leaves `Inquiry.attempt`. */
+class Unanswered extends Error {
   constructor(readonly questions: readonly Question[]) {
     super('the decision needs more facts');
   }
@@ -193,7 +200,17 @@ export class Unanswered extends Error {
 
 /** Looks up answers. */
 export class Inquiry {
-  constructor(private readonly answers: Answers) {}
+  private constructor(private readonly answers: Answers) {}
+
+  /** Returns the result of a decision, or the questions that it has run into. */
+  static attempt<T>(answers: Answers, decide: (inquiry: Inquiry) => T): T | OpenQuestions {
+    try {
+      return decide(new Inquiry(answers));
+    } catch (error) {
+      if (error instanceof Unanswered) return { questions: error.questions };
+      throw error;
+    }
+  }
 
   /** @throws {Unanswered} With all of these questions that are open, so that they are asked at the same time. */
   require(questions: readonly Question[]): void {

@@ -1,24 +1,60 @@
 import { NoSourceError, RefusedError, UsageError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
+import type { RunReport } from '../../model/run-report.ts';
 import { serversOf } from '../../model/snapshot-file.ts';
-import { quorumOf } from '../../raft/core/types.ts';
+import { worstLoss } from '../verdicts.ts';
+import { type HostFacts, mayHaveFiles } from '../view.ts';
 import { noteMoves } from './addresses.ts';
-import { type Decision, names, NO_CHANGE, withDoubts } from './decision.ts';
+import { type Draft, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import type { BackupFacts, HostFacts, RankingFacts } from './facts.ts';
-import { hasLog, hasSeveralClusters, isAhead, isBlank, isForeign, isOutvoted, serversOn } from './judge.ts';
-import { type ReadDisk, recordedMember, votersOn } from './members.ts';
-import { askOtherVoters, checkOtherVoters, findOriginals } from './old-voters.ts';
-
-interface Ranking extends RankingFacts {
-  readonly disks: readonly ReadDisk[];
-}
+import type { BackupFacts } from './facts.ts';
+import {
+  hasLog,
+  hasRivalEntries,
+  hasSeveralClusters,
+  isAhead,
+  isBlank,
+  isForeign,
+  isOutvoted,
+  serversOn,
+} from './judge.ts';
+import { leadsAlone, type Ranking, type ReadDisk, recordedMember, votersOn } from './members.ts';
+import { checkOtherVoters, findOriginals } from './old-voters.ts';
+import { findStartable, hasCommittedMore, startMajority } from './start.ts';
 
 /** No cluster serves. The disks show whether a majority can be started, and otherwise which one is the best source. */
-export function fromDisks(notes: Deliberation): Decision {
+export function fromDisks(notes: Deliberation): Draft {
   const ranking = rankUsableDisks(notes);
   const decision = findDisagreement(notes, ranking) ?? fromRanking(notes, ranking);
-  return { ...decision, ranked: hostNames(ranking) };
+  return { ...decision, ranked: decision.ranked ?? hostNames(ranking) };
+}
+
+/** Whether members that join the only voter could end up with less than it has. */
+export function needsNewLog(notes: Deliberation, { name }: HostFacts): boolean {
+  const { product, run, installer } = notes.facts;
+  if (!product.forcingCutsLog || run.rebuild !== null || installer !== undefined) return false;
+  const isAhead = notes.inquiry.ask('aheadOfLog', { host: name });
+  if (isAhead.isKnown) return isAhead.value;
+  notes.risks.push(
+    `It is not known whether new members get all data of ${name}, because ${isAhead.reason}. Each is compared with it before it gets a vote.`,
+  );
+  return false;
+}
+
+/** Recovers the only voter from its own data, so that new members get its database instead of its log. */
+export function renewLog(notes: Deliberation, host: HostFacts): Draft {
+  const ranking = rank(notes, notes.read([host]));
+  const source = findSource(ranking);
+  if (source === undefined) return noSource(notes, ranking);
+  if (host.isRunning) notes.risks.push(`The cluster does not serve while ${host.name} is stopped for this.`);
+  const why = `The database of ${host.name} may hold writes that a forced start has cut from its log`;
+  return {
+    ...recover(notes, ranking, source, `${why}, so it needs a new log before others can join.`),
+    clusterId: ranking.outcome.clusterId,
+    voters: 1,
+    ranked: [host.name],
+    renewsLog: true,
+  };
 }
 
 function hostNames({ disks }: Pick<Ranking, 'disks'>): string[] {
@@ -33,14 +69,31 @@ function rankUsableDisks(notes: Deliberation): Ranking {
   const all = notes.read(notes.hosts);
   const used = all.filter((disk) => !isBlank(disk));
   const ranking = rank(notes, used.length > 0 || notes.facts.backup !== null ? used : all.filter(hasLog));
-  return notes.kept === null ? ranking : narrowTo(notes, notes.kept, ranking);
+  return notes.kept === null ? ranking : withoutRivals(notes, narrowTo(notes, notes.kept, ranking));
+}
+
+/** Leaves out a source that lacks committed writes of the kept host, where the ranking alone does not see two histories. */
+function withoutRivals(notes: Deliberation, ranking: Ranking): Ranking {
+  const kept = ranking.disks.find(({ host }) => host === notes.kept);
+  const source = findSource(ranking);
+  if (kept === undefined || source === undefined || source === kept || !hasCommittedMore(notes, kept, source))
+    return ranking;
+  const rest = rank(
+    notes,
+    ranking.disks.filter((disk) => disk !== source),
+  );
+  return findSource(rest) === undefined ? ranking : withoutRivals(notes, rest);
+}
+
+function findSource({ disks, outcome }: Ranking): ReadDisk | undefined {
+  return disks.find(({ host }) => host.name === outcome.report.source);
 }
 
 /** Leaves out the disks of other clusters and of other histories than that of the kept host. */
 function narrowTo(notes: Deliberation, { name }: HostFacts, ranking: Ranking): Ranking {
   const { disks, outcome } = ranking;
   const isMixed = hasSeveralClusters(outcome);
-  if (!isMixed && outcome.histories.length === 0) return ranking;
+  if (!isMixed && outcome.histories.length === 0 && !hasRivalEntries(outcome)) return ranking;
   const cluster = isMixed ? outcome.clusters.find(({ labels }) => labels.includes(name))?.labels : undefined;
   const history = outcome.histories.find(({ members }) => members.includes(name))?.members;
   const labels = history ?? cluster ?? [name];
@@ -48,32 +101,38 @@ function narrowTo(notes: Deliberation, { name }: HostFacts, ranking: Ranking): R
   return rank(notes, kept);
 }
 
-function findDisagreement(notes: Deliberation, { outcome, disks }: Ranking): Decision | null {
+function findDisagreement(notes: Deliberation, { outcome, disks }: Ranking): Draft | null {
   const { clusters, histories } = outcome;
+  const hosts = disks.map(({ host }) => host);
   if (hasSeveralClusters(outcome))
-    return notes.disagreement(
+    return notes.dispute(
+      'clusters',
+      hosts,
       `the hosts hold data of different clusters: ` +
         showList(clusters.map(({ clusterId, labels }) => `${clusterId ?? 'one'} on ${showList(labels)}`)),
     );
   if (histories.length > 0)
-    return notes.disagreement(
+    return notes.dispute(
+      'histories',
+      hosts,
       `different writes were committed on ${histories.map(({ members }) => showList(members)).join(' than on ')}`,
     );
+  if (outcome.refused !== null && hasRivalEntries(outcome)) return notes.dispute('histories', hosts, outcome.refused);
   const { backup, run } = notes.facts;
   const isRestored = run.rebuild !== null && 'restored' in run.rebuild.from;
   if (backup === null || isRestored || !isForeign(backup.snapshot, serversOn(disks))) return null;
   return foreignSnapshot(notes, backup, disks);
 }
 
-function foreignSnapshot(notes: Deliberation, backup: BackupFacts, disks: readonly ReadDisk[]): Decision {
+function foreignSnapshot(notes: Deliberation, backup: BackupFacts, disks: readonly ReadDisk[]): Draft {
   const holders = disks.map(({ host }) => host);
   return notes.foreignSnapshot(backup, holders);
 }
 
-function fromRanking(notes: Deliberation, ranking: Ranking): Decision {
+function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   const { backup } = notes.facts;
   const { report, clusterId } = ranking.outcome;
-  const source = ranking.disks.find(({ host }) => host.name === report.source);
+  const source = findSource(ranking);
   if (source === undefined)
     return backup === null ? noSource(notes, ranking) : restore(notes, ranking, 'No host has usable data', null);
 
@@ -81,11 +140,15 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Decision {
   noteMoves(notes, placements, report.nothingToRecover !== undefined && !notes.isOverridden('quorum-present'));
   const cluster = { clusterId, memberId: source.evidence.report.memberId, voters: report.quorum.voters };
   const startable = findStartable(notes, ranking, source);
-  if (startable !== null && !notes.isOverridden('quorum-present'))
-    return { ...startMajority(notes, startable), ...cluster };
+  if (startable !== null && !notes.isOverridden('quorum-present')) {
+    const isOnlyVoter = leadsAlone(source) && notes.hosts.length > 1;
+    if (isOnlyVoter && needsNewLog(notes, source.host)) return renewLog(notes, source.host);
+    return { ...startMajority(notes, startable, source), ...cluster };
+  }
   const restored = backup === null ? null : preferBackup(notes, backup, ranking, source);
   if (restored !== null) return restored.conflict === null ? { ...restored, voters: cluster.voters } : restored;
-  return refuseRecovery(notes, ranking, source) ?? { ...recover(notes, ranking, source), ...cluster };
+  const summary = `${whyRecover(notes, ranking, source)}, and ${source.host.name} holds the most data.`;
+  return refuseRecovery(notes, ranking, source) ?? { ...recover(notes, ranking, source, summary), ...cluster };
 }
 
 /** The source has the newest configuration. */
@@ -95,7 +158,7 @@ function recordedAddresses(disk: ReadDisk, source: ReadDisk): readonly string[] 
   return (newest ?? own)?.addresses ?? [];
 }
 
-function noSource(notes: Deliberation, { disks, outcome }: Ranking): Decision {
+function noSource(notes: Deliberation, { disks, outcome }: Ranking): Draft {
   const faults = disks.map(
     ({ host, fault }) => `${host.name}: ${fault ?? outcome.refused ?? 'it cannot be the source'}`,
   );
@@ -111,51 +174,8 @@ function noSource(notes: Deliberation, { disks, outcome }: Ranking): Decision {
   );
 }
 
-/** The hosts that can be started on their data, if they reach each other and complete a majority. */
-function findStartable(notes: Deliberation, ranking: Ranking, source: ReadDisk): HostFacts[] | null {
-  const voters = votersOn(source);
-  const present = ranking.outcome.report.nothingToRecover?.start;
-  const isVoter = (disk: ReadDisk): boolean => voters.some(({ id }) => id === recordedMember(disk)?.id);
-  const intact = ranking.disks.filter(
-    (disk) => present?.includes(disk.host.name) ?? (disk.fault === null && isVoter(disk)),
-  );
-  if (isOutvoted(intact, voters.length)) return null;
-  const hosts = intact.map(({ host }) => host);
-  const inPlace = intact.filter(({ host }) => !notes.moves.has(host));
-  // A server that is alone needs no address.
-  if (present !== undefined && (inPlace.length === intact.length || isAlone(notes, voters.length))) return hosts;
-
-  // Voters may be running on hosts that were not named or cannot be reached. They count towards a majority.
-  const alive = askOtherVoters(notes, source).filter(({ life }) => life === 'lives').length;
-  const reachable = inPlace.filter(isVoter).length;
-  if ((alive === 0 && present === undefined) || reachable === 0 || alive + reachable < quorumOf(voters.length))
-    return null;
-  // A member that has moved takes no part in the election, so the others must have all that it knows to be committed.
-  const last = Math.max(...inPlace.map(({ evidence }) => evidence.report.lastEntry.index));
-  if (intact.some(({ evidence }) => evidence.report.commitFloor > last)) return null;
-  return notes.facts.product.learnsNewAddresses ? hosts : inPlace.map(({ host }) => host);
-}
-
-function isAlone({ facts }: Deliberation, voters: number): boolean {
-  return voters === 1 && facts.hosts.length + facts.missing.length === 1;
-}
-
-function startMajority(notes: Deliberation, startable: readonly HostFacts[]): Decision {
-  if (notes.facts.backup !== null) notes.noteUnusedSnapshot('a majority can be started');
-  const hosts = notes.hosts.map((host) => (startable.includes(host) ? notes.act(host, 'start') : notes.join(host)));
-  const isClaimed = notes.hosts.some(({ state, view }) => state?.state === 'serving' && view === null);
-  const leader = isClaimed ? 'No leader could be confirmed' : 'No leader is elected';
-  return {
-    ...NO_CHANGE,
-    situation: startable.length < hosts.length ? 'replace' : 'start',
-    summary: `${leader}, but the data on ${showList(names(startable))} is intact and completes a majority.`,
-    hosts,
-    loss: notes.loss,
-  };
-}
-
 /** Returns the restore if the backup holds more than the source, and otherwise notes that it is not used. */
-function preferBackup(notes: Deliberation, backup: BackupFacts, ranking: Ranking, source: ReadDisk): Decision | null {
+function preferBackup(notes: Deliberation, backup: BackupFacts, ranking: Ranking, source: ReadDisk): Draft | null {
   const { name } = source.host;
   const { lastEntry, appliedIndex, state } = source.evidence.report;
   // The log holds writes that the database has not applied yet, so the snapshot must be ahead of both.
@@ -175,7 +195,7 @@ function preferBackup(notes: Deliberation, backup: BackupFacts, ranking: Ranking
   return null;
 }
 
-function restore(notes: Deliberation, ranking: Ranking, why: string, rival: string | null): Decision {
+function restore(notes: Deliberation, ranking: Ranking, why: string, rival: string | null): Draft {
   const { refusal, effect, loss, risks } = notes.inquiry.ask('restore', { hosts: hostNames(ranking), rival });
   if (refusal !== null) return notes.conflict(refusal);
   const [first] = notes.hosts as [HostFacts];
@@ -188,32 +208,29 @@ function restore(notes: Deliberation, ranking: Ranking, why: string, rival: stri
     clusterId: ranking.outcome.clusterId,
     source: notes.facts.backup?.snapshot.path ?? null,
     rival,
-    loss,
+    rebuildLoss: loss,
   };
 }
 
-function refuseRecovery(
-  notes: Deliberation,
-  { loss, outcome }: Ranking,
-  { host: { name } }: ReadDisk,
-): Decision | null {
-  const givenUp = [...notes.replaced].filter(({ hasFiles }) => hasFiles);
+function refuseRecovery(notes: Deliberation, { loss, outcome }: Ranking, { host: { name } }: ReadDisk): Draft | null {
+  const givenUp = [...notes.replaced].filter(mayHaveFiles);
   if (givenUp.length > 0 && notes.kept === null)
     return notes.disagreement(
       `without ${showList(names(givenUp))} there is no majority, and a recovery from ${name} may lose writes`,
       `Leave out --replace. To recover from ${name} anyway, add --keep ${name}`,
     );
   if (loss.verdict !== 'certain' || notes.isOverridden('certain-loss')) return null;
-  return notes.conflict(
+  const conflict = notes.conflict(
     new RefusedError(
       'certain-loss',
       `a recovery from ${name} would certainly lose committed writes. ${outcome.report.loss.statement}`,
       'First try to bring back another host. To accept the loss, add --override certain-loss',
     ),
   );
+  return { ...conflict, dispute: { about: 'loss', hosts: [name] } };
 }
 
-function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk): Decision {
+function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk, summary: string): Draft {
   const { name } = source.host;
   checkSourceIdentity(notes, source);
   checkOtherVoters(notes, source);
@@ -221,19 +238,22 @@ function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk): Decis
   return {
     ...NO_CHANGE,
     situation: 'recover',
-    summary: `${whyRecover(notes, ranking)}, and ${name} holds the most data.`,
+    summary,
     hosts: notes.aroundSource(name, 'recover'),
     source: name,
-    loss: withDroppedTail(notes, ranking, source, withDoubts(ranking.loss, doubts)),
-    doubts,
+    survivors: [name],
+    rebuildLoss: withDroppedTail(notes, ranking, source, worstLoss([ranking.loss, doubts])),
+    doubts: [doubts],
   };
 }
 
-function whyRecover(notes: Deliberation, { disks, outcome }: Ranking): string {
+function whyRecover(notes: Deliberation, { disks, outcome }: Ranking, source: ReadDisk): string {
   const { nothingToRecover, quorum } = outcome.report;
-  if (isOutvoted(disks, quorum.voters)) return 'A majority of the disks lacks writes that were committed';
+  if (isOutvoted(disks, votersOn(source))) return 'A majority of the disks lacks writes that were committed';
+  if (nothingToRecover === undefined && quorum.voters === 1) return 'The only voter cannot be started as it is';
   if (nothingToRecover === undefined) return `The majority of the ${quorum.voters} voters is lost`;
   if (notes.isOverridden('quorum-present')) return 'A recovery is asked for although a majority is intact';
+  if (notes.moves.size === 0) return 'No majority of the disks shares one history';
   notes.risks.push(
     'If the recorded addresses do lead to these hosts, for example through NAT, start the servers yourself.',
   );
@@ -243,10 +263,10 @@ function whyRecover(notes: Deliberation, { disks, outcome }: Ranking): string {
 }
 
 /** The proof that nothing is lost assumes that each disk holds what its member last wrote. */
-function findDoubts(notes: Deliberation, { disks, outcome }: Ranking, source: ReadDisk): Decision['doubts'] {
+function findDoubts(notes: Deliberation, { disks }: Ranking, source: ReadDisk): RunReport['loss'] {
   const moved = disks.filter(({ host }) => notes.moves.has(host));
   const isCopy = findOriginals(notes, source).length > 0;
-  const isStale = isOutvoted(disks, outcome.report.quorum.voters);
+  const isStale = isOutvoted(disks, votersOn(source));
   const lines = [
     isStale && 'That is not proven, because other disks are older copies. What only their members had is lost.',
     moved.length > 0 &&
@@ -262,8 +282,8 @@ function withDroppedTail(
   notes: Deliberation,
   { outcome }: Ranking,
   { host, evidence }: ReadDisk,
-  loss: Decision['loss'],
-): Decision['loss'] {
+  loss: RunReport['loss'],
+): RunReport['loss'] {
   const { installer } = notes.facts;
   const { commitFloor, lastEntry } = evidence.report;
   if (installer === undefined || lastEntry.index <= commitFloor) return loss;

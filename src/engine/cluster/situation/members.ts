@@ -1,7 +1,9 @@
 import type { Contents } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { MemberInfo } from '../../model/member-report.ts';
-import type { DiskFacts, HostFacts } from './facts.ts';
+import { findExpectedMember, placeMembers, provenMember } from '../identify.ts';
+import { type HostFacts, provenCluster } from '../view.ts';
+import type { DiskFacts, RankingFacts } from './facts.ts';
 
 /** A cluster that has a leader and a majority. */
 export interface ServingCluster {
@@ -21,9 +23,9 @@ export interface ReadDisk extends DiskFacts {
 /** Servers are in one cluster if they agree on its id and list each other. Their leader may change while they are asked. */
 export function groupClusters(hosts: readonly HostFacts[]): ServingCluster[] {
   const clusters: (ServingCluster & { hosts: HostFacts[] })[] = [];
-  const isUnnamed = ({ view }: HostFacts): number => Number(view?.isUnnamed === true);
+  const isUnnamed = (host: HostFacts): number => Number(provenCluster(host)?.isUnnamed === true);
   for (const host of hosts.toSorted((a, b) => isUnnamed(a) - isUnnamed(b))) {
-    const { view } = host;
+    const view = provenCluster(host);
     if (view === null || findMember(view.list, host) === undefined) continue;
     const same = clusters.find(
       ({ list, hosts: [first] }) =>
@@ -38,35 +40,41 @@ export function groupClusters(hosts: readonly HostFacts[]): ServingCluster[] {
   return clusters;
 }
 
-/** The member that runs on a host. A server that answers is known by its id, and any other by its settings. */
+/** The member that a cluster lists for a host. A server that does not serve may have another id by now. */
 export function findMember({ members }: Pick<MemberList, 'members'>, host: HostFacts): LiveMember | undefined {
-  const id = host.view === null ? null : (host.state?.memberId ?? null);
-  return members.find((member) => (id === null ? isConfiguredAs(host, member) : member.id === id));
+  return provenCluster(host) === null ? findExpectedMember(members, host, [host]) : provenMember(members, host);
 }
 
-/** Whether the settings of a host are those of this member. */
-export function isConfiguredAs(
-  { identity }: Pick<HostFacts, 'identity'>,
-  member: { readonly id: string; readonly name: string | null; readonly addresses: readonly string[] },
-): boolean {
-  if (identity.address !== null && member.addresses.includes(identity.address)) return true;
-  return member.id === identity.id || (identity.name !== null && member.name === identity.name);
-}
-
-/**
- * The member that a disk belongs to, as the configuration on that disk lists it. If the store does not record its
- * server's id, the settings of the host decide. Hosts may have exchanged their addresses, so the address counts last.
- */
+/** The member that a disk belongs to, as the configuration on that disk lists it. */
 export function recordedMember({
   host,
   evidence: { report },
 }: Pick<ReadDisk, 'host' | 'evidence'>): MemberInfo | undefined {
-  const members = report.confState?.members ?? [];
-  if (report.memberId !== null) return members.find(({ id }) => id === report.memberId);
-  const named = members.find((member) => isConfiguredAs(host, { ...member, addresses: [] }));
-  return named ?? members.find((member) => isConfiguredAs(host, member));
+  return provenMember(report.confState?.members ?? [], { identity: host.identity, storedId: report.memberId });
+}
+
+/** Whether a server on this disk elects itself, whatever the other members do. */
+export function leadsAlone(disk: ReadDisk): boolean {
+  const voters = votersOn(disk);
+  return voters.length === 1 && voters[0] === recordedMember(disk);
+}
+
+/** The hosts that run or hold a copy of a member which is on another of them. */
+export function findCopies(
+  { members }: MemberList,
+  hosts: readonly HostFacts[],
+  disks: ReadonlyMap<HostFacts, ReadDisk>,
+): HostFacts[] {
+  const claimants = hosts.map((host) => ({ ...host, host, storedId: disks.get(host)?.evidence.report.memberId }));
+  return [...placeMembers(members, claimants).values()]
+    .filter(({ basis, original }) => basis === 'id' && original !== undefined)
+    .flatMap(({ servers, original }) => servers.filter((server) => server !== original).map(({ host }) => host));
 }
 
 export function votersOn({ evidence }: DiskFacts): MemberInfo[] {
   return (evidence.report.confState?.members ?? []).filter(({ role }) => role === 'voter');
+}
+
+export interface Ranking extends RankingFacts {
+  readonly disks: readonly ReadDisk[];
 }

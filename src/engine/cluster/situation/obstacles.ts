@@ -2,6 +2,7 @@ import { RefusedError } from '../../errors.ts';
 import type { MissingCredentials } from '../../live/client-conventions.ts';
 import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { asSentence } from '../../model/measure-words.ts';
+import { provenCluster } from '../view.ts';
 import { type Decision, hostsWith, names } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { About, Question } from './facts.ts';
@@ -50,8 +51,8 @@ function hasAnswered({ hosts }: Deliberation, host: string): boolean {
 function whoseCredentials({ hosts, facts }: Deliberation, decision: Decision): About<'credentials'>[] {
   const kept = hosts.filter(({ name }) => hostsWith(decision, 'keep').includes(name));
   const [serving] = kept;
-  if (serving?.view != null) {
-    const { list } = serving.view;
+  const list = serving && provenCluster(serving)?.list;
+  if (serving !== undefined && list !== undefined) {
     const staying = hosts.filter(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
     const removesMembers = list.members.some((member) => !staying.some((host) => findMember(list, host) === member));
     return [{ host: serving.name, data: 'live', removesMembers }];

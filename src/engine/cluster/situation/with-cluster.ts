@@ -1,55 +1,147 @@
 import { RefusedError } from '../../errors.ts';
-import { type LiveMember, toleranceOf } from '../../live/member-list.ts';
+import { type LiveMember, type MemberList, toleranceOf } from '../../live/member-list.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 import { counted, showList } from '../../model/measure-words.ts';
+import { observed, unknown } from '../fact.ts';
+import { findExpectedMember } from '../identify.ts';
+import { isNeededForMajority } from '../may-stop.ts';
+import { mayServe } from '../unsettled.ts';
+import { type Health, judgeHealth } from '../verdicts.ts';
+import { type HostFacts, provenCluster } from '../view.ts';
 import { noteMoves, presentAddress } from './addresses.ts';
-import { type Decision, type HostDecision, hostsWith, names, NO_CHANGE } from './decision.ts';
+import { type Draft, type HostDecision, hostsWith, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import type { BackupFacts, HostFacts } from './facts.ts';
-import { isAhead, isForeign, judgeDisk } from './judge.ts';
-import { findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
+import { fromDisks, needsNewLog, renewLog } from './from-disks.ts';
+import { findLead, isAhead, isForeign, relateDisk } from './judge.ts';
+import { findCopies, findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
 
-/** A majority lives, so no write can be lost: the other hosts are started, or join as new members. */
-export function withCluster(notes: Deliberation, cluster: ServingCluster): Decision {
+/** A cluster serves, and is kept. The other hosts are started, or join as new members. */
+export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft {
   const { list } = cluster;
-  const inCluster = cluster.hosts.filter((host) => !notes.discarded.has(host));
-  // Empty servers that found a cluster get the old ids, so a survivor may join them and keep data that they lack.
-  const unequal = cluster.hosts.find(({ view }) => view?.list.unequalStates !== undefined)?.view?.list.unequalStates;
-  if (unequal !== undefined && inCluster.length === cluster.hosts.length) return divergence(notes, unequal);
-  notes.read(notes.hosts.filter((host) => !inCluster.includes(host) && !isJoining(notes, host)));
-  const judged = notes.hosts.map((host) => ({ host, action: judgeHost(notes, host, cluster) }));
-  for (const { action } of judged)
-    if (typeof action !== 'string')
-      return notes.disagreement(`${action.problem} the cluster that serves on ${showList(names(inCluster))}`);
+  const health = judgeCluster(notes, cluster);
+  const onlyVoter = findOnlyVoter(notes, cluster);
+  const isReplacing = cluster.hosts.some((host) => notes.discarded.has(host));
+  if (health.verdict === 'diverged' && !isReplacing && onlyVoter === undefined)
+    return divergence(notes, cluster, health.difference);
+  for (const host of cluster.hosts) {
+    // A learner has received all that it holds from the only voter.
+    if (health.verdict !== 'diverged' || onlyVoter !== undefined) notes.followers.add(host);
+    else notes.strangers.set(host, unknown('the members hold different data'));
+  }
 
-  const leaving = cluster.hosts.filter(
-    (host) => notes.discarded.has(host) && findMember(list, host)?.healthy !== false,
-  );
-  if (leaving.length > 0 && list.failuresTolerated === 0)
-    return notes.disagreement(
-      `the cluster would lose its majority without ${showList(names(leaving))}`,
-      'Run this without --replace first, so that the other members are healthy',
-    );
-
-  const starters = judged.filter(({ action }) => action === 'start').map(({ host }) => host);
-  noteMovedStarters(notes, starters, cluster);
-  const hosts = judged.map(({ host, action }): HostDecision => {
-    const isUnreachable = notes.moves.has(host) && !notes.facts.product.learnsNewAddresses;
-    return typeof action !== 'string' || action === 'rejoin' || isUnreachable
-      ? notes.join(host)
-      : notes.act(host, action);
-  });
-  const { backup, run } = notes.facts;
-  const isCompared = backup !== null && notes.kept === null && run.rebuild === null;
-  const conflict = isCompared ? compareBackup(notes, backup, { ...cluster, hosts: inCluster }, hosts) : null;
+  const leader = cluster.hosts.find(({ state }) => state?.isLeader) ?? (cluster.hosts[0] as HostFacts);
+  relateDisks(notes, cluster, leader);
+  const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster);
+  if (refusal !== null) return refusal;
+  const hosts = decideHosts(notes, cluster);
+  const conflict = refuseRepeatedStart(notes, hosts) ?? compareBackup(notes, cluster, hosts);
   if (conflict !== null) return conflict;
-  if (hostsWith({ hosts }, 'rejoin', 'join').length > 0) checkOnlyMember(notes, cluster);
-  return summarise(notes, cluster, hosts);
+  const isGrowing = hostsWith({ hosts }, 'rejoin', 'join').length > 0;
+  if (isGrowing) checkOnlyMember(notes, cluster);
+  if (onlyVoter !== undefined && (health.verdict === 'diverged' || (isGrowing && needsNewLog(notes, onlyVoter))))
+    return renewLog(notes, onlyVoter);
+  return { ...summarise(notes, list, hosts, health), survivors: [leader.name] };
 }
 
-function divergence(notes: Deliberation, unequal: string): Decision {
+/** Empty servers that found a cluster get the old ids, so a survivor may join them and keep data that they lack. */
+function judgeCluster({ inquiry }: Deliberation, { list, hosts }: ServingCluster): Health {
+  const [unequal] = hosts.flatMap((host) => provenCluster(host)?.list.unequalStates ?? []);
+  return judgeHealth(list, unequal === undefined ? inquiry.ask('states', { hosts: names(hosts) }) : observed(unequal));
+}
+
+/** The host of a cluster of one that may have been forced, and that this tool may rebuild. */
+function findOnlyVoter({ facts, discarded }: Deliberation, { list, hosts }: ServingCluster): HostFacts | undefined {
+  if (!facts.product.forcingCutsLog || facts.installer !== undefined || toleranceOf(list.members).voters > 1)
+    return undefined;
+  return hosts.find((host) => !discarded.has(host) && findMember(list, host)?.role === 'voter');
+}
+
+/** Notes how each disk outside the cluster relates to it, and which hosts are only copies of a member. */
+function relateDisks(notes: Deliberation, cluster: ServingCluster, leader: HostFacts): void {
+  const disks = notes.read(notes.hosts.filter((host) => !cluster.hosts.includes(host) && !isJoining(notes, host)));
+  for (const disk of disks) {
+    const relation = relateDisk(disk, cluster);
+    const isForked = relation !== 'blank' && relation !== 'foreign' && hasForked(notes, disk, cluster, leader);
+    notes.relations.set(disk.host, relation === 'member' && isForked ? 'forked' : relation);
+  }
+  for (const host of findCopies(cluster.list, notes.hosts, notes.disks)) {
+    if (notes.relations.get(host) === 'foreign' || host === notes.kept) continue;
+    notes.relations.set(host, 'copy');
+    notes.discard([host]);
+  }
+}
+
+function hasForked(notes: Deliberation, disk: ReadDisk, { list }: ServingCluster, leader: HostFacts): boolean {
+  const { unshared, isForked } = notes.compare(disk, leader);
+  if (unshared.isKnown || findLead(disk, list) === null) return isForked;
+  // A supervisor such as the kubelet may have started the member since the cluster was asked.
+  const now = notes.inquiry.ask('position', { host: leader.name });
+  const lead = findLead(disk, now.isKnown ? { ...list, ...now.value } : list);
+  if (lead !== null) notes.strangers.set(disk.host, observed(lead));
+  return isForked || lead !== null;
+}
+
+function refuseForeignDisk(notes: Deliberation, { hosts }: ServingCluster): Draft | null {
+  const foreign = notes.hosts.filter((host) => notes.relations.get(host) === 'foreign');
+  if (foreign[0] === undefined || notes.kept !== null) return null;
+  const reason = `${foreign[0].name} holds data of another cluster than the cluster that serves on ${showList(names(hosts))}`;
+  return notes.dispute('clusters', foreign, reason);
+}
+
+function refuseNeededVoter(notes: Deliberation, { list, hosts }: ServingCluster): Draft | null {
+  const staying = hosts.filter((host) => !notes.discarded.has(host)).map((host) => findMember(list, host));
+  const needed = hosts.filter((host) => {
+    const member = findMember(list, host);
+    return !staying.includes(member) && isNeededForMajority(list, member?.id);
+  });
+  if (needed.length === 0) return null;
+  const reason = `the cluster would lose its majority without ${showList(names(needed))}`;
+  if (!needed.some((host) => notes.relations.get(host) === 'copy'))
+    return notes.disagreement(reason, 'Run this without --replace first, so that the other members are healthy');
+  if (notes.isOverridden('quorum-present')) {
+    for (const host of needed) notes.discarded.delete(host);
+    notes.followers.clear();
+    return fromDisks(notes);
+  }
+  return notes.conflict(
+    new RefusedError(
+      'quorum-present',
+      `${reason}, which runs on a copy of another member's data`,
+      'To stop all servers and rebuild the cluster from the best disk, add --override quorum-present',
+    ),
+  );
+}
+
+function decideHosts(notes: Deliberation, cluster: ServingCluster): HostDecision[] {
+  const judged = notes.hosts.map((host) => ({ host, action: judgeHost(notes, host, cluster) }));
+  const starters = judged.filter(({ action }) => action === 'start').map(({ host }) => host);
+  noteMovedStarters(notes, starters, cluster);
+  return judged.map(({ host, action }) => {
+    const isUnreachable = notes.moves.has(host) && !notes.facts.product.learnsNewAddresses;
+    return action === 'rejoin' || isUnreachable ? notes.join(host) : notes.act(host, action);
+  });
+}
+
+/** The last run has waited in vain for this server. It still runs, so starting it again would do nothing. */
+function refuseRepeatedStart(notes: Deliberation, hosts: readonly HostDecision[]): Draft | null {
+  const stuck = notes.hosts
+    .filter((host) => hostsWith({ hosts }, 'start').includes(host.name) && notes.historyOf(host).failedStart !== null)
+    .find((host) => mayServe(host) && !notes.inquiry.ask('leader', { hosts: [host.name] }));
+  if (stuck === undefined) return null;
+  return notes.conflict(
+    new RefusedError(
+      'start-cannot-help',
+      `the server on ${stuck.name} runs, and has not found the leader since the last run waited for it`,
+      `Run doctor on the same hosts, which tests the connections between them. To set its data aside, add --replace ${stuck.name}`,
+    ),
+  );
+}
+
+function divergence(notes: Deliberation, { hosts }: ServingCluster, unequal: string): Draft {
   const save = commandText('snapshot save', [], { host: [placeholder('its host')], output: 'right.snap' });
-  return notes.disagreement(
+  return notes.dispute(
+    'states',
+    hosts,
     `the members serve different data, because ${unequal}`,
     'If most members have the right data, add --replace with the other hosts. Otherwise back up the member that has it ' +
       `(${save}), and add --snapshot right.snap --replace ${names(notes.hosts).join(',')}`,
@@ -65,7 +157,7 @@ function judgeHost(
   notes: Deliberation,
   host: HostFacts,
   cluster: ServingCluster,
-): 'keep' | 'start' | 'join' | 'rejoin' | { problem: string } {
+): 'keep' | 'start' | 'join' | 'rejoin' {
   if (notes.discarded.has(host)) return 'rejoin';
   if (isJoining(notes, host)) return 'join';
   if (cluster.hosts.includes(host)) {
@@ -73,28 +165,7 @@ function judgeHost(
     if (member?.movedTo !== undefined && !notes.facts.product.learnsNewAddresses) return 'rejoin';
     return member?.healthy === true && member.role === 'voter' ? 'keep' : 'start';
   }
-  const disk = notes.disks.get(host);
-  if (disk === undefined) return 'rejoin';
-  const judged = judgeDisk(disk, withCurrentPosition(notes, disk, cluster));
-  return typeof judged !== 'string' && notes.kept !== null ? 'rejoin' : judged;
-}
-
-/**
- * The disks are read after the survey, and a supervisor such as the kubelet may start a stopped member in between. So
- * the cluster is asked again before such a disk counts as ahead of it.
- */
-function withCurrentPosition(
-  notes: Deliberation,
-  { host, evidence: { report } }: ReadDisk,
-  cluster: ServingCluster,
-): ServingCluster {
-  const {
-    list,
-    hosts: [asked],
-  } = cluster;
-  const seemsAhead = report.commitFloor > list.commitIndex || report.lastEntry.term > list.term;
-  if (asked === undefined || host.isRunning || !seemsAhead) return cluster;
-  return { ...cluster, list: { ...list, ...notes.inquiry.ask('position', { host: asked.name }) } };
+  return notes.relations.get(host) === 'member' ? 'start' : 'rejoin';
 }
 
 /** The cluster's own list counts, because an address may have been updated while its member was stopped. */
@@ -129,10 +200,12 @@ function checkOnlyMember(notes: Deliberation, { list, hosts: [host] }: ServingCl
 /** Returns the conflict if the backup is further on than the cluster, or of another one. */
 function compareBackup(
   notes: Deliberation,
-  backup: BackupFacts,
-  { list, contents, hosts: inCluster }: ServingCluster,
+  { list, contents, hosts: serving }: ServingCluster,
   hosts: readonly HostDecision[],
-): Decision | null {
+): Draft | null {
+  const { backup, run } = notes.facts;
+  if (backup === null || notes.kept !== null || run.rebuild !== null) return null;
+  const inCluster = serving.filter((host) => !notes.discarded.has(host));
   const ids = list.members.map(({ id }) => id);
   const isStranger = isForeign(backup.snapshot, ids);
   const isLogFurther = !isStranger && backup.shippedTo > list.commitIndex;
@@ -150,28 +223,29 @@ function compareBackup(
   return null;
 }
 
-function summarise(notes: Deliberation, { list }: ServingCluster, hosts: readonly HostDecision[]): Decision {
+function summarise(notes: Deliberation, list: MemberList, hosts: readonly HostDecision[], health: Health): Draft {
   const [replaced, started] = [hostsWith({ hosts }, 'rejoin', 'join'), hostsWith({ hosts }, 'start')];
-  const hasHost = (member: LiveMember): boolean => notes.hosts.some((host) => findMember(list, host) === member);
+  const hasHost = (member: LiveMember): boolean =>
+    notes.hosts.some((host) => findExpectedMember(list.members, host, notes.hosts) === member);
   const down = list.members.filter((member) => !member.healthy && !hasHost(member)).map(({ id, name }) => name || id);
   if (replaced.length > 0 && down.length > 0)
     notes.risks.push(`To make room, the run removes what does not answer: ${showList(down)}.`);
   const voters = list.members.filter(({ role }) => role === 'voter');
-  const healthyVoters = voters.filter(({ healthy }) => healthy).length;
-  const state = `The cluster serves with ${healthyVoters} of ${counted(toleranceOf(list.members).voters, 'voter')}`;
+  if (health.notChecked !== null) notes.risks.push(health.notChecked);
+  const state = `The cluster serves with ${health.healthyVoters} of ${counted(toleranceOf(list.members).voters, 'voter')}`;
   const course = {
     ...NO_CHANGE,
     hosts,
-    loss: notes.loss,
     clusterId: list.clusterId,
     voters: voters.length,
-    healthyVoters,
+    health,
   };
   if (replaced.length > 0)
     return { ...course, situation: 'replace', summary: `${state}, and ${showList(replaced)} must be added to it.` };
   if (started.length > 0)
     return { ...course, situation: 'start', summary: `${state}, and the data on ${showList(started)} is intact.` };
-  if (down.length === 0) return { ...course, situation: 'healthy', summary: `${state}.` };
+  if (down.length === 0 && health.verdict === 'healthy')
+    return { ...course, situation: 'healthy', summary: `${state}.` };
   const summary = `${state}, and no host is there to take the place of ${showList(down)}.`;
   return { ...course, situation: 'replace', summary };
 }

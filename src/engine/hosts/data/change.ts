@@ -164,7 +164,7 @@ export function rootOf({ directories }: Listing): HostDirectory | undefined {
   return directories.find((directory) => directory.path === '');
 }
 
-function workIn(home: HostDirectory | undefined): string {
+export function workIn(home: HostDirectory | undefined): string {
   if (home === undefined || home.path === '') return WORK_DIRECTORY;
   return `${home.path}/${WORK_DIRECTORY}-${home.path.replaceAll('/', '-')}`;
 }

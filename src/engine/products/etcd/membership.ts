@@ -41,7 +41,12 @@ export interface PeerList {
 function initialCluster({ members }: PeerList, { name, address }: NewMember): string {
   const own = address.split(',');
   const others = members.filter((member) => !member.addresses.some((url) => own.includes(url)));
-  return [...others, { name, addresses: own }]
+  // The URLs of one name count as one member. The names of the others are not compared, so a repeated one gets a number.
+  const distinct = others.map((member, at) => {
+    const isRepeated = others.slice(0, at).some((earlier) => earlier.name === member.name);
+    return isRepeated ? { ...member, name: `${member.name}-${at + 1}` } : member;
+  });
+  return [...distinct, { name, addresses: own }]
     .flatMap((member) => member.addresses.map((url) => `${member.name}=${url}`))
     .join(',');
 }

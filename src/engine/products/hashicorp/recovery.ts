@@ -83,6 +83,12 @@ async function findMemberFiles(dataDir: string): Promise<string[] | null> {
   return [raft.replace(/\/wal$/, ''), ...others];
 }
 
+const HOUSEKEEPING: Record<HashicorpKind, ProductRecovery['loadHousekeepingTest']> = {
+  consul: async () => (await import('./disk/commands.ts')).isConsulsOwn,
+  vault: async () => (await import('./disk/commands.ts')).isVaultsOwn,
+  nomad: null,
+};
+
 export function productRecovery(product: HashicorpKind): ProductRecovery {
   const address = client[product].localEndpoint;
   return {
@@ -91,7 +97,9 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
     restoreEffects: RESTORE_EFFECTS[product],
     cachingPrograms: [],
     holdsOnlyDefaults: null,
-    ...(product === 'consul' && { loadOwnCommandTest: async () => (await import('./disk/commands.ts')).isConsulsOwn }),
+    foundsWithoutRevision: product === 'consul',
+    loadHousekeepingTest: HOUSEKEEPING[product],
+    forcingCutsLog: false,
     dataDirSetting: product === 'vault' ? null : '-data-dir',
     localApi: address,
     exampleEndpoint: address ?? '<host:port>',

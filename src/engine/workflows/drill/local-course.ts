@@ -1,12 +1,14 @@
 // Puts the data directories of a local drill before the decision of `recover run`, each as a host whose server is stopped.
+import { examineDisk } from '../../cluster/disks/reader.ts';
+import { observed } from '../../cluster/fact.ts';
+import { type Answering, askAboutVoters, decideWith, describeProduct } from '../../cluster/inquire.ts';
+import { type DiskPick, type RankedDisk, Rankings } from '../../cluster/rankings.ts';
+import { decideCourse } from '../../cluster/situation/decide.ts';
 import { CLEAR_FORECAST } from '../../model/forecast.ts';
 import { openPlaces } from '../../places/open.ts';
 import { productNamed } from '../../products/index.ts';
 import type { OperatorFacts } from '../../cluster/pick/facts.ts';
-import type { About, CourseFacts } from '../../cluster/situation/facts.ts';
-import { examineDisk } from '../recover/run/disks.ts';
-import { type Answering, askAboutVoters, decideWith, describeProduct } from '../recover/run/gather.ts';
-import { type HostsPick, type RankedDisk, Rankings } from '../recover/run/ranking.ts';
+import { type About, type CourseFacts, NO_RUN } from '../../cluster/situation/facts.ts';
 import type { DrillStage } from './stage/drill-stage.ts';
 
 /** Data directories or archives, by the label of the member. */
@@ -20,7 +22,7 @@ export interface Stated {
   readonly selfAddress?: string;
 }
 
-export interface LocalCourse extends HostsPick<RankedDisk> {
+export interface LocalCourse extends DiskPick<RankedDisk> {
   /** Why `recover run` would not recover from these disks, or null if it would. */
   readonly refusal: Error | null;
 }
@@ -32,7 +34,7 @@ export async function readLocalDisks(stage: Stage, places: Disks, tool: string):
   const disks: RankedDisk[] = [];
   for (const opened of await openPlaces(words, { need: 'records' })) {
     const { label: name, path: dataDir } = opened;
-    const stopped = { isRunning: false, hasFiles: true, state: null, view: null };
+    const stopped = { isRunning: false, files: observed(true), state: null, cluster: observed(null) };
     const host = { ...stopped, name, target: name, dataDir, identity: stage.identity(name) };
     disks.push({ ...(await examineDisk(opened, productNamed(stage.kind), tool)), host });
   }
@@ -45,11 +47,11 @@ export async function chooseLocalCourse(stage: Stage, disks: RankedDisk[], state
     hosts: disks.map(({ host }) => host),
     missing: [],
     backup: null,
-    run: { caseDir: '', rebuild: null, oldVoters: null, repeated: [], hosts: new Map() },
+    run: NO_RUN,
     flags: { keep: null, replace: [], selfAddress: stated.selfAddress ?? null, overrides: stated.overrides ?? [] },
   };
   const answers = new LocalAnswers(stage, disks, stated);
-  const { decision, forecast } = await decideWith(facts, answers);
+  const { decision, forecast } = await decideWith(decideCourse, facts, answers);
   const otherCourse = new Error(`recover run would not rebuild this cluster. ${decision.summary}`);
   const pick = answers.pickFor(decision);
   if (pick === null) throw otherCourse;
@@ -63,11 +65,12 @@ class LocalAnswers extends Rankings<RankedDisk> implements Partial<Answering> {
     disks: readonly RankedDisk[],
     { facts }: Stated,
   ) {
-    super(facts);
+    super(productNamed(stage.kind), facts);
     for (const disk of disks) this.disks.set(disk.host.name, disk);
   }
 
   disk = async ({ host }: About<'disk'>) => this.diskOf(host);
+  aheadOfLog = async ({ host }: About<'aheadOfLog'>) => observed(this.diskOf(host).reading?.mayBeAheadOfLog === true);
   otherVoters = ({ host, voters }: About<'otherVoters'>) =>
     askAboutVoters(this.stage.world.askOthers, this.diskOf(host), productNamed(this.stage.kind), voters);
   /** The data may be a backup from production, so the names in it are never resolved. */

@@ -1,14 +1,16 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { findClashes, isAtAddress } from '../../cluster/identify.ts';
 import { CheckFailedError, InspectorError, PartialError, RefusedError, UnreachableError } from '../../errors.ts';
 import { finishInterruptedChange, installData, measureData, setDataAside } from '../../hosts/data.ts';
 import { HostError } from '../../hosts/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { mayPass, SEE_MEMBERS, unlessUnreachable } from '../../live/failures.ts';
 import type { ConfiguredIdentity, Issuing, JoinedCluster, JoinRules, NewSettings } from '../../live/join-rules.ts';
-import type { LiveMember, MemberList } from '../../live/member-list.ts';
+import { type LiveMember, type MemberList, memberOf, toleranceOf } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
+import { commandText } from '../../model/command.ts';
 import type { MembershipChange } from '../../raft/core/configuration.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
 import { makeChangeId, planMembership } from '../membership/plan.ts';
@@ -96,12 +98,6 @@ export async function prepareFirstMember(
 ): Promise<string[]> {
   const rules = await server.product.loadJoinRules();
   return applySettings(server, changeId, await rules.firstSettings(installedServer(server), first));
-}
-
-/** The name, id and peer address that the settings of a server give it, as far as they do. */
-export async function configuredIdentity(server: HostServer): Promise<ConfiguredIdentity> {
-  const identity = await (await server.product.loadJoinRules()).identity(installedServer(server));
-  return { ...identity, address: identity.address?.split(',')[0] ?? null };
 }
 
 /** Returns what the operator should know before the server gets a new id, as a sentence, or null. It only reads. */
@@ -250,6 +246,12 @@ class Join {
       timeoutMs: Math.min(this.options.timeoutMs, 2 * product.membership.rejoinMs),
       intervalMs: POLL_MS,
     });
+    // If the cluster lists this server by its id or address, a member that only shares its name is another one.
+    const own = findClashes(list.members, { ...this.identity, name: null });
+    const namesake = findOld(list).find(
+      (member) => own.length > 0 && !own.includes(member) && !own.some((each) => this.isUnstarted(each)),
+    );
+    if (namesake !== undefined) throw runsElsewhereError(this.server, namesake, 'name-in-use');
     for (const old of findOld(list)) {
       if (!isDown(old))
         throw runsElsewhereError(this.server, old, this.isAtAddress(old) ? 'address-in-use' : 'name-in-use');
@@ -317,7 +319,9 @@ class Join {
       if (member !== undefined) seen = member.problem ?? 'it has no vote yet';
       options.progress?.(`waiting for ${server.host.name} to become a voter: ${seen}`);
       if (member?.healthy === true && !server.product.membership.joinsByItself)
-        await this.change({ kind: 'promote', id: member.id }, list.clusterId, checkProcess);
+        await this.change({ kind: 'promote', id: member.id }, list.clusterId, () =>
+          checkProcess().then(() => this.refuseOtherState(member.id)),
+        );
       return null;
     };
     const id = await waitUntil(check, { timeoutMs: options.timeoutMs, intervalMs: POLL_MS });
@@ -326,6 +330,20 @@ class Join {
       `the server on ${server.host.name} is not a healthy voter after ${Math.round(options.timeoutMs / 1000)} s: ${seen}`,
       `Read its log on ${server.host.name}, and run the command again`,
     );
+  }
+
+  /** With a vote, a second member that differs from the first would make it unclear whose data is right. */
+  private async refuseOtherState(id: string): Promise<void> {
+    const isLevel = async (): Promise<boolean> => {
+      const list = await this.list();
+      if (toleranceOf(list.members).voters > 1) return true;
+      if (list.unequalStates === undefined) return (memberOf(list, id)?.lag ?? 0) === 0;
+      throw new CheckFailedError(
+        `${this.server.host.name} gets no vote, because ${list.unequalStates}`,
+        `Keep clients away from it. ${commandText('recover run')} on the same hosts gives the voter a new log, and adds it again`,
+      );
+    };
+    await waitUntil(isLevel, { timeoutMs: ASK_MS, intervalMs: POLL_MS });
   }
 
   /** Repeats a change for as long as the cluster only asks for patience, as etcd does for 5 s after a member has joined. */
@@ -368,12 +386,11 @@ class Join {
 
   /** The members that have the id, the name or the address of this server. */
   private findOwn({ members }: MemberList): LiveMember[] {
-    const { id, name } = this.identity;
-    return members.filter((member) => member.id === id || member.name === name || this.isAtAddress(member));
+    return findClashes(members, this.identity);
   }
 
-  private isAtAddress({ addresses }: LiveMember): boolean {
-    return this.identity.address?.split(',').some((address) => addresses.includes(address)) === true;
+  private isAtAddress(member: LiveMember): boolean {
+    return isAtAddress({ identity: this.identity }, member);
   }
 
   private isUnstarted(member: LiveMember): boolean {

@@ -9,7 +9,7 @@ import { showSize } from '../../model/measure-words.ts';
 import type { ClusterAccess } from '../hosts/access.ts';
 import type { HostServer } from '../hosts/find-server.ts';
 import { type ForecastOptions, forecastServer } from '../hosts/forecast.ts';
-import { ASK_MS } from '../hosts/start-server.ts';
+import type { SeenHost } from '../hosts/probes.ts';
 
 /** The servers that a change concerns. */
 export interface ChangedServers {
@@ -43,11 +43,12 @@ export async function forecastHosts(
   servers: ChangedServers,
   list: MemberList,
   options: ForecastOptions,
+  hosts: readonly SeenHost[],
 ): Promise<Forecast> {
-  const { server, leaving, member, access, isUnderWay } = servers;
+  const { server, leaving, member, isUnderWay } = servers;
   const look = async (each: HostServer): Promise<HeldData> => {
     const { files, bytes, freeBytes } = await measureData(each.data);
-    const state = files === 0 && (await each.service.isRunning()) ? (await access.ask(each, ASK_MS)).state : null;
+    const state = files === 0 ? hosts.find((host) => host.server === each)?.state?.state : null;
     const runsWithoutData = state === 'serving' || state === 'no-leader' || state === 'sealed';
     const isReplaced = each === leaving || (each === server && servers.isInPlace);
     return { host: each.host.name, dataDir: each.data.dataDir, bytes, freeBytes, runsWithoutData, isReplaced };

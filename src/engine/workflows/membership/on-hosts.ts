@@ -1,20 +1,27 @@
+import { observed } from '../../cluster/fact.ts';
+import { notCompared } from '../../cluster/history.ts';
+import { findClashes, findExpectedMember, findNamedHost, provenMember } from '../../cluster/identify.ts';
+import { findHostToStop } from '../../cluster/may-stop.ts';
+import { isBlank } from '../../cluster/situation/judge.ts';
+import { describeRisk } from '../../cluster/verdicts.ts';
 import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
 import { measureData, setDataAside } from '../../hosts/data.ts';
 import { lockHosts } from '../../hosts/lock.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import type { ConfiguredIdentity } from '../../live/join-rules.ts';
+import { resultOrError } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberNamed } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { command } from '../../model/command.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import type { Forecast } from '../../model/forecast.ts';
+import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { showList } from '../../model/measure-words.ts';
 import { REAL_CLOCK } from '../../system/wait.ts';
 import type { ClusterAccess } from '../hosts/access.ts';
 import type { HostServer } from '../hosts/find-server.ts';
-import { configuredIdentity, joinHost, type StartOptions } from '../hosts/join.ts';
-import { ASK_MS } from '../hosts/start-server.ts';
+import { joinHost, type StartOptions } from '../hosts/join.ts';
+import { identifyServers, type SeenHost } from '../hosts/probes.ts';
+import { answersWithoutCase } from '../hosts/read-disk.ts';
 import { findBlocks, liftBlocks } from '../recover/run/lift-blocks.ts';
 import { type ChangedServers, forecastHosts } from './forecast-hosts.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from './plan.ts';
@@ -42,15 +49,11 @@ export interface MemberChangeOnHosts extends ChangedServers {
   readonly severe: string | null;
 }
 
-function isMemberOf({ id, name, address }: ConfiguredIdentity, member: LiveMember): boolean {
-  return member.id === id || member.name === name || member.addresses.includes(address ?? '');
-}
-
 /**
  * Finds the host of the new member by its address, else by its name or the name of the host. It only reads.
  * @returns Null if the member belongs to none of these hosts.
  * @throws {UsageError} When the settings on that host describe another member.
- * @throws {RefusedError} `mixed-clusters`, when the server there serves another cluster.
+ * @throws {RefusedError} `mixed-clusters`, when the server there serves another cluster, and `ambiguous-server`.
  */
 export async function planOnHosts(
   named: NamedMember,
@@ -58,13 +61,12 @@ export async function planOnHosts(
   list: MemberList,
   { servers, access, ...options }: ForecastOptions & { servers: readonly HostServer[]; access: ClusterAccess },
 ): Promise<MemberChangeOnHosts | null> {
-  const all = await Promise.all(servers.map(async (server) => ({ server, ...(await configuredIdentity(server)) })));
-  const found =
-    all.find(({ address }) => address !== null && address === named.address) ??
-    all.find(({ name, id }) => name === named.id || id === named.id) ??
-    all.find(({ server }) => server.host.name === named.id);
-  if (found === undefined) return null;
-  const { server } = found;
+  const all = await identifyServers(servers, access);
+  const meant = findNamedHost(all, named.id, named.address);
+  if (!meant.isKnown) throw ambiguousServerError(meant.reason);
+  const found = meant.value;
+  if (found === null) return null;
+  const { server, isRunning } = found;
   const { host, product, service } = server;
   if (server.owner !== undefined)
     throw server.owner.refuse([
@@ -72,37 +74,35 @@ export async function planOnHosts(
     ]);
   if (service.kind === 'unknown') throw unknownServiceError(host, service.title);
   const member = describeMember(named, found, list);
-  const [own, isRunning, { files, bytes }] = await Promise.all([
-    access.ask(server, ASK_MS),
-    service.isRunning(),
-    measureData(server.data),
-  ]);
-  const listed = list.members.filter((other) => isMemberOf(found, other));
-  if (own.state === 'serving' && listed.length === 0 && own.isLeader)
-    throw new RefusedError(
-      'mixed-clusters',
-      `${product.title} on ${host.name} serves another cluster`,
-      'If that cluster is no longer needed, stop the server there and run the command again. Its data is then set aside',
-    );
+  const { files, bytes } = await measureData(server.data);
+  const listed = findClashes(list.members, found.identity);
   const { request, replaced } = describeRequest(member, old, list, all);
+  refuseOtherServer(found, list, replaced);
   const isUnderWay = listed.some(
     (other) =>
       (other.role === 'learner' || other.hasStarted === false) &&
       (product.membership.assignsIds || other.id === member.id),
   );
-  const others = all.filter((other) => other !== found);
+  const healthy = findHealthyHosts(
+    all.filter((other) => other !== found),
+    list,
+  );
   const oldBytes = isUnderWay || files === 0 ? null : bytes;
   const parts = {
     member,
     access,
     server,
-    members: healthyServers(others, list),
+    members: healthy.map((each) => each.server),
     isUnderWay,
     isInPlace: replaced === undefined ? old === named.id : listed.includes(replaced),
-    leaving: await runningServerOf(replaced, others),
+    leaving: findLeaving(replaced, list, all, found),
   };
   // A replaced member that is down is removed before the new one starts.
   const staying = list.members.filter((other) => !listed.includes(other) && (other !== replaced || other.healthy));
+  const [forecast, warnings] = await Promise.all([
+    forecastHosts(parts, { ...list, members: staying }, options, all),
+    oldBytes === null ? [] : describeOldData(found, healthy, list, access),
+  ]);
   return {
     ...parts,
     request,
@@ -110,45 +110,102 @@ export async function planOnHosts(
     oldBytes,
     blockedOn: await findBlocks({ server, address: member.address }, parts.members),
     severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
-    forecast: await forecastHosts(parts, { ...list, members: staying }, options),
+    forecast: mergeForecasts([forecast, { warnings }]),
   };
 }
-
-type ConfiguredServer = ConfiguredIdentity & { readonly server: HostServer };
 
 function describeRequest(
   member: NewMember,
   old: string | null,
   list: MemberList,
-  all: readonly ConfiguredServer[],
+  all: readonly SeenHost[],
 ): { request: MembershipRequest; replaced: LiveMember | undefined } {
   if (old === null) return { request: { kind: 'add', promotes: true, ...member }, replaced: undefined };
   // The old member may be named by its host too.
-  const word = all.find(({ server }) => server.host.name === old && memberNamed(list, old) === undefined)?.name ?? old;
-  const replaced = memberNamed(list, word);
+  const host = all.find(({ name }) => name === old);
+  const replaced = memberNamed(list, old) ?? (host && findExpectedMember(list.members, host, all));
+  const word = host?.identity.name ?? old;
   return { request: { kind: 'replace', old: replaced?.id ?? word, ...member }, replaced };
 }
 
 /** @throws {UsageError} If there is none. */
-function healthyServers(servers: readonly ConfiguredServer[], { members }: MemberList): HostServer[] {
-  const healthy = servers.filter((other) => members.some((live) => live.healthy && isMemberOf(other, live)));
-  if (healthy.length > 0) return healthy.map(({ server }) => server);
+function findHealthyHosts(hosts: readonly SeenHost[], { members }: MemberList): SeenHost[] {
+  const healthy = hosts.filter((host) => provenMember(members, host)?.healthy === true);
+  if (healthy.length > 0) return healthy;
   throw new UsageError(
     'none of the hosts runs a healthy member',
     'Name the hosts of the running members with --host too',
   );
 }
 
-async function runningServerOf(
+/**
+ * Returns the running server of the replaced member, unless it is on the host of the new one.
+ * @throws {RefusedError} `ambiguous-server`.
+ */
+function findLeaving(
   member: LiveMember | undefined,
-  servers: readonly ConfiguredServer[],
-): Promise<HostServer | null> {
-  const server = servers.find((other) => member !== undefined && isMemberOf(other, member))?.server;
-  return server !== undefined && (await server.service.isRunning()) ? server : null;
+  { members }: MemberList,
+  hosts: readonly SeenHost[],
+  joiner: SeenHost,
+): HostServer | null {
+  if (member === undefined) return null;
+  const found = findHostToStop(
+    members,
+    hosts.filter(({ isRunning }) => isRunning),
+    member,
+  );
+  if (!found.isKnown) throw ambiguousServerError(found.reason);
+  return found.value === joiner ? null : (found.value?.server ?? null);
 }
 
-function describeMember(named: NamedMember, found: ConfiguredServer, list: MemberList): NewMember {
-  const { host, foundIn, product } = found.server;
+/** The server on the host of the new member is stopped too. @throws {RefusedError} If it is not the one that is meant. */
+function refuseOtherServer(host: SeenHost, { members }: MemberList, replaced: LiveMember | undefined): void {
+  const { name, state, identity, server } = host;
+  if (state?.state !== 'serving') return;
+  const running = provenMember(members, host);
+  if (running === undefined && state.isLeader && findClashes(members, identity).length === 0)
+    throw new RefusedError(
+      'mixed-clusters',
+      `${server.product.title} on ${name} serves another cluster`,
+      'If that cluster is no longer needed, stop the server there and run the command again. Its data is then set aside',
+    );
+  if (running !== undefined && running !== replaced && running !== provenMember(members, { identity }))
+    throw ambiguousServerError(
+      `the server on ${name} runs as the member ${running.id}, but its settings describe another`,
+    );
+}
+
+function ambiguousServerError(reason: string): RefusedError {
+  return new RefusedError(
+    'ambiguous-server',
+    reason,
+    'Nothing was changed. Give each server its own name, id and address, or stop the right one yourself',
+  );
+}
+
+/** Says which writes are only in the data that is set aside. */
+async function describeOldData(
+  joiner: SeenHost,
+  members: readonly SeenHost[],
+  list: MemberList,
+  access: ClusterAccess,
+): Promise<string[]> {
+  if (joiner.state?.state === 'serving' && provenMember(list.members, joiner)?.healthy === true) return [];
+  const leader = members.find(({ state }) => state?.isLeader) ?? (members[0] as SeenHost);
+  const hosts = [joiner, { ...leader, cluster: observed({ list, contents: null }) }];
+  const answers = answersWithoutCase(hosts, joiner.server.product, access);
+  const disk = await resultOrError(answers.disk({ host: joiner.name }));
+  if (!(disk instanceof InspectorError) && isBlank(disk)) return [];
+  const { unshared } =
+    disk instanceof InspectorError
+      ? notCompared(disk.message)
+      : await answers.history({ host: joiner.name, survivor: leader.name });
+  const writes = unshared.isKnown ? unshared.value && observed(unshared.value) : unshared;
+  return writes === null ? [] : [...describeRisk({ host: joiner.name, writes, keptBy: 'set-aside' }).lines];
+}
+
+function describeMember(named: NamedMember, { identity: found, server }: SeenHost, list: MemberList): NewMember {
+  const { host, foundIn, product } = server;
   const where = `${foundIn} on ${host.name}`;
   const { assignsIds, joinsByItself } = product.membership;
   const address = found.address ?? named.address ?? memberNamed(list, found.name ?? '')?.addresses[0];

@@ -1,6 +1,7 @@
+import { type Fact, observed } from '../../cluster/fact.ts';
+import { findHostToStop } from '../../cluster/may-stop.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
 import { extendService, type Service } from '../../hosts/service.ts';
-import type { EndpointState } from '../../live/endpoint-state.ts';
 import { refusalHint } from '../../live/failures.ts';
 import type { LiveMember } from '../../live/member-list.ts';
 import type { Forecast } from '../../model/forecast.ts';
@@ -8,16 +9,14 @@ import { compareVersions } from '../../model/version.ts';
 import type { HostServer } from '../hosts/find-server.ts';
 import { kindNamed } from '../hosts/find/kinds.ts';
 import { forecastServer } from '../hosts/forecast.ts';
-import { configuredIdentity, type StartOptions, startServers } from '../hosts/join.ts';
+import { type StartOptions, startServers } from '../hosts/join.ts';
+import { identifyServers, type SeenHost } from '../hosts/probes.ts';
 import type { FoundServers } from '../hosts/usable-servers.ts';
 import { runChecks } from '../steps/forecasts.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { ServiceRestarts } from './upgrade-run.ts';
 
-const ASK_MS = 3000;
 const VERSION_MS = 60_000;
-
-type Planned = UpgradePlan['members'][number];
 
 /** Restarts the members of a plan through the services on their hosts. Making it changes nothing. */
 export async function serviceRestarts(
@@ -25,21 +24,23 @@ export async function serviceRestarts(
   { servers, unusable }: FoundServers,
   options: StartOptions,
 ): Promise<ServiceRestarts> {
-  const owners = await Promise.all(servers.map((server) => findMember(server, plan, options)));
+  const hosts = await identifyServers(servers, options.access);
+  const members = plan.members.map(({ id, name, address }) => ({ id, name, addresses: [address] }));
+  const findHost = (id: string): Fact<SeenHost | null> => {
+    const member = members.find((each) => each.id === id);
+    return member === undefined ? observed(null) : findHostToStop(members, hosts, member);
+  };
   const serverOf = (id: string): HostServer => {
     const name = plan.members.find((member) => member.id === id)?.name ?? id;
-    const [server, other] = servers.filter((_, at) => owners[at]?.id === id);
+    const found = findHost(id);
+    if (!found.isKnown)
+      throw new RefusedError('no-host', found.reason, 'Name each host once, and give each server its own name and id');
+    const server = found.value?.server;
     if (server === undefined)
       throw new RefusedError(
         'no-host',
         [`none of the hosts runs the member ${name}`, ...unusable.map(({ error }) => error.message)].join('; '),
         unusable[0]?.error.hint ?? 'Name the host of every member with --host',
-      );
-    if (other !== undefined)
-      throw new RefusedError(
-        'no-host',
-        `both ${server.host.name} and ${other.host.name} claim to run the member ${name}`,
-        'Name each host once',
       );
     if (server.owner !== undefined) throw server.owner.refuse();
     if (server.service.kind === 'unknown')
@@ -70,8 +71,8 @@ export async function serviceRestarts(
       ),
     serviceOf: (id) => withStart(serverOf(id)),
     findService(id) {
-      const [server, other] = servers.filter((_, at) => owners[at]?.id === id);
-      return server === undefined || other !== undefined ? null : withStart(server);
+      const found = findHost(id);
+      return found.isKnown && found.value !== null ? withStart(found.value.server) : null;
     },
   };
 }
@@ -81,10 +82,9 @@ export async function serviceRestarts(
  * host does not forward connections and a firewall is in front of it.
  */
 async function checkAnswers(server: HostServer, { access }: StartOptions): Promise<void> {
-  const isUseless = ({ state }: EndpointState): boolean => ['denied', 'closed', 'silent'].includes(state);
-  if (!isUseless(await access.ask(server, ASK_MS))) return;
-  const answer = await access.ask(server, 3 * ASK_MS);
-  if (!isUseless(answer)) return;
+  const [host] = await identifyServers([server], access);
+  const answer = host?.state;
+  if (answer == null || !['denied', 'closed', 'silent'].includes(answer.state)) return;
   const where = `${server.product.title} on ${server.host.name}`;
   const problem = `${where} cannot be asked at ${answer.endpoint}, so its restart could not be checked: ${answer.problem}`;
   throw answer.state === 'denied'
@@ -93,23 +93,6 @@ async function checkAnswers(server: HostServer, { access }: StartOptions): Promi
         problem,
         'Let sshd there forward connections, or run the tool where that address is reachable',
       );
-}
-
-/** A server that runs says which member it is. For any other, its settings have to tell. */
-async function findMember(
-  server: HostServer,
-  { members }: UpgradePlan,
-  { access }: StartOptions,
-): Promise<Planned | undefined> {
-  const { memberId } = await access.ask(server, ASK_MS);
-  const told = members.find(({ id }) => id === memberId);
-  if (told !== undefined) return told;
-  const { id, name, address } = await configuredIdentity(server);
-  const atAddress = members.find((member) => member.address === address);
-  // Another cluster may use the same names.
-  return (
-    atAddress ?? (memberId === null ? members.find((member) => member.id === id || member.name === name) : undefined)
-  );
 }
 
 /** @throws {RefusedError} If a restart would start another version than the planned one. */

@@ -13,7 +13,7 @@ import { findTrouble } from '../../live/cluster-checks.ts';
 import { isDenied, mayPass } from '../../live/failures.ts';
 import { trialKey } from './claim.ts';
 import { majorMinor } from '../../model/version.ts';
-import { listAfterElection } from '../../live/election.ts';
+import { listAfterElection } from '../../cluster/election.ts';
 import { confirmOtherVoters } from '../../live/confirm-voters.ts';
 
 const ASK_MS = 5000;

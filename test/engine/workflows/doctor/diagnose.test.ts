@@ -1,20 +1,30 @@
 import assert from 'node:assert/strict';
+import { unknown } from '../../../../src/engine/cluster/fact.ts';
 import { endpointState } from '../../../../src/engine/live/endpoint-state.ts';
 import { command, formatCommand } from '../../../../src/engine/model/command.ts';
 import { good, shellFix, wrong } from '../../../../src/engine/model/doctor-check.ts';
 import { logRules } from '../../../../src/engine/products/etcd/log-messages.ts';
 import { logRules as hashicorpRules } from '../../../../src/engine/products/hashicorp/log-messages.ts';
 import { diagnose } from '../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
+import { findCourse } from '../../../../src/engine/workflows/doctor/diagnose/facts.ts';
 import { judgeMounts } from '../../../../src/engine/workflows/doctor/host/server-checks.ts';
 import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/scan.ts';
+import { situationFor } from '../../cluster/described-hosts.ts';
 
 const RECOVER = 'raft-inspector recover run --host a,b,c';
-const DATA = { clusterId: 'c1', memberId: null, commitFloor: 40, confState: { voters: ['a', 'b', 'c'] } };
+const DATA = { clusterId: 'c1', memberId: null, confState: { voters: ['a', 'b', 'c'] } };
 
 /** The hosts a, b and c, described by hand. A cluster serves if two of them do. */
 function decide(...hosts: Record<string, any>[]): string[] {
   const members = hosts.map(({ state }, at) => ({ id: 'abc'[at], role: 'voter', healthy: state === 'serving' }));
   const isServing = members.filter(({ healthy }) => healthy).length > 1;
+  const down = members.filter(({ healthy }) => !healthy).map(({ id }) => id);
+  const lines = hosts.map(({ state = 'stopped', isBlank, obstacle, disk = '' }, at) =>
+    obstacle === undefined
+      ? `host ${'abcd'[at]} state=${state} down=${down.join()} ${isBlank || state === 'serving' ? '' : 'log=2:1-40'} ${disk}`
+      : `missing ${'abcd'[at]}`,
+  );
+  const situation = hosts.some(({ state }) => state === 'denied') ? unknown('denied') : situationFor(lines.join('\n'));
   const patients = hosts.map(({ state, log = '', rules = logRules, ...more }, at) => ({
     host: 'abc'[at],
     member: isServing ? members[at] : undefined,
@@ -23,6 +33,7 @@ function decide(...hosts: Record<string, any>[]): string[] {
       state: state === undefined ? null : endpointState('', { state }),
       lastRun: scanLastRun(log, rules, state === undefined ? 'stopped' : state === 'closed' ? 'starting' : 'listening'),
     },
+    course: findCourse(situation, 'abcd'[at]!),
     checks: [],
     brokenLinks: [],
     restart: shellFix('restart'),
@@ -34,6 +45,7 @@ function decide(...hosts: Record<string, any>[]): string[] {
   const { diagnosis, next } = diagnose({
     list: isServing ? ({ leader: 'a', clusterId: 'c1', commitIndex: 50, members } as never) : null,
     cluster: { fault: null, next: [] },
+    situation,
     patients: patients as never,
     recover: command('recover run', [], { host: 'a,b,c' }),
   });
@@ -101,6 +113,26 @@ describe('the diagnosis of doctor', () => {
     assert.equal(decide(a, EMPTY, host('c', 'old', true))[1], RECOVER);
   });
 
+  it('counts the voters that were not named', () => {
+    assert.deepEqual(decide(WAITS), ['majority-lost ', RECOVER]);
+    assert.deepEqual(decide({}), ['stopped a', RECOVER]);
+  });
+
+  it('does not call the last copy merely stopped while an empty cluster serves', () => {
+    const founded = { ...SERVES, disk: 'revision=1' };
+    assert.deepEqual(decide(founded, founded, { disk: 'revision=20' }), ['majority-lost ', RECOVER]);
+  });
+
+  it('names different data before a stopped member', () => {
+    assert.equal(decide({ ...SERVES, disk: 'diverged' }, SERVES, {})[0], 'diverged a,b');
+  });
+
+  it('does not print the command that unseals a server whose start may cut writes', () => {
+    const sealed = { state: 'sealed', unseal: shellFix('unseal') };
+    assert.equal(third(sealed)[1], 'unseal');
+    assert.deepEqual(third({ ...sealed, disk: 'log=2:1-52 commit=40' }), ['sealed c', RECOVER]);
+  });
+
   it('concludes nothing about the cluster from one empty host', () => {
     assert.equal(decide(EMPTY)[0], 'never-joined a');
   });
@@ -128,10 +160,10 @@ describe('the diagnosis of doctor', () => {
   it('proposes --replace only for data that the serving cluster has too', () => {
     const log = 'crc mismatch';
     assert.equal(third({ log })[1], `${RECOVER} --replace c`);
-    assert.equal(third({ log, data: { ...DATA, commitFloor: 51 } })[1], RECOVER);
+    assert.deepEqual(third({ log, disk: 'log=2:1-51' }), ['other-history c', RECOVER]);
     assert.equal(third({ ...WAITS, log })[1], RECOVER);
-    assert.equal(third({ log, data: null })[1], RECOVER);
-    assert.deepEqual(third({ log, data: { ...DATA, clusterId: 'c2' } }), ['other-cluster c', RECOVER]);
+    assert.equal(third({ log, data: null, disk: 'damaged' })[1], RECOVER);
+    assert.deepEqual(third({ log, disk: 'cluster=c2' }), ['other-cluster c', RECOVER]);
     assert.equal(decide(WAITS, WAITS, { log })[1], RECOVER);
   });
 
@@ -150,8 +182,8 @@ describe('the diagnosis of doctor', () => {
     const voter = (id: string) => ({ ...WAITS, id });
     assert.match(decide(voter('a'), voter('b'), EMPTY, EMPTY)[0]!, /^never-joined/);
     assert.match(decide(voter('a'), EMPTY, EMPTY, EMPTY)[0]!, /^majority-lost/);
-    const retired = { id: 'd', data: { commitFloor: 9, confState: { voters: ['a', 'b', 'd'] } } };
-    for (const stale of [retired, { id: 'a' }])
+    const retired = { id: 'd', disk: 'log=2:1-9 index=1 voters=a,b,d' };
+    for (const stale of [retired, { id: 'a', disk: 'id=a' }])
       assert.match(decide(voter('a'), EMPTY, EMPTY, stale)[0]!, /^majority-lost/);
   });
 

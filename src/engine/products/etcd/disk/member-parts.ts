@@ -52,3 +52,11 @@ export function minorVersion(version: string | null): number {
   const match = /^3\.(\d+)/.exec(version ?? '');
   return match ? Number(match[1]) : -1;
 }
+
+/**
+ * `--force-new-cluster` cuts the log at the recorded commit index, although the db may have applied more. Until there is a
+ * snapshot, a new member replays that log, and so lacks those writes.
+ */
+export function mayBeAheadOfLog({ log, usable }: MemberParts): boolean {
+  return log.survey.dropped !== null && usable.length === 0;
+}

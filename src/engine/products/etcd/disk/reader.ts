@@ -5,7 +5,7 @@ import { findDataDir } from './data-dir.ts';
 import { type ChangedRow, COMPARED_ENTRIES, findChangedRows } from './db-against-log.ts';
 import { readAcross, readLog, readRecords } from './log-reading.ts';
 import { assemble, holdsEverything, provenCommitIndex } from './report.ts';
-import type { MemberParts } from './member-parts.ts';
+import { mayBeAheadOfLog, type MemberParts } from './member-parts.ts';
 import {
   assumeMemberWrites,
   assumeSnapshotRecords,
@@ -33,6 +33,7 @@ function readMember(place: string, options: ReadOptions): MemberReading {
     findings,
     configurations,
     records: (range) => readRecords(directory.segments, log.survey, log.ends, range),
+    ...(mayBeAheadOfLog(parts) && { mayBeAheadOfLog: true }),
     ...(log.survey.gap !== null && { wantLogFrom: (index) => wantLogFrom(log.survey, index) }),
   };
 }

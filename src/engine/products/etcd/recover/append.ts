@@ -12,7 +12,7 @@ import type { KubernetesFacts } from '../../../model/kubernetes.ts';
 import type { FileChange, PlannedOutcome } from '../../../model/plan.ts';
 import type { LogIndex, MemberId } from '../../../raft/core/types.ts';
 import { FileSource } from '../../../system/file-source.ts';
-import type { MemberParts } from '../disk/member-parts.ts';
+import { mayBeAheadOfLog, type MemberParts } from '../disk/member-parts.ts';
 import { followMembership } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
 import { usableSnaps } from '../disk/snap-file.ts';
@@ -98,6 +98,8 @@ function whyNotContinued(
   const { serverStarts, serverSays, lastEntry } = source.reading.report;
   const fault = dbFault(source, parts, 'kept');
   if (fault !== null) return fault;
+  if (mayBeAheadOfLog(parts))
+    return 'its db may hold entries that were cut from its log, and members that join must get them with a snapshot';
   const oversized = lastOversized(parts, minorAt(parts));
   if (oversized)
     return `entry ${oversized.index} has ${oversized.bytes} bytes, and releases before 3.5.5 do not read it again`;

@@ -8,6 +8,7 @@ import { decodeServers, idsBySuffrage } from './configuration.ts';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import { orElse } from '../../../system/or-else.ts';
+import { decodeVaultWrites } from './vault-operations.ts';
 
 const MAX_NESTED = 128;
 
@@ -74,6 +75,13 @@ export function isConsulsOwn(command: Uint8Array): boolean {
   if (body === null) return false;
   const checks = [body['Check'], body['Checks']].flat().flatMap((check) => text(fields(check)?.['CheckID']) ?? []);
   return (text(fields(body['Service'])?.['ID']) ?? 'consul') === 'consul' && checks.every((id) => id === 'serfHealth');
+}
+
+const VAULTS_OWN = /^core\/(?:lock$|leader\/)/;
+
+/** Whether a Vault node writes such a command only because it has become the active one. */
+export function isVaultsOwn(command: Uint8Array): boolean {
+  return decodeVaultWrites(command)?.every(({ key }) => VAULTS_OWN.test(key)) === true;
 }
 
 /** Decodes a part of a command over 512 KiB, or returns null. Only the first part shows what the command is. */

@@ -11,11 +11,12 @@ import {
 } from '../../../live/member-list.ts';
 import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
-import { parseHost, isLoopback } from './host-commands.ts';
+import { parseHost } from '../../../system/route.ts';
+import { isLoopback } from './host-commands.ts';
 import { oddMember } from './maintenance.ts';
 import { hasMovedMajority, IF_LOST, ifMoved, movedAdvice } from './outage.ts';
 import { type RoundTrip, roundTripCheck } from './round-trip.ts';
-import type { EndpointRow } from './survey.ts';
+import type { EndpointRow } from '../../../cluster/endpoints.ts';
 import type { Product } from '../../../products/product.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { EndpointReply, ShownCertificate, MemberVitals } from './probes.ts';

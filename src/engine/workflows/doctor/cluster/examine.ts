@@ -5,13 +5,23 @@ import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
 import { productNamed } from '../../../products/index.ts';
+import { hasTimeLimit } from '../../../system/time-limit.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
 import { listChecks, stateCheck } from './checks.ts';
 import { alarmAdvice, type Cure, describeCure, oddMember, planCures, spaceCheck, withVitals } from './maintenance.ts';
 import { measureRoundTrips } from './round-trip.ts';
 import { checksWithoutList, describeOutage } from './outage.ts';
-import { type EndpointRow, isRunning, isWorthShowing, type Look, lookAt, type Surveyed, withRows } from './survey.ts';
+import {
+  type EndpointRow,
+  isRunning,
+  isWorthShowing,
+  type Look,
+  lookAt,
+  PATIENCE,
+  type Surveyed,
+  withRows,
+} from '../../../cluster/endpoints.ts';
 import type { Route } from '../../../system/route.ts';
 import {
   shownCertificates,
@@ -23,9 +33,9 @@ import {
   knownReply,
   type OpenEndpoints,
 } from './probes.ts';
-import { possibleVoters } from '../../../live/election.ts';
+import { possibleVoters } from '../../../cluster/election.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
-import { resultOrError } from '../../../live/failures.ts';
+import { mayPass, resultOrError } from '../../../live/failures.ts';
 import type { RemoteHostReport } from '../host/examine-remote.ts';
 
 export interface Examination {
@@ -130,7 +140,7 @@ async function takeSecondSample(
       rows.some((row) => row.endpoint === endpoint && row.state !== 'denied');
     return isStuck && others.every(hasAnswered)
       ? others.map((endpoint) => ({ endpoint, list: first }))
-      : askEachEndpoint(others, access.only, probeMs);
+      : askEachAgain(others, access, probeMs, first.leader !== null);
   };
   // A host that is off the network is not waited for again. A member that was cut off by its certificate may be mute.
   const isAnyMute = rows.some(({ isMute }) => isMute === true);
@@ -138,7 +148,7 @@ async function takeSecondSample(
   const startedAt = nowMs();
   const [hashes, sizes, alarms, answered, majorityAnswers, vitals, certificates, peerCertificates] = await Promise.all([
     first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
-    answerOrError(cluster.maintenance?.().space({ timeoutMs })),
+    readSpace(cluster, timeoutMs, first.leader !== null),
     first.leader === null || first.alarms === undefined
       ? null
       : answerOrError(cluster.maintenance?.().alarms({ timeoutMs })),
@@ -172,6 +182,24 @@ async function takeSecondSample(
     odd,
     failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };
+}
+
+/** While there is a leader, an endpoint that has used up its time is asked once more. */
+function askEachAgain(endpoints: readonly string[], { only }: ClusterAccess, timeoutMs: number, hasLeader: boolean) {
+  const ask = async (endpoint: string): Promise<EndpointReply[]> => {
+    const startedAt = performance.now();
+    const replies = await askEachEndpoint([endpoint], only, timeoutMs);
+    const isMissed = replies[0]?.list === null && performance.now() - startedAt >= 0.9 * timeoutMs;
+    return isMissed && hasLeader && !hasTimeLimit() ? askEachEndpoint([endpoint], only, PATIENCE * timeoutMs) : replies;
+  };
+  return Promise.all(endpoints.map(ask)).then((replies) => replies.flat());
+}
+
+/** No step can be planned without the sizes, so they are asked for again. */
+async function readSpace(cluster: LiveCluster, timeoutMs: number, hasLeader: boolean) {
+  const ask = (limitMs: number) => answerOrError(cluster.maintenance?.().space({ timeoutMs: limitMs }));
+  const first = await ask(timeoutMs);
+  return hasLeader && mayPass(first) ? ask(PATIENCE * timeoutMs) : first;
 }
 
 /** Only the endpoints show whether the term rises, if the product lists no term without a leader. */

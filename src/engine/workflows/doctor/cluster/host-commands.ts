@@ -1,6 +1,7 @@
 import { commandOn } from '../../../hosts/transports.ts';
 import { isLoopback } from '../../../live/client-listener.ts';
 import { command, type Command, formatCommand } from '../../../model/command.ts';
+import { parseHost } from '../../../system/route.ts';
 
 export { isLoopback };
 
@@ -12,10 +13,4 @@ export function hostCommands(addresses: readonly string[]): Command[] {
   return [...remote].map((host) =>
     host === undefined ? { line: `sudo ${formatCommand(examine)}` } : commandOn(host, examine),
   );
-}
-
-/** Returns the host of `host:port` or a URL without brackets, or an empty string. */
-export function parseHost(address: string): string {
-  const host = /^(?:https?:\/\/)?(\[[^\]]+\]|[^/:]+)(?::\d+)?\/?$/i.exec(address)?.[1] ?? '';
-  return host.replace(/^\[(.*)\]$/, '$1');
 }

@@ -101,6 +101,8 @@ const WITH_EXECUTE = 'Add --execute to take the steps below';
 export function alarmAdvice(facts: StorageFacts, disarmCommand: string): string {
   const { list, hashes } = facts;
   const kinds = list.alarmKinds ?? [];
+  if (kinds.includes('no-space') && !kinds.includes('corrupt') && planCures(facts).length === 0)
+    return 'The steps that free space were left out, because they need a leader and the size of each database. Run this again';
   if (!kinds.includes('corrupt'))
     return kinds.includes('no-space')
       ? `${WITH_EXECUTE}. If the keys themselves fill the quota, first delete some or raise it`

@@ -1,13 +1,14 @@
 import type { ClusterKind } from '../../../live/cluster.ts';
+import { parseHost } from '../../../system/route.ts';
 import { joinSettings } from '../../membership/join-settings.ts';
 import { type LiveMember, type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import { productNamed } from '../../../products/index.ts';
 import { waitingLearners } from './checks.ts';
 import { nextName } from '../join/examine-join.ts';
-import { hostCommands, isLoopback, parseHost } from './host-commands.ts';
+import { hostCommands, isLoopback } from './host-commands.ts';
 import { command, type Command, type ConnectionFlags } from '../../../model/command.ts';
 import { hasMovedMajority, isOutage } from './outage.ts';
-import type { EndpointRow } from './survey.ts';
+import type { EndpointRow } from '../../../cluster/endpoints.ts';
 
 const GUESSED = '# on its host; the name, the paths and the client port are guesses';
 

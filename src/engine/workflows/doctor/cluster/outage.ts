@@ -4,7 +4,7 @@ import { counted } from '../../../model/measure-words.ts';
 import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
 import type { Product } from '../../../products/product.ts';
 import { knownReply } from './probes.ts';
-import { type EndpointRow, hasTold, isRunning } from './survey.ts';
+import { type EndpointRow, hasTold, isRunning } from '../../../cluster/endpoints.ts';
 import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
 
 /** The advice of a check contains this until the hosts are known. */

@@ -14,7 +14,7 @@ import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
-import type { EndpointRow } from './survey.ts';
+import type { EndpointRow } from '../../../cluster/endpoints.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { isDenied, resultOrError } from '../../../live/failures.ts';
 import { withConnection } from '../../../live/with-connection.ts';

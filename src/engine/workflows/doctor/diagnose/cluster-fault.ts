@@ -4,7 +4,7 @@ import * as causes from '../../../model/causes.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import type { Examination } from '../cluster/examine.ts';
-import type { EndpointRow } from '../cluster/survey.ts';
+import type { EndpointRow } from '../../../cluster/endpoints.ts';
 import { CAUSE_OF_STATE } from '../host/server-checks.ts';
 import type { Fault } from './facts.ts';
 

@@ -1,9 +1,10 @@
+import type { Fact } from '../../../cluster/fact.ts';
+import type { Decision, Dispute } from '../../../cluster/situation/decision.ts';
+import { describeWrites } from '../../../cluster/verdicts.ts';
 import { type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import * as causes from '../../../model/causes.ts';
 import { type Command, formatCommand, type ToolCommand, withFlags } from '../../../model/command.ts';
-import { counted } from '../../../model/measure-words.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
-import { quorumOf } from '../../../raft/core/types.ts';
 import type { Fault, Patient } from './facts.ts';
 import { remedyCommand } from './remedy.ts';
 import { findFault, leftoversOf } from './server-fault.ts';
@@ -16,6 +17,8 @@ export interface DiagnosisFacts {
   readonly cluster: { readonly fault: Fault | null; readonly next: readonly Command[] };
   /** Empty unless hosts were examined. */
   readonly patients: readonly Patient[];
+  /** What `recover run` finds on the same hosts. */
+  readonly situation: Fact<Decision>;
   /** The preview of `recover run` on all hosts of the cluster. */
   readonly recover: ToolCommand<'recover run'>;
 }
@@ -29,6 +32,12 @@ type Ill = Fault & { readonly patient: Patient };
 
 /** A server with one of these cannot simply be started to vote again. */
 const LOSSES: readonly Cause[] = [causes.DATA_LOST, causes.NEVER_JOINED, causes.DATA_DAMAGED, causes.HOST_UNREACHABLE];
+
+const CAUSE_OF_DISPUTE: Partial<Record<Dispute['about'], Cause>> = {
+  clusters: causes.OTHER_CLUSTER,
+  histories: causes.OTHER_HISTORY,
+  states: causes.DIVERGED,
+};
 
 const REMEDY_APPLIED =
   'the usual repair has been made. If the server has been started since, something else has the same effect';
@@ -47,23 +56,14 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
     .sort((a, b) => urgency(a) - urgency(b));
   const [first] = all;
   const general = cluster.fault?.cause;
-  if (first === undefined || general === causes.OTHER_CLUSTER) return ofCluster(facts);
+  // Different data comes first, because any other repair would spread one of the versions.
+  if (general === causes.OTHER_CLUSTER || general === causes.DIVERGED) return ofCluster(facts);
+  const ofSituation = findDispute(facts) ?? findLostMajority(facts, all);
+  if (ofSituation !== null) return { diagnosis: ofSituation, next: [recover] };
+  if (first === undefined) return ofCluster(facts);
   if (general === causes.MAJORITY_LOST && all.every(isHearsay) && patients.length < countVoters(facts))
     return ofCluster(facts);
 
-  const voters = countVoters(facts);
-  const lost = all.filter(({ cause }) => LOSSES.includes(cause));
-  const hasLeader =
-    list === null ? patients.some(({ server }) => server?.state?.state === 'serving') : list.leader !== null;
-  // An empty host may be a spare one, so the voters that still have their data limit the count.
-  const survivors = patients.filter((patient) => !lost.some((each) => each.patient === patient));
-  const lostVoters = Math.min(lost.length, voters - countHeldVotes(survivors));
-  const isMajorityLost = !hasLeader && survivors.length > 0 && voters - lostVoters < quorumOf(voters);
-  if (isMajorityLost && urgency(first) > 0) {
-    const count = `${lostVoters} of ${counted(voters, 'voter')} cannot vote, and a leader needs ${quorumOf(voters)}`;
-    const fault = { cause: causes.MAJORITY_LOST, evidence: [count, ...lost.flatMap(evidenceOf)] };
-    return { diagnosis: toDiagnosis(fault, lost.map(hostOf)), next: [recover] };
-  }
   // The servers that call one with a wrong certificate log that too.
   const own = all.filter(
     (each) => isHearsay(first) || !isAboutTls(first.cause) || !isHearsay(each) || !isAboutTls(each.cause),
@@ -73,6 +73,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const working = patients.filter((patient) => !all.some((each) => each.patient === patient));
   const evidence = [
     ...same.flatMap(evidenceOf),
+    ...same.flatMap(({ patient }) => describeUnshared(patient)),
     ...same.filter(({ patient }) => patient.hasRemedy === true).map((each) => `${hostOf(each)}: ${REMEDY_APPLIED}`),
     ...working.flatMap(({ host, checks }) =>
       checks.some(({ cause }) => cause === first.cause) ? `${host} has the same fault, but still works` : [],
@@ -88,6 +89,35 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   };
 }
 
+function findDispute({ situation }: DiagnosisFacts): Diagnosis | null {
+  if (!situation.isKnown) return null;
+  const { dispute, summary } = situation.value;
+  const cause = dispute === null ? undefined : CAUSE_OF_DISPUTE[dispute.about];
+  return cause === undefined ? null : toDiagnosis({ cause, evidence: [summary] }, [...(dispute?.hosts ?? [])]);
+}
+
+/** Names the lost majority if the cluster has to be rebuilt, and no repair of a server could make that needless. */
+function findLostMajority(facts: DiagnosisFacts, all: readonly Ill[]): Diagnosis | null {
+  const { situation, patients } = facts;
+  if (!situation.isKnown) return null;
+  const { situation: course, dispute, renewsLog, summary, risks, hosts } = situation.value;
+  if ((course !== 'recover' && dispute?.about !== 'loss') || renewsLog) return null;
+  const lost = all.filter(({ cause }) => LOSSES.includes(cause));
+  if (lost.length === patients.length || all.some((each) => urgency(each) === 0)) return null;
+  const hasMoved = hosts.some(({ move }) => move !== undefined);
+  // The voters that were not named may be stopped or sealed just like these.
+  const isPart = patients.length < countVoters(facts) && !all.every(isHearsay);
+  const isMisplaced = all.some(({ cause }) => cause === causes.ADDRESS_CHANGED || cause === causes.WRONG_IDENTITY);
+  if (lost.length === 0 && (isPart || isMisplaced)) return null;
+  const cause = lost.length === 0 && hasMoved ? causes.ADDRESS_CHANGED : causes.MAJORITY_LOST;
+  return toDiagnosis({ cause, evidence: [summary, ...lost.flatMap(evidenceOf), ...risks] }, lost.map(hostOf));
+}
+
+function describeUnshared({ host, course }: Patient): string[] {
+  const writes = course?.atRisk?.writes;
+  return writes?.isKnown === true ? [`${host}: it holds ${describeWrites(writes.value)} that the others may lack`] : [];
+}
+
 /** Lower comes first. `recover run` starts and unseals servers by itself, but cannot remove other obstacles. */
 function urgency(ill: Ill): number {
   const { cause } = ill;
@@ -99,12 +129,6 @@ function urgency(ill: Ill): number {
 /** A running server also logs the faults of the servers and clients that call it. */
 function isHearsay({ unconfirmed, patient }: Ill): boolean {
   return unconfirmed !== undefined && patient.server?.isRunning === true;
-}
-
-/** A retired server still lists itself as a voter, so the newest data decides. */
-function countHeldVotes(patients: readonly Patient[]): number {
-  const [newest] = patients.flatMap(({ data }) => data ?? []).sort((a, b) => b.commitFloor - a.commitFloor);
-  return (newest?.confState?.voters ?? []).filter((voter) => patients.some(({ id }) => id === voter)).length;
 }
 
 function hostOf({ patient }: Ill): string {
@@ -128,7 +152,7 @@ function toDiagnosis(
   return { cause: cause.id, summary: cause.summary, servers, evidence, repair: repair || cause.repair, unconfirmed };
 }
 
-function ofCluster({ list, cluster: { fault, next }, patients, recover }: DiagnosisFacts): Verdict {
+function ofCluster({ list, cluster: { fault, next }, patients, situation, recover }: DiagnosisFacts): Verdict {
   if (fault === null) return { diagnosis: null, next };
   const down =
     list?.leader == null ? [] : list.members.filter(({ healthy }) => !healthy).map(({ id }) => nameOf(list, id));
@@ -136,8 +160,14 @@ function ofCluster({ list, cluster: { fault, next }, patients, recover }: Diagno
   const blind = isBlind
     ? ['No host was examined. With --host or --statefulset, the disks and logs show the reason.']
     : [];
-  const diagnosis = toDiagnosis({ ...fault, unconfirmed: [...(fault.unconfirmed ?? []), ...blind] }, down);
-  const isForRecovery = patients.length > 0 && fault.cause.returns === 'recover';
+  const isDiverged = fault.cause === causes.DIVERGED;
+  const election = situation.isKnown && situation.value.dispute?.about === 'election' ? [situation.value.summary] : [];
+  const evidence = [...fault.evidence, ...election];
+  const unconfirmed = [...(fault.unconfirmed ?? []), ...blind];
+  const diagnosis = toDiagnosis({ ...fault, evidence, unconfirmed }, isDiverged ? [] : down);
+  const isForRecovery =
+    patients.length > 0 &&
+    (fault.cause.returns === 'recover' || list?.unequalStates !== undefined || (isDiverged && next.length === 0));
   return { diagnosis, next: isForRecovery ? [recover] : next };
 }
 
@@ -163,20 +193,14 @@ function repairs(ill: readonly Ill[], cause: Cause, { list, patients, recover }:
     }),
   );
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];
-  const spare = ill.filter((each) => returns === 'replace' && !isHearsay(each) && isSpare(each.patient, list));
+  const spare = ill.filter((each) => returns === 'replace' && !isHearsay(each) && isSpare(each.patient));
   const replaced = spare.map(hostOf);
   return [replaced.length === 0 ? recover : withFlags(recover, { replace: replaced.join(',') })];
 }
 
-/**
- * Whether a server that cannot use its data needs `--replace`, and may get it. That flag skips the comparison with the
- * cluster, so the data must be of that cluster, and hold no committed entry that the cluster lacks.
- */
-function isSpare({ data, isBlank, checks }: Patient, list: MemberList | null): boolean {
-  if (list?.leader == null || data === null || isBlank) return false;
-  // `recover run` finds this by itself.
-  if (checks.some(({ name, ok }) => name === 'data' && ok === false)) return false;
-  return data.commitFloor <= list.commitIndex && data.confState?.voters.includes(list.leader) === true;
+/** Whether a server that cannot use its data needs `--replace`, because `recover run` sees no fault and would start it. */
+function isSpare({ course }: Patient): boolean {
+  return course?.action === 'start' && course.relation === 'member';
 }
 
 function inOneLine(commands: readonly Command[]): Command[] {

@@ -1,9 +1,23 @@
+import type { Fact } from '../../../cluster/fact.ts';
+import type { Decision, HostDecision } from '../../../cluster/situation/decision.ts';
+import type { WritesAtRisk } from '../../../cluster/verdicts.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
 import type { Command } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { Cause, RepairSite } from '../../../model/troubles.ts';
 import type { ServerFacts } from '../host/server-checks.ts';
+
+export interface PlannedRepair extends Pick<HostDecision, 'action' | 'relation'> {
+  readonly atRisk: WritesAtRisk | undefined;
+}
+
+export function findCourse(situation: Fact<Decision>, name: string): PlannedRepair | undefined {
+  if (!situation.isKnown) return undefined;
+  const { hosts, atRisk } = situation.value;
+  const own = hosts.find(({ host }) => host === name);
+  return own && { ...own, atRisk: atRisk.find(({ host }) => host === name) };
+}
 
 /** What was found on one host. */
 export interface Patient {
@@ -17,7 +31,9 @@ export interface Patient {
   readonly checks: readonly DoctorCheck[];
   /** Whether its data is known to hold no entry. */
   readonly isBlank: boolean;
-  readonly data: Pick<MemberReport, 'clusterId' | 'memberId' | 'commitFloor' | 'confState'> | null;
+  readonly data: Pick<MemberReport, 'clusterId' | 'memberId' | 'confState'> | null;
+  /** What `recover run` would do with it. Absent if the situation is unknown. */
+  readonly course?: PlannedRepair | undefined;
   /** The id that its settings or its files give it. */
   readonly id?: string | null;
   /** The setting that names its cluster, with its value, such as `region global`. */

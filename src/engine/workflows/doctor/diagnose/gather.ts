@@ -1,26 +1,32 @@
-// Examines the hosts of a cluster for a diagnosis. It writes nothing, and reads only the data of servers that do not serve.
+// Examines the hosts of a cluster for a diagnosis. It writes nothing, and reads no data while all servers serve.
+import type { DiskOn } from '../../../cluster/disks/reader.ts';
+import { type Fact, unknown } from '../../../cluster/fact.ts';
+import { findExpectedMember, provenMember } from '../../../cluster/identify.ts';
+import { judgeSituation } from '../../../cluster/judge-situation.ts';
+import { observeCluster } from '../../../cluster/observe.ts';
+import type { Decision } from '../../../cluster/situation/decision.ts';
+import type { ClusterView, HostFacts } from '../../../cluster/view.ts';
 import { InspectorError, UnreachableError, UnreadableError } from '../../../errors.ts';
 import { HostError } from '../../../hosts/host.ts';
 import { commandOn } from '../../../hosts/transports.ts';
-import { unlessFailed } from '../../../live/failures.ts';
-import type { ConfiguredIdentity } from '../../../live/join-rules.ts';
+import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import type { LiveMember, MemberList } from '../../../live/member-list.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
+import { notKnown } from '../../../model/doctor-check.ts';
 import type { RepairSite } from '../../../model/troubles.ts';
 import { CONFIG_FLAGS } from '../../../places/from.ts';
-import { addressOf } from '../../../system/route.ts';
+import { addressOf, parseHost } from '../../../system/route.ts';
 import { withinTimeLimit } from '../../../system/time-limit.ts';
 import { sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
-import { configuredIdentity } from '../../hosts/join.ts';
+import { hostProbes } from '../../hosts/probes.ts';
+import { answersWithoutCase } from '../../hosts/read-disk.ts';
 import { unsealLine } from '../../hosts/start-server.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
-import { isConfiguredAs } from '../../../cluster/situation/members.ts';
-import { hostsOfMembers } from '../cluster/survey.ts';
 import { type ExaminedHost, examineFound, type RemoteHostReport, unusableHost } from '../host/examine-remote.ts';
-import { isBlank, reportOf } from '../host/member-checks.ts';
-import type { Patient } from './facts.ts';
+import { holdsNoEntry, type MemberData, reportOf, unreadableData } from '../host/member-checks.ts';
+import { findCourse, type Patient } from './facts.ts';
 import { remedyTest } from './remedy.ts';
 import { findFault } from './server-fault.ts';
 
@@ -30,10 +36,7 @@ const HOST_MS = 120_000;
 
 type Hosts = FoundServers & { readonly access: ClusterAccess };
 
-/** `identities` has one entry for each server of `hosts`. */
-type Surroundings = { hosts: Hosts; list: MemberList | null; identities: (ConfiguredIdentity | null)[] };
-
-interface Examined extends ExaminedHost {
+interface Placed {
   readonly found: HostServer;
   readonly member: LiveMember | undefined;
   readonly id: string | null;
@@ -41,18 +44,79 @@ interface Examined extends ExaminedHost {
   readonly isWell: boolean;
 }
 
-export async function gatherPatients(
-  hosts: Hosts,
-  list: MemberList | null,
-): Promise<{ patients: Patient[]; reports: RemoteHostReport[] }> {
-  const identities = await Promise.all(hosts.servers.map((server) => unlessFailed(configuredIdentity(server))));
-  const examined = await Promise.all(hosts.servers.map((server) => examineServer(server, { hosts, list, identities })));
+type Examined = Placed & ExaminedHost;
+
+export interface HostExamination extends Pick<Hosts, 'servers'> {
+  /** @param list The members, which show whose data has to be read. */
+  finish(
+    list: MemberList | null,
+  ): Promise<{ patients: Patient[]; reports: RemoteHostReport[]; situation: Fact<Decision> }>;
+}
+
+/** Begins with what is needed even if all is well, so that the cluster can be sampled meanwhile. */
+export function beginExamination(hosts: Hosts): HostExamination {
+  const { servers, unusable, access } = hosts;
+  const { product } = servers[0] as HostServer;
+  const named = [...servers, ...unusable.map(({ error }) => error)];
+  const observing = observeCluster<HostServer>(named, hostProbes(access), { depth: 'diagnosis' });
+  const withoutData = servers.map((found) =>
+    examineFound(found.host, found, { measures: false, access, reads: 'nothing' }),
+  );
+  // Not all of these results are awaited.
+  void Promise.allSettled([observing, ...withoutData]);
+  return {
+    servers,
+    async finish(list) {
+      const late = new UnreachableError('the hosts were not observed in time', 'Give a longer --timeout');
+      const view = await unlessLate(observing, { hosts: [], failures: [late] });
+      const answers = answersWithoutCase(view.hosts, product, access);
+      const placed = placeServers(hosts, view, list);
+      const examine = (each: Placed, at: number): Promise<Examined> => {
+        const { found, isWell } = each;
+        const isSeen = view.hosts.some(({ server }) => server === found);
+        const reads = async () =>
+          isSeen ? toMemberData(await resultOrError(answers.disk({ host: found.host.name }))) : NOT_OBSERVED;
+        return withReport(
+          each,
+          (isWell && withoutData[at]) || examineFound(found.host, found, { measures: false, access, reads }),
+        );
+      };
+      const [examined, situation] = await Promise.all([
+        Promise.all(placed.map(examine)),
+        unlessLate(judgeSituation(view, product, answers), unknown('the disks were not read in time')),
+      ]);
+      const { patients, reports } = await describeHosts(hosts, examined, list);
+      return {
+        patients: patients.map((each) => ({ ...each, course: findCourse(situation, each.host) })),
+        reports,
+        situation,
+      };
+    },
+  };
+}
+
+const NOT_OBSERVED = notKnown('data', 'the server could not be observed');
+
+function unlessLate<T>(work: Promise<T>, otherwise: T): Promise<T> {
+  const waiting = new AbortController();
+  const late = sleep(withinTimeLimit(2 * HOST_MS) / 2, waiting.signal).then(() => otherwise);
+  return Promise.race([work, late]).finally(() => waiting.abort());
+}
+
+function toMemberData(disk: DiskOn<HostFacts> | InspectorError): MemberData {
+  if (disk instanceof InspectorError) return notKnown('data', disk.message);
+  const { reading, fault, host, holdsNoStore, isPartlyRead = false } = disk;
+  if (reading !== null) return { ...reading, verdict: { fault, isPartlyRead } };
+  return holdsNoStore === true ? 'empty' : unreadableData(fault ?? '', '', host.isRunning);
+}
+
+async function describeHosts(hosts: Hosts, examined: readonly Examined[], list: MemberList | null) {
   const unusable = hosts.unusable.map(({ host, error }) => ({ ...unusableHost(host, error), error }));
   const patients = [
     ...(await Promise.all(examined.map((each) => toPatient(each, examined, hosts.access, list)))),
     ...unusable.map((each) => ({
       ...withoutServer(each),
-      member: list?.members.find(({ name }) => name === each.report.host),
+      member: provenMember(list?.members ?? [], { identity: { id: null, name: each.report.host, address: null } }),
       obstacle: obstacleOf(each.error),
     })),
   ];
@@ -71,31 +135,31 @@ function obstacleOf(error: InspectorError): Patient['obstacle'] {
   return error instanceof UnreadableError || error.cause instanceof UnreadableError ? 'settings' : 'other';
 }
 
-async function examineServer(found: HostServer, { hosts, list, identities }: Surroundings): Promise<Examined> {
-  const identity = identities[hosts.servers.indexOf(found)] ?? null;
-  // A server with a copy of the settings of another one has its id too.
-  const isOfAnother = ({ healthy, addresses: [address = ''] }: LiveMember): boolean =>
-    healthy && identities.some((each) => each?.address === address) && address !== (identity?.address ?? address);
-  const names = list && hostsOfMembers(list, { hosts });
-  const listed = list?.members
-    .filter((each) => !isOfAnother(each))
-    .filter(
-      (each) => names?.get(each.id) === found.host.name || (identity !== null && isConfiguredAs({ identity }, each)),
-    );
-  const member = listed?.find(({ healthy }) => !healthy) ?? listed?.[0];
-  const isWell = list?.leader != null && member?.healthy === true;
-  const options = { measures: false, access: hosts.access, reads: isWell ? 'nothing' : 'parts' } as const;
-  const waiting = new AbortController();
-  const late = new UnreachableError(
-    `${found.host.name} was not examined in time`,
-    'Use doctor host, or a longer --timeout',
-  );
-  const host = await Promise.race([
-    examineFound(found.host, found, options),
-    sleep(withinTimeLimit(2 * HOST_MS) / 2, waiting.signal).then(() => unusableHost(found.host, late)),
-  ]).finally(() => waiting.abort());
-  const id = identity?.id ?? (isWell ? member.id : host.facts && reportOf(host.facts.data)?.memberId) ?? null;
-  return { ...host, found, member, id, isWell, peerAddress: member?.addresses[0] ?? identity?.address ?? null };
+function placeServers({ servers, access }: Hosts, view: ClusterView<HostServer>, list: MemberList | null): Placed[] {
+  const claimants = servers.map((found) => ({
+    found,
+    identity: { id: null, name: found.facts.name, address: null },
+    machines: [found.host.name, parseHost(access.endpoint(found))],
+    ...view.hosts.find(({ server }) => server === found),
+  }));
+  return claimants.map((claimant) => {
+    const { found, identity } = claimant;
+    const member = findExpectedMember(list?.members ?? [], claimant, claimants);
+    const isWell = list?.leader != null && member?.healthy === true;
+    const id = identity.id ?? (isWell ? member.id : null);
+    return { found, member, id, isWell, peerAddress: member?.addresses[0] ?? identity.address };
+  });
+}
+
+async function withReport(placed: Placed, examining: Promise<ExaminedHost>): Promise<Examined> {
+  const { host } = placed.found;
+  const late = new UnreachableError(`${host.name} was not examined in time`, 'Use doctor host, or a longer --timeout');
+  const examined = await unlessLate(examining, unusableHost(host, late));
+  return {
+    ...placed,
+    ...examined,
+    id: placed.id ?? (examined.facts && reportOf(examined.facts.data)?.memberId) ?? null,
+  };
 }
 
 function withoutServer({ report: { host, checks } }: ExaminedHost): Patient {
@@ -121,7 +185,7 @@ async function toPatient(
     cluster: setting === null ? undefined : `${setting.name} ${found.settings.get(setting.name) ?? setting.usual}`,
     server: facts.server,
     obstacle: null,
-    isBlank: isBlank(facts.data),
+    isBlank: holdsNoEntry(facts.data),
     data: reportOf(facts.data),
     brokenLinks: own.isWell || !listens(own) ? [] : await tryLinks(own, all),
     site: describeSite(found, member),

@@ -1,5 +1,7 @@
+import { unknown } from '../../../cluster/fact.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
+import { OTHER_HISTORY } from '../../../model/causes.ts';
 import {
   type Command,
   command,
@@ -10,14 +12,15 @@ import {
 } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
+import { parseHost } from '../../../system/route.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
-import { isLoopback, parseHost } from '../cluster/host-commands.ts';
+import { isLoopback } from '../cluster/host-commands.ts';
 import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts';
-import type { Surveyed } from '../cluster/survey.ts';
 import type { RemoteHostReport } from '../host/examine-remote.ts';
 import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type Verdict } from './diagnose.ts';
 import type { Patient } from './facts.ts';
+import type { HostExamination } from './gather.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 import { findFault } from './server-fault.ts';
 
@@ -28,7 +31,9 @@ export interface Investigation extends Verdict {
   readonly checks: readonly DoctorCheck[];
 }
 
-export interface Subject extends Pick<Surveyed, 'hosts'> {
+export interface Subject {
+  /** Null unless the cluster is reached through hosts. */
+  readonly hosts: HostExamination | null;
   readonly kind: ClusterKind;
   readonly connection: ConnectionFlags;
   /** The command that takes the steps of the examination. */
@@ -39,8 +44,11 @@ export interface Subject extends Pick<Surveyed, 'hosts'> {
 export async function investigate(found: Examination | NoListError, subject: Subject): Promise<Investigation> {
   const { hosts, connection } = subject;
   const list = found instanceof NoListError || found.list.members.length === 0 ? null : found.list;
-  const { patients: examined = [], reports = [] } =
-    hosts === null ? {} : await (await import('./gather.ts')).gatherPatients(hosts, list);
+  const {
+    patients: examined = [],
+    reports = [],
+    situation = unknown('no host was named'),
+  } = (await hosts?.finish(list)) ?? {};
   const failing = found instanceof NoListError ? [] : (found.failing ?? []);
   const patients = examined.map((each) => ({
     ...each,
@@ -56,9 +64,20 @@ export async function investigate(found: Examination | NoListError, subject: Sub
       : { fault: faultInChecks(found), next: nextInCluster(found, patients, recover, subject) };
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
-  const verdict = diagnose({ list, cluster: isOutage ? { ...cluster, next: [recover] } : cluster, patients, recover });
+  const verdict = diagnose({
+    list,
+    cluster: isOutage ? { ...cluster, next: [recover] } : cluster,
+    patients,
+    situation,
+    recover,
+  });
   const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
-  const judged = patients.map((each) => ({ ...each, cause: findFault(each, list, patients)?.cause }));
+  const isDisputed = ({ host }: Patient): boolean =>
+    verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
+  const judged = patients.map((each) => ({
+    ...each,
+    cause: isDisputed(each) ? OTHER_HISTORY : findFault(each, list, patients)?.cause,
+  }));
   const diagnosed = {
     ...verdict,
     patients: judged,

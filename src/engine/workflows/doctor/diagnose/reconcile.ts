@@ -1,5 +1,5 @@
 // Each check sees only a part of the cluster. This module keeps them from contradicting the diagnosis, which sees all.
-import { CUT_OFF, MEMBER_REMOVED, NEVER_JOINED } from '../../../model/causes.ts';
+import { CUT_OFF, MEMBER_REMOVED, NEVER_JOINED, OTHER_HISTORY } from '../../../model/causes.ts';
 import { type Command, formatCommand } from '../../../model/command.ts';
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
@@ -72,6 +72,7 @@ function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string
 function correctMembers(found: Diagnosed): DoctorCheck[] {
   return faultyServers(found).flatMap(({ host, server, isBlank, cause }) => {
     const isSpare = isBlank && (cause === NEVER_JOINED || server?.isRunning !== true);
+    if (cause === OTHER_HISTORY) return wrong('members', `the data on ${host} has another history`, FOLLOW);
     if (!found.hasLeader || server === null || isSpare) return [];
     if (found.joinsByItself && failsToStart(server))
       return wrong('members', `the server on ${host} fails to start`, FOLLOW);

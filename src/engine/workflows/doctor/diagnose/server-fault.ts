@@ -45,6 +45,10 @@ const OF_CLIENTS: readonly Cause[] = [causes.CREDENTIALS_REFUSED, causes.QUOTA_F
  * @param all The servers with which it is compared.
  */
 export function findFault(patient: Patient, list: MemberList | null, all: readonly Patient[] = []): Fault | null {
+  return withCourse(findOwnFault(patient, list, all), patient);
+}
+
+function findOwnFault(patient: Patient, list: MemberList | null, all: readonly Patient[]): Fault | null {
   const { server, member, obstacle, checks } = patient;
   const hasLeader = list?.leader != null;
   if (hasLeader && member?.healthy === true) return server && fromLogAlone(patient, server);
@@ -116,20 +120,43 @@ function fromChecks(checks: readonly DoctorCheck[], server: ServerFacts): Fault 
   return { cause, evidence: [`${name}: ${detail}`], command: all, repair: isManual ? fix : undefined };
 }
 
-function fromCluster({ data, member, isBlank }: Patient, list: MemberList | null): Fault | null {
+function fromCluster({ data, member, isBlank, course }: Patient, list: MemberList | null): Fault | null {
   if (list === null || isBlank) return null;
   if (member?.movedTo !== undefined) return { cause: causes.ADDRESS_CHANGED, evidence: [member.problem ?? ''] };
+  // Without a cluster id, a leader also drops a member that is only stopped or cut off, and that is then the cause.
   if (data?.clusterId == null) return null;
-  if (data.clusterId !== list.clusterId)
+  if (course?.relation === 'blank' && data.clusterId !== list.clusterId)
     return {
       cause: causes.OTHER_CLUSTER,
       evidence: [`its data is of cluster ${data.clusterId}, and the others serve as ${list.clusterId}`],
     };
-  if (data.memberId === null || list.members.some(({ id }) => id === data.memberId)) return null;
+  if (course?.relation !== 'removed') return null;
   return {
     cause: causes.MEMBER_REMOVED,
     evidence: [`its data belongs to ${data.memberId}, which the cluster does not list`],
   };
+}
+
+const REJOIN = 'Set its data aside, and add it as a new member';
+/** The usual repair of these lets the server meet the others with the data that it has. */
+const RETURNS_AS_IT_IS: readonly Cause[] = [causes.STOPPED, causes.SEALED];
+
+/** Corrects a fault by what the comparison of the disks has shown. */
+function withCourse(fault: Fault | null, { course, brokenLinks }: Patient): Fault | null {
+  if (course === undefined || fault?.cause.returns === 'restart' || brokenLinks.length > 0) return fault;
+  const { action, relation, atRisk } = course;
+  if (relation === 'copy' && fault?.cause !== causes.WRONG_IDENTITY)
+    return { cause: causes.WRONG_IDENTITY, evidence: ['it has the id of a member on another host'], repair: REJOIN };
+  if (relation === 'forked' && fault?.cause.returns !== 'replace')
+    return {
+      cause: causes.OTHER_HISTORY,
+      evidence: ['it was restored, or forced into a cluster of its own'],
+      repair: REJOIN,
+    };
+  if (fault === null || !RETURNS_AS_IT_IS.includes(fault.cause)) return fault;
+  if (action === 'rejoin') return { ...fault, repair: REJOIN, command: null };
+  if (atRisk === undefined) return fault;
+  return { ...fault, repair: 'Leave its start to recover run, which keeps a copy of its data first', command: null };
 }
 
 function fromLog({ checks, brokenLinks, member, unseal }: Patient, server: ServerFacts): Fault | null {

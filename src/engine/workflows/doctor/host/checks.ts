@@ -6,7 +6,7 @@ import type { CertificateFiles } from './certificates.ts';
 import { judgeClock } from './clock.ts';
 import { judgeFileSystem, judgeSyncs, raftTiming } from './disk.ts';
 import type { DirectoryFacts, HostFacts } from './host-facts.ts';
-import { checkMember, isBlank, type MemberChecks } from './member-checks.ts';
+import { checkMember, holdsNoEntry, type MemberChecks } from './member-checks.ts';
 import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT } from './ownership.ts';
 import { judgePorts } from './ports.ts';
 import { judgeFileLimit, judgeResources } from './resources.ts';
@@ -43,7 +43,7 @@ type Check = (facts: HostFacts, context: Context) => Results | Promise<Results>;
 const CHECKS: readonly Check[] = [
   ({ server }) => judgeServer(server, RECHECKED),
   checkData,
-  withDirectory(({ path }, { server, data }) => judgeMounts(server, path, !isBlank(data))),
+  withDirectory(({ path }, { server, data }) => judgeMounts(server, path, !holdsNoEntry(data))),
   withDirectory((_directory, _facts, { byProduct }) => byProduct.settings),
   withDirectory(checkDisk),
   withDirectory(checkOwnership),

@@ -11,17 +11,19 @@ import { readFirstFileSystem } from './remote-facts.ts';
 import { NOT_READ, readHostData } from './remote-member.ts';
 import { judgeServer, type ServerFacts } from './server-checks.ts';
 
-/** @param readsVolume The volume needs a helper, which takes seconds and further rights. */
+/** @param reads Supplies the data, or says that it is not needed. The volume needs a helper, which takes seconds and further rights. */
 export async function examineContainer(
   server: HostServer,
   container: Container,
   observed: ServerFacts,
-  readsVolume: boolean,
+  reads: 'nothing' | (() => Promise<MemberData>) | undefined,
 ): Promise<{ checks: DoctorCheck[]; data: MemberData }> {
-  if (!readsVolume) return { checks: judgeServer(observed), data: NOT_READ };
+  if (reads === 'nothing') return { checks: judgeServer(observed), data: NOT_READ };
   const { host, dataDir } = server.data;
-  const read = await unlessFailed(readHostData(server.data, observed.isRunning, true));
-  const data = read?.data ?? notKnown('data', 'no helper could read its volume');
+  const read = await unlessFailed(
+    reads?.() ?? readHostData(server.data, observed.isRunning, true).then(({ data }) => data),
+  );
+  const data = read ?? notKnown('data', 'no helper could read its volume');
   const disk = read && (await unlessFailed(readFirstFileSystem(host, [dataDir])));
   const own = await unlessFailed(checkMember(describeMember(server, container, observed), data, undefined));
   const checks = [

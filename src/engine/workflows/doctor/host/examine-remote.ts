@@ -11,7 +11,7 @@ import { ownProcesses } from '../../hosts/find/own-processes.ts';
 import { findServer } from '../../hosts/platforms.ts';
 import { type CheckOptions, type HostReport, runChecks } from './checks.ts';
 import type { DirectoryFacts, HostFacts, LogDisk } from './host-facts.ts';
-import type { Member } from './member-checks.ts';
+import type { Member, MemberData } from './member-checks.ts';
 import { type OwnedEntry, summarizeOwnership } from './ownership.ts';
 import {
   type KernelFacts,
@@ -46,8 +46,8 @@ interface RemoteOptions extends CheckOptions {
   readonly dataDir?: string | undefined;
   /** Without it, a running server is not asked whether it serves. */
   readonly access?: ClusterAccess;
-  /** Whether a member's data is copied as a whole, which is the default, only in the parts that are needed, or not at all. */
-  readonly reads?: 'all' | 'parts' | 'nothing';
+  /** Supplies a member's data, or says that it is not needed. By default it is copied as a whole. */
+  readonly reads?: 'nothing' | (() => Promise<MemberData>) | undefined;
 }
 
 /** The report on a host, and the facts behind it that a diagnosis needs. */
@@ -120,7 +120,7 @@ async function examineContained(
   options: RemoteOptions,
 ): Promise<ExaminedHost> {
   const server = await observeServer(found, await found.service.isRunning(), options.access);
-  const { checks, data } = await examineContainer(found, container, server, options.reads !== 'nothing');
+  const { checks, data } = await examineContainer(found, container, server, options.reads);
   const [{ name: host, target }, { dataDir }] = [found.host, found.data];
   const place = data === 'empty' ? null : `${target}:${dataDir}`;
   const report = { state: overallState(checks), dataDir, kind: found.product.name, pid: null, checks };
@@ -154,7 +154,7 @@ async function findSubject(
   return { host, server, kind, dataDir, pid, kernel: await readKernelFacts(host, pid) };
 }
 
-async function gatherFacts(subject: Subject, { access, reads = 'all' }: RemoteOptions): Promise<HostFacts> {
+async function gatherFacts(subject: Subject, { access, reads }: RemoteOptions): Promise<HostFacts> {
   const { host, kind, dataDir, kernel } = subject;
   const observed =
     subject.server === null ? NO_SERVER : await observeServer(subject.server, subject.pid !== null, access);
@@ -198,12 +198,11 @@ async function readDirectory(
   const { host, server, kind, pid } = subject;
   const files = server?.data ?? { host, dataDir, walDir: null, only: null, owner: null };
   const entries = await readEntries(files.host, dataDir, files.only);
-  const read =
-    entries.length < 2
-      ? NO_DATA
-      : reads === 'nothing'
-        ? { data: NOT_READ, profile: null }
-        : await readHostData(files, pid !== null, reads === 'parts');
+  const readData = async (): Promise<Pick<HostFacts, 'data' | 'profile'>> => {
+    if (reads === undefined) return readHostData(files, pid !== null, false);
+    return { data: reads === 'nothing' ? NOT_READ : await reads(), profile: null };
+  };
+  const read = entries.length < 2 ? NO_DATA : await readData();
   const profile = kind?.profile ?? read.profile;
   return { directory: describeDirectory(subject, dataDir, entries, profile), data: read.data, profile };
 }

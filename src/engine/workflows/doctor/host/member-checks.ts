@@ -9,7 +9,7 @@ import type {
 } from '../../../live/host-checks.ts';
 import { probeHttp } from '../../../live/probes.ts';
 import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
-import { causedBy, type DoctorCheck, good, unread, wrong } from '../../../model/doctor-check.ts';
+import { causedBy, type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import type { ServerProfile } from '../../../model/host-rules.ts';
 import type { ServerSettings } from '../../../places/from.ts';
 import type { Launch } from '../../../places/from/launch.ts';
@@ -51,14 +51,20 @@ export interface Member {
 }
 
 /** The data of a member, or the check that says why it was not read. */
-export type MemberData = Exclude<StoredMember, 'unread'> | DoctorCheck;
+export type MemberData = (Exclude<StoredMember, string> & { readonly verdict?: DataVerdict }) | 'empty' | DoctorCheck;
+
+/** What `recover run` makes of the same copy. */
+interface DataVerdict {
+  readonly fault: string | null;
+  readonly isPartlyRead: boolean;
+}
 
 export function reportOf(data: MemberData): MemberReport | null {
   return data === 'empty' || 'ok' in data ? null : data.report;
 }
 
 /** Whether the directory is known to hold no entry of any cluster. */
-export function isBlank(data: MemberData): boolean {
+export function holdsNoEntry(data: MemberData): boolean {
   const report = reportOf(data);
   return report === null ? data === 'empty' : hasNeverJoined(report);
 }
@@ -75,8 +81,12 @@ export async function readMemberData(dataDir: string, walDir: string | null, isR
   } catch (error) {
     if (error instanceof PermissionError) return unread('data', NEEDS_ROOT);
     if (!(error instanceof InspectorError)) throw error;
-    return isRunning ? unread('data', error.message) : wrong('data', error.message, damageAdvice(error.hint));
+    return unreadableData(error.message, error.hint, isRunning);
   }
+}
+
+export function unreadableData(problem: string, hint: string, isRunning: boolean): DoctorCheck {
+  return isRunning ? unread('data', problem) : wrong('data', problem, damageAdvice(hint));
 }
 
 /** The store in a directory on this machine, and the kind of server that such data belongs to. */
@@ -141,7 +151,8 @@ function judgeContent(
   if (hasNeverJoined(report) && report.clusterId === null)
     return { name: 'data', ok: null, detail: 'only the files of a first start: it has never joined a cluster on them' };
   // The files of a running server are read at different moments, so they need not fit each other.
-  if (isRunning) return good('data', `${content}; its server has it open, so a second one cannot start on it`);
+  if (isRunning)
+    return passUnlessDoubted(`${content}; its server has it open, so a second one cannot start on it`, data.verdict);
   const errors = findings.filter(({ severity }) => severity === 'error');
   const fault = errors.find((found) => !explained.includes(found));
   if (fault !== undefined) {
@@ -150,10 +161,16 @@ function judgeContent(
       ? wrong('data', fault.message, damageAdvice(fault.fix))
       : causedBy(cause, wrong('data', fault.message, fault.fix));
   }
-  if (report.serverStarts !== false) return good('data', content);
+  if (report.serverStarts !== false) return passUnlessDoubted(content, data.verdict);
   if (explained.length > 0 && errors.length > 0) return { name: 'data', ok: null, detail: content };
   const says = report.serverSays ? `: "${report.serverSays}"` : '';
   return wrong('data', `the server does not start on it${says}`, damageAdvice(''));
+}
+
+function passUnlessDoubted(content: string, verdict: DataVerdict | undefined): DoctorCheck {
+  if (verdict?.fault != null) return warning('data', `it is not whole: ${verdict.fault}`, damageAdvice(''));
+  if (verdict?.isPartlyRead === true) return notKnown('data', 'only parts of it were read, and those show no damage');
+  return good('data', content);
 }
 
 const FETCH_MS = 3000;

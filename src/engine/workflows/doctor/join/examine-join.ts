@@ -28,7 +28,7 @@ import { checkVersionChange } from '../../upgrade/version-rules.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { command, commandText, helpText } from '../../../model/command.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
-import { parseHost, isLoopback } from '../cluster/host-commands.ts';
+import { isLoopback } from '../cluster/host-commands.ts';
 import { run } from '../../../system/process.ts';
 import { listDirectory } from '../../../system/file-source.ts';
 import { readPermitted } from '../../../system/permission.ts';
@@ -36,7 +36,7 @@ import { setAsideCommand } from '../../../model/old-members.ts';
 import type { MembershipRules } from '../../../live/membership-rules.ts';
 import { hasNeverJoined } from '../../../model/member-report.ts';
 import { type PortState, probePort } from '../../../live/probes.ts';
-import { joinAddress } from '../../../system/route.ts';
+import { joinAddress, parseHost } from '../../../system/route.ts';
 
 /** The address of a new member, as this host resolves it. */
 export interface AddressFacts {

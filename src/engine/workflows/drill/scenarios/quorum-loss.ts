@@ -1,5 +1,5 @@
+import { pickAmong } from '../../../cluster/rankings.ts';
 import type { LabMemberStatus } from '../../lab/orders.ts';
-import { pickAmong } from '../../recover/run/ranking.ts';
 import { readLocalDisks } from '../local-course.ts';
 import { type Outage, rescue, findMissingWrites, findReading } from '../rescue.ts';
 import { pickOne } from '../traffic.ts';

@@ -1,4 +1,5 @@
 import fs from 'node:fs';
+import { observeCluster } from '../../../cluster/observe.ts';
 import { CheckFailedError, InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { measureData, setDataAside, undoDataChange } from '../../../hosts/data.ts';
 import type { Host } from '../../../hosts/host.ts';
@@ -10,6 +11,7 @@ import type { RunReport, Situation } from '../../../model/run-report.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer, ServerHints } from '../../hosts/find-server.ts';
+import { hostProbes } from '../../hosts/probes.ts';
 import { findServers } from '../../hosts/usable-servers.ts';
 import { startServers } from '../../hosts/join.ts';
 import { operatorName } from '../../recover/plan/operator.ts';
@@ -222,8 +224,8 @@ export class DrillHosts {
   }
 
   private async countServing(): Promise<number> {
-    const states = await Promise.all(this.servers.map((server) => this.options.access.ask(server, ASK_MS)));
-    return states.filter(({ state }) => state === 'serving').length;
+    const { hosts } = await observeCluster(this.servers, hostProbes(this.options.access), { depth: 'identity' });
+    return hosts.filter(({ state }) => state?.state === 'serving').length;
   }
 
   /** A recovery and its undo change the settings. */

@@ -1,12 +1,14 @@
+import { provenMember } from '../../../cluster/identify.ts';
+import { findHostToStop } from '../../../cluster/may-stop.ts';
 import { type InspectorError, RefusedError, UsageError } from '../../../errors.ts';
+import { CLOSED, endpointState } from '../../../live/endpoint-state.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { commandText } from '../../../model/command.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
-import { installedServer } from '../../hosts/installed-server.ts';
+import { identifyServers } from '../../hosts/probes.ts';
 import type { RunOptions } from '../../recover/run/run.ts';
-import { isConfiguredAs } from '../../recover/run/survey.ts';
 import type { DrillFile } from '../drill-file.ts';
 import { writesKeys } from '../engines.ts';
 import type { Scenario } from '../scenario.ts';
@@ -17,8 +19,6 @@ import { reportForecast, runChecks } from '../../steps/forecasts.ts';
 import { forecastCluster, forecastRecovery, forecastRestarts } from './forecast-drill.ts';
 import { confirmMembers } from './drill-hosts.ts';
 import type { HostDrillPlan } from './host-drill-plan.ts';
-
-const ASK_MS = 10_000;
 
 /** @throws {UsageError} When the drill needs faults that only a practice cluster has. */
 export function refuseOnHosts(scenario: Scenario): void {
@@ -102,31 +102,23 @@ export async function planHostDrill(
 
 /** Finds the member of each host. A member without a host could not be stopped before the cluster is rebuilt. */
 async function matchMembers(servers: readonly HostServer[], list: MemberList, access: ClusterAccess) {
-  const states = await Promise.all(servers.map((server) => access.ask(server, ASK_MS)));
-  // A standby of Vault does not say who it is, so its settings have to.
-  const configured = await Promise.all(
-    servers.map(async (server) => (await server.product.loadJoinRules()).identity(installedServer(server))),
-  );
+  const hosts = await identifyServers(servers, access);
   const nameAll = 'Name the host of every member, and no other, with --host';
-  const matched = servers.map((server, at) => {
+  const matched = hosts.map((seen) => {
+    const { server } = seen;
     const { host, data, service } = server;
-    const { state, problem, memberId, name, clusterId, version } = states[at] as (typeof states)[number];
+    const { state, problem, clusterId, version } = seen.state ?? endpointState('', CLOSED);
     if (state !== 'serving')
       throw new RefusedError(
         'not-settled',
         `the server on ${host.name} does not serve (${problem ?? state})`,
         `Check the cluster first: ${commandText('doctor')}`,
       );
-    const identity = configured[at] as (typeof configured)[number];
-    const member = list.members.find((each) =>
-      memberId !== null
-        ? each.id === memberId
-        : name !== null
-          ? each.name === name
-          : isConfiguredAs({ identity }, each),
-    );
+    const member = provenMember(list.members, seen);
     if (member?.role !== 'voter' || (clusterId !== null && clusterId !== list.clusterId))
       throw new UsageError(`the server on ${host.name} is not a voter of cluster ${list.clusterId}`, nameAll);
+    const stopped = findHostToStop(list.members, hosts, member);
+    if (!stopped.isKnown) throw new UsageError(stopped.reason, nameAll);
     const row = {
       host: host.name,
       member: nameOf(list, member.id),

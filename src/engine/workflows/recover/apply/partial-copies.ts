@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import type { DiskRequest } from '../../../cluster/disks/reader.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { HostData } from '../../../hosts/data.ts';
 import { PartialCopy } from '../../../hosts/data/partial-copy.ts';
@@ -13,24 +14,24 @@ const PARTIAL_PREFIX = `${WORK_DIRECTORY}-partial-`;
 
 const copies = new Map<string, PartialCopy>();
 
-function keyOf({ host, dataDir }: HostData, caseDir: string): string {
-  return JSON.stringify([path.resolve(caseDir), host.name, dataDir]);
+function keyOf({ host, dataDir }: HostData, caseDir: string, part: DiskRequest['part']): string {
+  return JSON.stringify([path.resolve(caseDir), host.name, dataDir, part]);
 }
 
 /** The partial copy that this process has made of a member's data, if any. */
 export function findPartialCopy(data: HostData, caseDir: string): PartialCopy | null {
-  return copies.get(keyOf(data, caseDir)) ?? null;
+  return copies.get(keyOf(data, caseDir, 'member')) ?? null;
 }
 
 /** Returns the partial copy of a member's data. It lies in the case, and is removed when this process ends. */
-export function partialCopyOf(data: HostData, caseDir: string): PartialCopy {
-  const known = findPartialCopy(data, caseDir);
-  if (known !== null) return known;
+export function partialCopyOf(data: HostData, caseDir: string, part: DiskRequest['part'] = 'member'): PartialCopy {
+  const known = copies.get(keyOf(data, caseDir, part));
+  if (known !== undefined) return known;
   for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
   if (!process.listeners('exit').includes(removeCopies)) removeAtTheEnd();
   const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
   const copy = new PartialCopy(path.join(root, data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
-  copies.set(keyOf(data, caseDir), copy);
+  copies.set(keyOf(data, caseDir, part), copy);
   return copy;
 }
 

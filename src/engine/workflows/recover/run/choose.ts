@@ -1,22 +1,29 @@
+import { ClusterAnswers } from '../../../cluster/answers.ts';
+import { unknown } from '../../../cluster/fact.ts';
+import { findClashes } from '../../../cluster/identify.ts';
+import { type Answering, decideWith } from '../../../cluster/inquire.ts';
+import { decideCourse } from '../../../cluster/situation/decide.ts';
+import { findMember } from '../../../cluster/situation/members.ts';
+import { provenCluster } from '../../../cluster/view.ts';
 import type { InspectorError } from '../../../errors.ts';
-import { readNetwork } from '../../../hosts/addresses.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
+import type { HostServer } from '../../hosts/find-server.ts';
+import { costlyProbes } from '../../hosts/probes.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
 import type { Course } from './course.ts';
 import type { Decision } from '../../../cluster/situation/decision.ts';
 import type { About, AnswerTo } from '../../../cluster/situation/facts.ts';
-import { type HostDisk, readDisks } from './disks.ts';
+import { disksOf } from './disks.ts';
 import { forecastRebuild } from './forecast-rebuild.ts';
-import { gatherFacts, type Sources, type Answering, decideWith, askAboutVoters } from './gather.ts';
+import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
-import { mayHoldLaterWrites, readRebuildPlan } from './old-members.ts';
-import { type HostsPick, Rankings } from './ranking.ts';
-import { askServer, findMember, isConfiguredAs, type SurveyedHost } from './survey.ts';
+import type { HostsPick } from './ranking.ts';
+import type { SurveyedHost } from './survey.ts';
 
 export interface Chosen {
   readonly course: Course;
@@ -28,7 +35,7 @@ export interface Chosen {
 /** Decides what to do with the surveyed hosts. It changes nothing on any of them. */
 export async function chooseCourse(sources: Sources): Promise<Chosen> {
   const gatherer = new Gatherer(sources);
-  const { decision, forecast } = await decideWith(gatherFacts(sources), gatherer);
+  const { decision, forecast } = await decideWith(decideCourse, gatherFacts(sources), gatherer);
   const bound = gatherer.bind(decision);
   const warnings = describeUnsealing(bound.course, sources);
   return withProcedure({ ...bound, forecast: mergeForecasts([{ warnings }, forecast]) }, sources);
@@ -38,7 +45,9 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
 function describeUnsealing({ hosts }: Course, { options: { unsealCommand } }: Sources): string[] {
   const sealed = hosts.filter(
     ({ host, action }) =>
-      action !== 'keep' && (action !== 'start' || host.view === null) && host.server.product.server?.startsSealed,
+      action !== 'keep' &&
+      (action !== 'start' || provenCluster(host) === null) &&
+      host.server.product.server?.startsSealed,
   );
   if (sealed.length === 0 || unsealCommand !== undefined) return [];
   return [
@@ -62,57 +71,32 @@ function listAtJoin(
   isContinued: boolean,
 ): MemberList {
   const elsewhere = hosts.flatMap((host) =>
-    host === joiner || host.view === null ? [] : (findMember(list, host) ?? []),
+    host === joiner || provenCluster(host) === null ? [] : (findMember(list, host) ?? []),
   );
-  const own = list.members
-    .filter((member) => isConfiguredAs(joiner, member) && !elsewhere.includes(member))
+  const own = findClashes(list.members, joiner.identity)
+    .filter((member) => !elsewhere.includes(member))
     .map(({ id }) => id);
   const members = list.members.filter(({ id }) => !own.includes(id));
   return { ...list, members, removedIds: isContinued ? list.removedIds : [...list.removedIds, ...own] };
 }
 
-/** Answers the questions of a decision from the hosts, and keeps what it has opened for the steps. */
-class Gatherer extends Rankings<HostDisk> implements Answering {
+/** Also answers the questions about the backup and the obstacles, and keeps what it has opened for the steps. */
+class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   private readonly replays = new Map<string | null, Replay | undefined>();
 
   constructor(private readonly sources: Sources) {
-    super();
+    const { survey, runCase, options } = sources;
+    super(
+      survey.hosts,
+      (survey.hosts[0] as SurveyedHost).server.product,
+      costlyProbes(options.access, disksOf(runCase, options)),
+    );
   }
 
-  async disk({ host }: About<'disk'>): Promise<AnswerTo<'disk'>> {
-    const [disk] = (await readDisks([this.host(host)], this.sources.runCase, this.sources.options)) as [HostDisk];
-    this.disks.set(host, disk);
-    return { evidence: disk.evidence, fault: disk.fault, hasOnlyDefaults: disk.hasOnlyDefaults };
-  }
-
-  async position({ host }: About<'position'>): Promise<AnswerTo<'position'>> {
-    const { view } = await askServer(this.host(host).server, this.sources.options);
-    return view && { commitIndex: view.list.commitIndex, term: view.list.term };
-  }
-
-  async laterWrites({ host }: About<'laterWrites'>): Promise<boolean> {
-    const { directory, journal } = this.sources.runCase;
-    const plan = journal.rebuild === null ? null : await readRebuildPlan(directory, journal.rebuild);
-    return plan === null || mayHoldLaterWrites(this.diskOf(host), plan);
-  }
-
-  async unwritten({ host }: About<'unwritten'>): Promise<boolean> {
-    const { evidence, reading, fault } = this.diskOf(host);
-    const isOwn = await this.host(host).server.product.recovery.loadOwnCommandTest?.();
-    if (isOwn === undefined || reading === null || fault !== null) return false;
-    let entries = 0;
-    for (const record of reading.records()) {
-      if (record.type === 'damage' || (record.kind === 'command' && !isOwn(record.data))) return false;
-      entries += 1;
-    }
-    // A snapshot, whether taken or restored, stands for entries that the log lacks.
-    return entries > 0 && entries === evidence.report.lastEntry.index;
-  }
-
-  async otherVoters({ host, voters }: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
-    const { server } = this.host(host);
-    const ask = await this.sources.options.access.askOthersFrom(server);
-    return askAboutVoters(ask, this.diskOf(host), server.product, voters);
+  async laterWrites({ host }: About<'laterWrites'>): Promise<AnswerTo<'laterWrites'>> {
+    const { rebuild } = this.sources.runCase.journal;
+    if (rebuild === null || 'restored' in rebuild.from) return unknown('the cluster was restored from a backup');
+    return this.findWritesAfter(host, rebuild.former);
   }
 
   async restore({ hosts, rival }: About<'restore'>): Promise<AnswerTo<'restore'>> {
@@ -127,13 +111,9 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
     return { ...described, isReplayed: replay !== undefined, refusal, doubt: risk };
   }
 
-  network({ host, names }: About<'network'>): Promise<AnswerTo<'network'>> {
-    return readNetwork(this.host(host).server.host, names);
-  }
-
   server({ host, change, joins }: About<'server'>): Promise<Forecast> {
     const joiner = this.host(host);
-    const list = joins === undefined ? undefined : this.host(joins).view?.list;
+    const list = joins === undefined ? undefined : provenCluster(this.host(joins))?.list;
     const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
     const cluster = list && { list: listAtJoin(list, joiner, this.sources.survey.hosts, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
@@ -175,9 +155,5 @@ class Gatherer extends Rankings<HostDisk> implements Answering {
       },
       pick: this.pickFor(decision),
     };
-  }
-
-  private host(name: string): SurveyedHost {
-    return this.sources.survey.hosts.find((host) => host.name === name) as SurveyedHost;
   }
 }

@@ -1,11 +1,12 @@
 import crypto from 'node:crypto';
 import type { Rebuild } from '../../../cluster/situation/facts.ts';
+import { mayHaveFiles, provenCluster } from '../../../cluster/view.ts';
 import { UsageError } from '../../../errors.ts';
 import { journalsOf } from '../../../hosts/data.ts';
 import { type HostJournal, listData } from '../../../hosts/data/listing.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { Course } from './course.ts';
-import { readDisks } from './disks.ts';
+import { disksOf } from './disks.ts';
 import type { RunJournal } from './journal.ts';
 import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
@@ -45,7 +46,7 @@ export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options
     // The files of an interrupted swap cannot be read.
     if (change.state !== 'done') return null;
     // The journal on the host is hidden, so it can remain after somebody has emptied the data directory.
-    if (host.hasFiles && (await mayHoldRebuild(host, rebuild, runCase, options))) return null;
+    if (mayHaveFiles(host) && (await mayHoldRebuild(host, rebuild, runCase, options))) return null;
   }
   return `the data that it built is no longer on ${rebuild.host}`;
 }
@@ -59,7 +60,7 @@ async function mayHoldRebuild(host: SurveyedHost, rebuild: Rebuild, runCase: Run
   if (memberId !== null && journal.rejoin(rebuild.host) === null && !found.ids.includes(memberId)) return false;
   // A cluster that is founded again from the same settings has the old ids, which an added member never gets.
   const { assignsIds, joinsByItself } = host.server.product.membership;
-  const hasServed = host.view !== null || journal.sinceRebuild('serving').length > 0;
+  const hasServed = provenCluster(host) !== null || journal.sinceRebuild('serving').length > 0;
   const hasOldMembers = found.ids.some((id) => id !== memberId && former.ids.includes(id));
   if (assignsIds && !joinsByItself && hasServed && hasOldMembers) return false;
   const planned = (await readRebuildPlan(directory, rebuild))?.outcome;
@@ -70,12 +71,13 @@ async function mayHoldRebuild(host: SurveyedHost, rebuild: Rebuild, runCase: Run
 
 /** Asks the server, or else reads its disk. Null if the data is damaged, and so proves nothing. */
 async function readCluster(host: SurveyedHost, runCase: RunCase, options: RunOptions) {
-  if (host.view !== null) {
-    const { clusterId, members, commitIndex } = host.view.list;
+  const served = provenCluster(host);
+  if (served !== null) {
+    const { clusterId, members, commitIndex } = served.list;
     return { clusterId, ids: members.map(({ id }) => id), index: commitIndex };
   }
-  const [disk] = await readDisks([host], runCase, options);
-  if (disk === undefined || disk.fault !== null) return null;
+  const disk = await disksOf(runCase, options).read(host);
+  if (disk.fault !== null) return null;
   const { clusterId, memberId, confState, lastEntry } = disk.evidence.report;
   const ids = [...(confState?.members ?? []).map(({ id }) => id), ...(memberId === null ? [] : [memberId])];
   return { clusterId, ids, index: lastEntry.index };

@@ -19,10 +19,18 @@ export function withFirstLoss(chosen: Chosen, runCase: RunCase): Chosen {
   const source = pick?.disks.find(({ host }) => host.name === course.source)?.evidence.report;
   if (source === undefined || course.situation !== 'recover') return chosen;
   const { verdict, lines } = course.loss;
-  const log = JSON.stringify([course.source, source.clusterId, source.memberId, source.lastEntry, verdict, lines[0]]);
+  const log = JSON.stringify([
+    course.source,
+    source.clusterId,
+    source.memberId,
+    source.lastEntry,
+    verdict,
+    lines[0],
+    ...course.atRisk,
+  ]);
   const file = path.join(runCase.open(), FILE);
   const kept = RECORD.safeParse(tryParseJson(readSmallFile(REAL_FILES, file, MAX_BYTES)?.toString() ?? '')).data;
-  if (kept?.log === log) return { ...chosen, course: { ...course, loss: { verdict, lines: kept.lines } } };
+  if (kept?.log === log) return { ...chosen, course: { ...course, loss: { ...course.loss, lines: kept.lines } } };
   replaceDurably(REAL_FILES, file, JSON.stringify({ log, lines }), 0o600);
   return chosen;
 }

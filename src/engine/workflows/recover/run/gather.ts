@@ -1,28 +1,12 @@
-import type { AskOthers } from '../../../model/other-voters.ts';
-import type { OldVoter } from '../../../model/run-report.ts';
+import { describeProduct } from '../../../cluster/inquire.ts';
 import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
-import type { Product } from '../../../products/product.ts';
-import { settleAll } from '../../../system/parallel.ts';
 import type { RunBackup } from './backup.ts';
-import { decideCourse, type Decided } from '../../../cluster/situation/decide.ts';
-import {
-  type BackupFacts,
-  type CourseFacts,
-  type HostHistory,
-  type RunFacts,
-  type About,
-  type AnswerTo,
-  type DiskFacts,
-  keyOf,
-  type Question,
-  type QuestionKind,
-} from '../../../cluster/situation/facts.ts';
+import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from '../../../cluster/situation/facts.ts';
+import { listGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
-
-const ASK_OTHERS_MS = 2000;
 
 /** Where the facts of a decision come from. */
 export interface Sources extends RunBackup {
@@ -50,46 +34,6 @@ export function gatherFacts(sources: Sources): CourseFacts {
   };
 }
 
-export type Answering = { [Kind in QuestionKind]: (about: About<Kind>) => Promise<AnswerTo<Kind>> };
-
-/** Gives `decideCourse` the facts that it asks for, until it has decided. */
-export async function decideWith(facts: CourseFacts, answering: Partial<Answering>): Promise<Decided> {
-  const answers = new Map<string, unknown>();
-  const answer = async (question: Question): Promise<void> => {
-    const ask = answering[question.kind] as ((about: Question['about']) => Promise<unknown>) | undefined;
-    if (ask === undefined) throw new Error(`the question "${question.kind}" cannot be answered here`);
-    answers.set(keyOf(question), await ask.call(answering, question.about));
-  };
-  for (;;) {
-    const result = decideCourse(facts, answers);
-    if (!('questions' in result)) return result;
-    await settleAll(result.questions.map(answer));
-  }
-}
-
-/** Asks whether these voters of the cluster that a disk belongs to are running. */
-export function askAboutVoters(ask: AskOthers, { evidence }: DiskFacts, product: Product, voters: readonly OldVoter[]) {
-  const { store, software, clusterId } = evidence.report;
-  return ask({
-    store,
-    product: software?.name ?? product.name,
-    clusterId,
-    voters: voters.map((voter) => ({ ...voter, clientAddresses: [] })),
-    timeoutMs: ASK_OTHERS_MS,
-  });
-}
-
-export function describeProduct({ name, title, membership, recovery }: Product): CourseFacts['product'] {
-  return {
-    name,
-    title,
-    rejoinsWithOldId: membership.rejoinsWithOldId,
-    learnsNewAddresses: membership.learnsNewAddresses,
-    recognisesDefaults: recovery.holdsOnlyDefaults !== null,
-    recognisesOwnCommands: recovery.loadOwnCommandTest !== undefined,
-  };
-}
-
 function describeBackup({ snapshot, fetched }: RunBackup): BackupFacts | null {
   if (snapshot === null) return null;
   const name = SNAPSHOT_FORMATS.get(snapshot.format)?.product ?? null;
@@ -105,10 +49,13 @@ function describeRun(journal: RunJournal, { survey, options }: Sources): RunFact
   const confirmed = journal.all('confirmed');
   const { rebuild } = journal;
   const joined = journal.sinceRebuild('joined').map(({ host }) => host);
+  const givenUp = journal.isOpen ? listGivenUp(journal) : [];
   const history = (host: string): HostHistory => ({
     rejoin: journal.rejoin(host)?.stage ?? null,
     mayHoldOldData: journal.mayHoldOldData(host),
     isRenewed: rebuild?.host === host || joined.includes(host),
+    isGivenUp: givenUp.some((each) => each.host === host && !each.isKept && each.entries?.isCommitted === true),
+    failedStart: journal.failedStart(host),
   });
   return {
     caseDir: journal.caseDir,

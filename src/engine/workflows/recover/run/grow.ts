@@ -1,4 +1,11 @@
-import { DriftError } from '../../../errors.ts';
+import { findStateDifference } from '../../../cluster/compare-states.ts';
+import { provenMember } from '../../../cluster/identify.ts';
+import { isNeededForMajority } from '../../../cluster/may-stop.ts';
+import { findSilentOn } from '../../../cluster/observe.ts';
+import { findMember } from '../../../cluster/situation/members.ts';
+import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
+import { mayHaveFiles } from '../../../cluster/view.ts';
+import { CheckFailedError, DriftError } from '../../../errors.ts';
 import { finishInterruptedChange, setDataAside } from '../../../hosts/data.ts';
 import { HostError } from '../../../hosts/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
@@ -7,41 +14,40 @@ import { mayPass } from '../../../live/failures.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { settleAll } from '../../../system/parallel.ts';
-import { REAL_CLOCK, retry, waitUntil } from '../../../system/wait.ts';
+import { REAL_CLOCK, retry, sleep, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../hosts/dependents.ts';
 import { joinHost, startServers } from '../../hosts/join.ts';
+import { hostProbes } from '../../hosts/probes.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import { NO_JOURNAL } from '../../membership/step-journal.ts';
-import { type Course, hostsWith } from './course.ts';
+import { type Course, type HostCourse, hostsWith } from './course.ts';
+import { copyBeforeStart, placeOn } from './given-up.ts';
 import { liftBlocks } from './lift-blocks.ts';
 import type { Steps } from './steps.ts';
-import { findMember, findSilentOn, isConfiguredAs, type SurveyedHost } from './survey.ts';
+import type { SurveyedHost } from './survey.ts';
 
 const CALL_MS = 5000;
+const HEAD_START_MS = 45_000;
 const SETTLE_MS = 60_000;
 
-/** Brings every host of the course into the cluster, one at a time, and returns the members as they are afterwards. */
-export async function growCluster(steps: Steps, course: Course): Promise<MemberList> {
+/** Brings every host of the course into the cluster, one at a time, and judges the cluster afterwards. */
+export async function growCluster(steps: Steps, course: Course): Promise<Health> {
   const joiners = hostsWith(course, 'rejoin', 'join');
   const starters = hostsWith(course, 'start');
   const members = hostsWith(course, 'keep', 'recover', 'restore', 'start');
   // Old members must not disturb the cluster, or serve clients beside it, while they wait for their turn.
   const isRebuilt = hostsWith(course, 'recover', 'restore').length > 0;
   const isDisturbed = steps.journal.rebuild !== null || hostsWith(course, 'keep').length === 0;
-  const strays = isDisturbed && !isRebuilt ? joiners.filter((host) => !isUnderWay(steps, host)) : [];
+  const strays = isRebuilt
+    ? []
+    : joiners.filter((host) => (isDisturbed || isStray(course, host)) && !isUnderWay(steps, host));
+  const copied = starters.filter(({ name }) => course.atRisk.some(({ host }) => host === name));
+  await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
   await settleAll(strays.map((host) => steps.stop(host)));
 
-  // None of them may get a leader before the others have started.
-  await settleAll(
-    starters.map((host) =>
-      steps.take('start', host, async () => {
-        await startServers([host.server], steps.startOptions);
-        return 'on its own data';
-      }),
-    ),
-  );
+  await startMembers(steps, course);
   await withCluster(steps, members, (cluster) => listMembers(cluster));
   steps.noteServing();
   await restartClients(steps, members);
@@ -61,6 +67,30 @@ export async function growCluster(steps: Steps, course: Course): Promise<MemberL
   return checkMembers(steps, members);
 }
 
+/** Whether a server runs under the id of another one, or on a history of its own. */
+function isStray({ hosts }: Course, host: SurveyedHost): boolean {
+  return (
+    host.isRunning &&
+    hosts.some((each) => each.host === host && (each.relation === 'copy' || each.relation === 'forked'))
+  );
+}
+
+/** The members start together, because none of them may get a leader before the others have started. */
+async function startMembers(steps: Steps, { hosts }: Course): Promise<void> {
+  const start = ({ host }: HostCourse): Promise<void> =>
+    steps.take('start', host, async () => {
+      await startServers([host.server], steps.startOptions);
+      return 'on its own data';
+    });
+  const starters = hosts.filter(({ action }) => action === 'start');
+  const first = starters.filter(({ startsLast }) => startsLast !== true).map(start);
+  // If the first ones do not get a leader, they need the others.
+  const waiting = new AbortController();
+  await Promise.race([Promise.all(first).catch(() => null), sleep(HEAD_START_MS, waiting.signal)]);
+  waiting.abort();
+  await settleAll([...first, ...starters.filter(({ startsLast }) => startsLast === true).map(start)]);
+}
+
 /**
  * Autopilot adds and promotes servers one at a time by itself, after watching each for 10 to 20 s. Pods spend that time
  * together. Hosts take turns, because a join may edit their settings for the members of that moment.
@@ -71,7 +101,7 @@ function mayJoinBesideOthers({ server: { product, service } }: SurveyedHost): bo
 
 /** Whether an interrupted run has started this server as a new member. It may be a voter by now. */
 export function isUnderWay({ journal }: Pick<Steps, 'journal'>, host: SurveyedHost): boolean {
-  return journal.rejoin(host.name)?.stage === 'joining' && (host.isRunning || !host.hasFiles);
+  return journal.rejoin(host.name)?.stage === 'joining' && (host.isRunning || !mayHaveFiles(host));
 }
 
 function withCluster<T>(steps: Steps, hosts: readonly SurveyedHost[], work: (cluster: LiveCluster) => Promise<T>) {
@@ -125,6 +155,7 @@ async function rejoin(
       // An earlier attempt may have been interrupted while it gave a container its first data.
       if (host.server.host.container !== undefined) await finishInterruptedChange(host.server.data);
       const { keptIn } = await setDataAside(host.server.data, changeId);
+      if (keptIn !== null) journal.note({ event: 'kept', host: host.name, place: placeOn(host, keptIn) });
       return keptIn === null ? { skipped: 'there is no data' } : `the old data is in ${keptIn}`;
     });
     journal.note({ event: 'set-aside', host: host.name });
@@ -157,8 +188,7 @@ async function refuseNeededVoter(cluster: LiveCluster, host: SurveyedHost): Prom
   const listed = await listMembers(cluster);
   const leaving = findMember(listed, host)?.id ?? null;
   const list = await confirmOtherVoters(cluster, listed, leaving, { timeoutMs: SIGN_OF_LIFE_MS, mayWrite: true });
-  const member = findMember(list, host);
-  if (member?.role !== 'voter' || !member.healthy || list.failuresTolerated > 0) return;
+  if (!isNeededForMajority(list, leaving ?? undefined)) return;
   throw new DriftError(
     'hosts-changed',
     `the cluster now needs ${host.name} for its majority`,
@@ -172,7 +202,8 @@ async function removeSilentMembers(steps: Steps, joiner: SurveyedHost, members: 
     const list = await listMembers(cluster);
     for (const member of list.members) {
       const isOurs = [joiner, ...members].some(
-        (host) => isConfiguredAs(host, member) || findMember(list, host) === member,
+        (host) =>
+          provenMember(list.members, { identity: host.identity }) === member || findMember(list, host) === member,
       );
       if (member.healthy || isOurs) continue;
       await steps.take('remove', null, async () => {
@@ -208,21 +239,36 @@ async function restartClients(steps: Steps, hosts: readonly SurveyedHost[]): Pro
   await settleAll(due.map(restart));
 }
 
-/** Waits until the members on these hosts are healthy voters, and returns the last list whether they are or not. */
-async function checkMembers(steps: Steps, hosts: readonly SurveyedHost[]): Promise<MemberList> {
-  let list!: MemberList;
+/**
+ * Waits until the members on these hosts are healthy voters, and judges the cluster whether they are or not.
+ * @throws {CheckFailedError} If the members hold different data.
+ */
+async function checkMembers(steps: Steps, hosts: readonly SurveyedHost[]): Promise<Health> {
+  let health!: Health;
   await steps.take('check', null, () =>
     withCluster(steps, hosts, async (cluster) => {
-      const healthy = (): number => list.members.filter((member) => member.healthy && member.role === 'voter').length;
-      const isSettled = async (): Promise<true | null> => {
-        list = await listMembers(cluster);
-        if (healthy() < hosts.length) return null;
-        list = markSilent(list, await findSilentOn(cluster, list, hosts, steps.options));
-        return healthy() >= hosts.length || null;
-      };
-      await waitUntil(isSettled, { timeoutMs: SETTLE_MS, intervalMs: 200, retryOn: mayPass });
-      return `${healthy()} of ${list.members.length} members are healthy voters`;
+      const list = await waitForVoters(steps, cluster, hosts);
+      health = judgeHealth(list, await findStateDifference(cluster, list));
+      if (health.verdict === 'diverged')
+        throw new CheckFailedError(
+          `the members hold different data, because ${health.difference}`,
+          'Keep clients away, and run the command again to see the ways out',
+        );
+      return `${health.healthyVoters} of ${list.members.length} members are healthy voters`;
     }),
   );
+  return health;
+}
+
+async function waitForVoters(steps: Steps, cluster: LiveCluster, hosts: readonly SurveyedHost[]): Promise<MemberList> {
+  let list = await listMembers(cluster);
+  const areAllUp = (): boolean =>
+    list.members.filter(({ healthy, role }) => healthy && role === 'voter').length >= hosts.length;
+  const isSettled = async (): Promise<boolean> => {
+    if (!areAllUp()) list = await listMembers(cluster);
+    if (areAllUp()) list = markSilent(list, await findSilentOn(cluster, list, hosts, hostProbes(steps.options.access)));
+    return areAllUp();
+  };
+  await waitUntil(isSettled, { timeoutMs: SETTLE_MS, intervalMs: 200, retryOn: mayPass });
   return list;
 }

@@ -1,5 +1,6 @@
 // Turns a course into the commands of the installer that owns the cluster. The operator runs them.
 import path from 'node:path';
+import { provenCluster } from '../../../cluster/view.ts';
 import { type InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import { commandOn } from '../../../hosts/transports.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
@@ -135,7 +136,7 @@ class Procedure {
 
   /** The installer does not let a host join while the cluster lists its earlier member. */
   private replace(serving: SurveyedHost): Step[] {
-    const list = serving.view?.list ?? { members: [] };
+    const list = provenCluster(serving)?.list ?? { members: [] };
     const placed = this.course.hosts.map(({ host }) => findMember(list, host));
     const isDown = (member: LiveMember | undefined): boolean => member?.healthy !== true;
     const lost = list.members.filter((member) => isDown(member) && !placed.includes(member));

@@ -47,6 +47,8 @@ export type JournalEntry =
       readonly detail: string;
     }
   | { readonly event: 'rebuild'; readonly rebuild: Rebuild; readonly loss: RunReport['loss'] }
+  /** Where the earlier data of a host is, after it was copied or set aside. */
+  | { readonly event: 'kept'; readonly host: string; readonly place: string }
   | ({ readonly event: 'change' } & HostChange)
   | { readonly event: 'rebuilt' | 'starting' | 'serving' | 'verified' | 'undoing' | 'undone' | 'done' }
   | { readonly event: 'set-aside' | 'joined' | 'join-failed' | 'clients-restarted'; readonly host: string };
@@ -142,6 +144,12 @@ export class RunJournal {
       changeId: change.changeId,
       stage: isEnded ? 'ended' : after.has('set-aside') ? 'joining' : 'setting-aside',
     };
+  }
+
+  /** Why the last step on a host has failed, if that was a start. */
+  failedStart(host: string): string | null {
+    const last = this.sinceRebuild('step-ended').findLast((line) => line.host === host);
+    return last?.step === 'start' && last.status === 'failed' ? last.detail : null;
   }
 
   /** Whether this host has not been added since the rebuild, so that it may hold the data of the old cluster. */

@@ -1,5 +1,6 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
+import { pickAmong } from '../../../cluster/rankings.ts';
 import type { Rebuild } from '../../../cluster/situation/facts.ts';
 import { CheckFailedError, DriftError, InspectorError, RefusedError } from '../../../errors.ts';
 import { readHostAddresses } from '../../../hosts/addresses.ts';
@@ -12,6 +13,7 @@ import { mayPass } from '../../../live/failures.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
+import { termInRuns } from '../../../model/member-report.ts';
 import { type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
 import { serversOf } from '../../../model/snapshot-file.ts';
 import { removeTree } from '../../../system/durable.ts';
@@ -30,8 +32,8 @@ import { keepEvidence } from '../case/keep-evidence.ts';
 import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
 import type { Course } from './course.ts';
-import { dataOf, type HostDisk, partialCopyFor, readDisks } from './disks.ts';
-import { lossAfterStop, type HostsPick, pickAmong, planRecovery } from './ranking.ts';
+import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
+import { type HostsPick, lossAfterStop, planRecovery } from './ranking.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
@@ -211,7 +213,7 @@ async function prepareRecovery(
   await settleAll(
     hosts.map((host, at) =>
       steps.take('backup', host, async () => {
-        const [disk] = (await readDisks([host], runCase, options)) as [HostDisk];
+        const disk = await disksOf(runCase, options).read(host);
         disks[at] = disk;
         const copy = disk.place?.directory ?? runCase.directory;
         return options.dataOnHosts === true
@@ -220,7 +222,7 @@ async function prepareRecovery(
       }),
     ),
   );
-  const pick = pickAmong(disks);
+  const pick = { ...previewed, ...pickAmong(disks) };
   const loss = lossAfterStop(course, previewed, pick);
   const isWorse = loss.verdict !== course.loss.verdict && loss.verdict !== 'none';
   if (pick.outcome.report.source !== source.name || isWorse)
@@ -250,7 +252,11 @@ async function prepareRecovery(
     changeId: journal.nextChangeId(),
     from: { plan: path.basename(file) },
     memberId: plan.outcome.memberId,
-    former: { ids: plan.cluster.members.map(({ id }) => id), lastIndex: plan.keepTo },
+    former: {
+      ids: plan.cluster.members.map(({ id }) => id),
+      lastIndex: plan.keepTo,
+      lastTerm: termInRuns(disk.evidence.log.runs, plan.keepTo),
+    },
     isKubernetes: plan.kubernetes !== undefined,
   };
   journal.note({ event: 'rebuild', rebuild, loss });

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -8,6 +9,7 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { writeRunReport } from '../report/run-page.ts';
 import { RUN_FILE } from '../report/run-record.ts';
 import type { Course } from './course.ts';
+import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import { describeReturningVoters } from './returning-voters.ts';
@@ -30,6 +32,7 @@ export function previewCourse(
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const missing = survey.missing.map(({ host }) => host);
   const isChanging = course.situation !== 'conflict';
+  const givenUp = previewGivenUp(course);
   const oldVoters = describeOldVoters(course);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
@@ -42,7 +45,8 @@ export function previewCourse(
     product: survey.hosts[0]?.server.product.name ?? '',
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
     source: course.source,
-    loss: course.loss,
+    loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
+    givenUp,
     risks: [...course.risks, ...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])],
     oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
@@ -56,7 +60,7 @@ export function previewCourse(
     events: [],
     servingAt: null,
     fullStrengthAt: null,
-    voters: { healthy: course.healthyVoters, wanted },
+    voters: { healthy: course.health?.healthyVoters ?? 0, wanted },
   };
 }
 
@@ -110,7 +114,7 @@ function describeMissing(missing: readonly string[], mayHoldOldData: boolean): s
 }
 
 /** The whole incident so far. Its situation and loss are those of the rebuild, if there was one. */
-export function incidentReport(journal: RunJournal, state: RunReport['state'], healthy: number): RunReport {
+export function incidentReport(journal: RunJournal, state: RunReport['state'], health: Health | null): RunReport {
   const confirmed = journal.all('confirmed');
   const previews = confirmed.map(({ preview }) => preview);
   const [first, last] = [previews[0], previews.at(-1)] as [RunReport, RunReport];
@@ -127,16 +131,21 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     rebuilt?.loss ?? main.loss,
     ...previews.filter(({ source }) => source === null).map(({ loss }) => loss),
   ];
+  const givenUp = state === 'undone' ? [] : listGivenUp(journal);
+  const formerPlaces = previews.flatMap((preview) => describePlaces(preview.givenUp ?? []));
+  const { verdict, lines } = worstLoss(losses);
   const loss = {
-    verdict: losses.find(({ verdict }) => verdict !== 'none')?.verdict ?? 'none',
-    lines: [...new Set(losses.flatMap(({ lines }) => lines))],
+    verdict,
+    lines: [...lines.filter((line) => !formerPlaces.includes(line)), ...describePlaces(givenUp)],
   };
+  const notChecked = health?.notChecked == null ? [] : [health.notChecked];
   const from = rebuilt?.rebuild.from;
   return {
     ...main,
     state,
     loss,
-    risks: state === 'undone' ? [] : remainingRisks(journal, state, last),
+    givenUp,
+    risks: state === 'undone' ? [] : [...new Set([...remainingRisks(journal, state, last), ...notChecked])],
     oldVoters: last.oldVoters ?? null,
     storedValues: describeStoredValues(journal.caseDir),
     hosts,
@@ -147,7 +156,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     startedAt: first.startedAt,
     servingAt: journal.all('serving').at(-1)?.at ?? null,
     fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
-    voters: { healthy, wanted: last.voters.wanted },
+    voters: { healthy: health?.healthyVoters ?? 0, wanted: last.voters.wanted },
   };
 }
 

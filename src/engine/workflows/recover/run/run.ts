@@ -1,5 +1,6 @@
 import crypto from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
+import { judgeOutcome } from '../../../cluster/verdicts.ts';
 import { DriftError, type InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { checkHost, type Host, type HostError } from '../../../hosts/host.ts';
 import { type HostLock, lockHosts } from '../../../hosts/lock.ts';
@@ -106,11 +107,11 @@ class Run {
       hasWork,
       release: () => this.release(),
       soFar: () =>
-        this.isBegun ? { ...incidentReport(this.runCase.journal, 'partial', 0), serversNow: this.serversNow } : null,
+        this.isBegun ? { ...incidentReport(this.runCase.journal, 'partial', null), serversNow: this.serversNow } : null,
       execute: async () => {
         try {
           if (first.course.conflict !== null) throw first.course.conflict;
-          if (!hasWork) return withoutChange(first.preview);
+          if (!hasWork) return withoutChange(first);
           return await this.execute(isFinal ? first : await this.assessAgain(first));
         } finally {
           await this.release();
@@ -226,22 +227,21 @@ class Run {
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
       if (source !== undefined) await rebuildCluster(steps, course, source, pick);
-      const voters = (await growCluster(steps, course)).members.filter(({ role }) => role === 'voter');
-      const healthy = voters.filter((voter) => voter.healthy).length;
-      const isComplete = healthy === voters.length && healthy >= preview.voters.wanted;
-      if (isComplete) {
+      const health = await growCluster(steps, course);
+      const state = judgeOutcome(health, preview.voters.wanted);
+      if (state === 'done') {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
       await publish();
-      const report = incidentReport(journal, isComplete ? 'done' : 'partial', healthy);
+      const report = incidentReport(journal, state, health);
       await keepReport(report, options.tool);
       return report;
     } catch (error) {
       this.serversNow = await observeServers(course);
       await publish().catch(() => {});
       // The report must not hide the error, which may be a full disk on this machine.
-      if (journal.isOpen) await keepReport(incidentReport(journal, 'partial', 0), options.tool).catch(() => {});
+      if (journal.isOpen) await keepReport(incidentReport(journal, 'partial', null), options.tool).catch(() => {});
       throw error;
     }
   }
@@ -261,9 +261,11 @@ function newRunId(): string {
   return `${time}Z-${crypto.randomBytes(2).toString('hex')}`;
 }
 
-function withoutChange(preview: RunReport): RunReport {
-  const isComplete = preview.situation === 'healthy' && preview.voters.healthy >= preview.voters.wanted;
-  return { ...preview, state: isComplete ? 'done' : 'partial' };
+function withoutChange({ preview, course }: Assessment): RunReport {
+  return {
+    ...preview,
+    state: course.situation === 'healthy' ? judgeOutcome(course.health, preview.voters.wanted) : 'partial',
+  };
 }
 
 /** Asks each host, because a step that failed may have stopped or started its server. */

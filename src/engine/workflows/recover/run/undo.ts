@@ -187,7 +187,7 @@ async function putBack(
     await settleAll(servers.map(async (server) => (await findDependents(server)).restart()));
   journal.note({ event: 'undone' });
   await publish();
-  await keepReport(incidentReport(journal, 'undone', 0));
+  await keepReport(incidentReport(journal, 'undone', null));
   return undone.map((row, at) => ({ ...row, isStarted: started[at] === true }));
 }
 

@@ -4,7 +4,7 @@ import { lossAfterStop } from '../../../../../src/engine/workflows/recover/run/r
 const DOUBT = 'That is not proven.';
 const CONFIRMED = {
   loss: { verdict: 'possible', lines: ['Safe to 40.', 'The time in the preview.', DOUBT] },
-  doubts: { verdict: 'possible', lines: [DOUBT] },
+  doubts: [{ verdict: 'possible', lines: [DOUBT] }],
 } as const;
 
 function ranked(safeTo: number, verdict = 'none', why = 'a is stopped') {

@@ -1,8 +1,8 @@
 import { UnreachableError } from '../errors.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../system/wait.ts';
-import type { CallOptions, LiveCluster } from './cluster.ts';
-import { NoLeaderError } from './failures.ts';
-import { type LiveMember, type MemberList, memberOf } from './member-list.ts';
+import type { CallOptions, LiveCluster } from '../live/cluster.ts';
+import { NoLeaderError } from '../live/failures.ts';
+import { type LiveMember, type MemberList, memberOf } from '../live/member-list.ts';
 
 /** Most elections are shorter. A longer wait would delay the answer when the majority is lost. */
 const ELECTION_MS = 10_000;

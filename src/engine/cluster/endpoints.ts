@@ -1,14 +1,15 @@
-import { InspectorError } from '../../../errors.ts';
-import { HostError } from '../../../hosts/host.ts';
-import type { LiveCluster, SilentMember } from '../../../live/cluster.ts';
-import { findSilentFollowers, markSilent } from '../../../live/confirm-voters.ts';
-import { type EndpointState, endpointState } from '../../../live/endpoint-state.ts';
-import { type LiveMember, type MemberList, toleranceOf } from '../../../live/member-list.ts';
-import { sleep } from '../../../system/wait.ts';
-import type { ClusterAccess } from '../../hosts/access.ts';
-import type { FoundServers } from '../../hosts/usable-servers.ts';
-import { resultOrError } from '../../../live/failures.ts';
-import { parseHost } from './host-commands.ts';
+// The part of the view that needs no hosts: the member list, and what each endpoint says about itself.
+import { InspectorError } from '../errors.ts';
+import type { LiveCluster, SilentMember } from '../live/cluster.ts';
+import { findSilentFollowers, markSilent } from '../live/confirm-voters.ts';
+import { type EndpointState, endpointState } from '../live/endpoint-state.ts';
+import { type LiveMember, type MemberList, toleranceOf } from '../live/member-list.ts';
+import { parseHost } from '../system/route.ts';
+import { hasTimeLimit } from '../system/time-limit.ts';
+import { sleep } from '../system/wait.ts';
+import { mayPass, resultOrError } from '../live/failures.ts';
+import { placeMembers } from './identify.ts';
+import { mayBeLost } from './view.ts';
 
 /** One row of the survey: what an endpoint says about itself, or a host on which no server could be asked. */
 export interface EndpointRow extends Omit<EndpointState, 'endpoint' | 'state'> {
@@ -24,7 +25,17 @@ export interface EndpointRow extends Omit<EndpointState, 'endpoint' | 'state'> {
 export interface Surveyed {
   readonly endpoints: readonly string[];
   readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
-  readonly hosts: (FoundServers & { readonly access: ClusterAccess }) | null;
+  /** Null unless the cluster is reached through hosts. */
+  readonly hosts: {
+    readonly servers: readonly NamedServer[];
+    readonly unusable: readonly { readonly host: { readonly name: string }; readonly error: InspectorError }[];
+    readonly access: { endpoint(server: Pick<NamedServer, 'host'>): string };
+  } | null;
+}
+
+interface NamedServer {
+  readonly host: { readonly name: string };
+  readonly facts: { readonly name: string | null };
 }
 
 /** The member list or the reason why there is none. `rows` is empty if nothing gave a reason to ask the endpoints. */
@@ -40,8 +51,19 @@ const ASK_MS = 2000;
 /** A healthy cluster usually lists its members sooner, and is then asked nothing else. */
 const PROMPT_MS = 300;
 
-/** Lists the members. If that is slow or shows trouble, each endpoint is asked about itself at the same time. */
+/** A second request gets this many times as long as the first. */
+export const PATIENCE = 3;
+
+/** Lists the members. If a server says that it serves although it gave no list in time, it is asked again for longer. */
 export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
+  const look = await lookOnce(cluster, access, timeoutMs);
+  const isMissed = look.list === null ? mayPass(look.error) : look.list.leader === null;
+  const hasLeader = look.rows.some(({ state, isLeader }) => state === 'serving' && isLeader);
+  return isMissed && hasLeader && !hasTimeLimit() ? lookOnce(cluster, access, PATIENCE * timeoutMs) : look;
+}
+
+/** If the list is slow or shows trouble, each endpoint is asked about itself at the same time. */
+async function lookOnce(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
   const listed = new AbortController();
   let isWell = false;
   const listing = cluster.memberList({ timeoutMs }).then((list) => {
@@ -83,7 +105,7 @@ async function surveyEndpoints({ endpoints, ask, hosts }: Surveyed, timeoutMs: n
     return { host: server?.host.name ?? null, ...state, name: state.name ?? server?.facts.name ?? null };
   });
   const unusable = (hosts?.unusable ?? []).map(({ host, error }): EndpointRow => {
-    const state = error instanceof HostError && error.mayBeLost ? 'silent' : 'unknown';
+    const state = mayBeLost(error) ? 'silent' : 'unknown';
     return { host: host.name, ...endpointState('', { problem: error.message }), endpoint: null, state };
   });
   const rows = [...(await Promise.all(asked)), ...unusable];
@@ -112,17 +134,16 @@ export function isWorthShowing({ list, rows }: Pick<Look, 'list' | 'rows'>): boo
   return clusters.size > 1 || !rows.every(isPlain);
 }
 
-/** A row belongs to the member that it names. Failing that, it belongs to the only member on its machine. */
 function rowOf(member: LiveMember, { members }: MemberList, rows: readonly EndpointRow[]): EndpointRow | undefined {
-  const isAt = ({ addresses, name }: LiveMember, { endpoint, host }: EndpointRow): boolean =>
-    name === host || addresses.some((address) => [parseHost(endpoint ?? ''), host].includes(parseHost(address)));
-  const nameless = rows.filter(({ memberId }) => memberId === null);
-  const near = nameless.filter((row) => members.every((other) => isAt(other, row) === (other === member)));
-  return (
-    rows.find(({ memberId }) => memberId === member.id) ??
-    nameless.find(({ name }) => name === member.name) ??
-    (near.length === 1 ? near[0] : undefined)
-  );
+  const claimants = rows.map((row) => ({
+    row,
+    state: row,
+    identity: { id: null, name: null, address: null },
+    machines: [parseHost(row.endpoint ?? ''), row.host ?? ''],
+  }));
+  const claims = placeMembers(members, claimants).get(member.id);
+  // Several endpoints may lead to one server.
+  return (claims?.original ?? (claims?.basis === 'id' ? claims.servers[0] : undefined))?.row;
 }
 
 /** The names of the hosts by the ids of their members, as far as names and addresses show it. It asks no server. */

@@ -1,6 +1,6 @@
-import { quorumOf } from '../../raft/core/types.ts';
-import type { HostFacts } from './facts.ts';
-import { findMember, groupClusters, type ServingCluster } from './members.ts';
+import { quorumOf } from '../raft/core/types.ts';
+import { findMember, groupClusters, type ServingCluster } from './situation/members.ts';
+import { type HostFacts, provenCluster } from './view.ts';
 
 /**
  * Whether a slow answer or an election may explain what the servers have said. One such look must not decide that a
@@ -10,9 +10,10 @@ import { findMember, groupClusters, type ServingCluster } from './members.ts';
 export function isUnsettled(hosts: readonly HostFacts[], named: number): boolean {
   const candidates = hosts.filter(mayServe);
   const clusters = groupClusters(hosts);
-  const unconfirmed = hosts.filter(({ state, view }) => state?.state === 'serving' && view === null);
+  const unconfirmed = hosts.filter(({ state, cluster }) => state?.state === 'serving' && !cluster.isKnown);
   if (unconfirmed.length > 1 && unconfirmed.some(({ state }) => state?.isLeader)) return true;
-  if (clusters.length === 0) return named > 1 && candidates.length >= quorumOf(named);
+  if (clusters.length === 0 && named === 1) return candidates.some(({ cluster }) => !cluster.isKnown);
+  if (clusters.length === 0) return candidates.length >= quorumOf(named);
   return clusters.some((cluster) => candidates.some((host) => isMissedBy(cluster, host)));
 }
 
@@ -25,5 +26,5 @@ function isMissedBy({ list, hosts }: ServingCluster, host: HostFacts): boolean {
   const member = findMember(list, host);
   if (member === undefined) return false;
   if (hosts.includes(host)) return !member.healthy;
-  return host.view === null && (host.state?.memberId ?? member.id) === member.id;
+  return provenCluster(host) === null && (host.state?.memberId ?? member.id) === member.id;
 }

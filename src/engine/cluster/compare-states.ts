@@ -1,0 +1,27 @@
+import { InspectorError } from '../errors.ts';
+import { compareStates } from '../live/cluster-checks.ts';
+import type { LiveCluster } from '../live/cluster.ts';
+import { resultOrError } from '../live/failures.ts';
+import type { MemberList } from '../live/member-list.ts';
+import { observed, unknown } from './fact.ts';
+import type { StateDifference } from './verdicts.ts';
+
+/** Each member reads its whole database for a hash. */
+const HASH_MS = 60_000;
+/** While clients write or the history is compacted, the members may hash different moments. */
+const ATTEMPTS = 3;
+
+/** Has the voters hash their data, if the product can do that. */
+export async function findStateDifference(cluster: LiveCluster, list: MemberList): Promise<StateDifference> {
+  const voters = list.members.filter(({ role, healthy }) => role === 'voter' && healthy);
+  if (cluster.stateHashes === undefined || voters.length < 2) return observed(null);
+  if (new Set(voters.flatMap(({ version }) => version ?? [])).size > 1) return unknown('they run different versions');
+  for (let attempt = 1; ; attempt += 1) {
+    const hashes = await resultOrError(cluster.stateHashes(null, { timeoutMs: HASH_MS }));
+    if (hashes instanceof InspectorError) return unknown(hashes.message);
+    const { verdict, detail } = compareStates(list, hashes);
+    if (verdict === 'apart') return observed(`their hash ${detail}`);
+    if (verdict === 'equal') return observed(null);
+    if (attempt === ATTEMPTS) return unknown(detail);
+  }
+}

@@ -1,0 +1,105 @@
+import type { RunReport } from '../model/run-report.ts';
+import type { Product } from '../products/product.ts';
+import type { DiskOn } from './disks/reader.ts';
+import { compareHistories, type HistoryComparison, type HousekeepingTest } from './history.ts';
+import type { OperatorFacts } from './pick/facts.ts';
+import { describeLossTime } from './pick/loss-time.ts';
+import { compareDisks } from './pick/open-survey.ts';
+import type { PickOutcome } from './pick/pick-outcome.ts';
+import { examine } from './pick/pick.ts';
+import type { Decision, Move } from './situation/decision.ts';
+import type { About, AnswerTo } from './situation/facts.ts';
+import { recordedMember } from './situation/members.ts';
+import type { HostFacts } from './view.ts';
+
+/** The data of a member on a host, or in a directory of a local drill. */
+export type RankedDisk = DiskOn<HostFacts & { readonly move?: Move | undefined }>;
+
+export interface DiskPick<Disk extends RankedDisk> {
+  readonly disks: readonly Disk[];
+  readonly facts: OperatorFacts;
+  readonly outcome: PickOutcome;
+  /** Set if a decision has found that the majority which this ranking sees is of no use. */
+  readonly overrulesMajority?: boolean;
+  /** See `Draft.renewsLog`. */
+  readonly renewsLog?: boolean;
+}
+
+/** Ranks the disks. A store that does not record its server's id gets it from the host's settings. */
+export function pickAmong<Disk extends RankedDisk>(disks: readonly Disk[], stated: OperatorFacts = {}): DiskPick<Disk> {
+  const ids = disks.flatMap((disk) => {
+    const id = disk.evidence.report.memberId === null ? recordedMember(disk)?.id : undefined;
+    return id === undefined ? [] : [[disk.host.name, id] as const];
+  });
+  const facts = { ...stated, ids: Object.fromEntries(ids) };
+  const evidences = disks.map(({ evidence }) => evidence);
+  return { disks, facts, outcome: examine(evidences, facts, { pairs: compareDisks(disks) }) };
+}
+
+/** The disks that a decision has asked for, and its rankings and comparisons of them. */
+export class Rankings<Disk extends RankedDisk> {
+  protected readonly disks = new Map<string, Disk>();
+  private readonly picks = new Map<string, DiskPick<Disk>>();
+
+  constructor(
+    protected readonly product: Product,
+    private readonly stated: OperatorFacts = {},
+  ) {}
+
+  async ranking({ hosts }: About<'ranking'>): Promise<AnswerTo<'ranking'>> {
+    const pick = this.pick(hosts);
+    return { outcome: pick.outcome, loss: describeLoss(pick) };
+  }
+
+  /** The ranking on which a decision rests, with the new addresses that it has found. Null if it compared no disks. */
+  pickFor({ ranked, hosts, situation, renewsLog }: Decision): DiskPick<Disk> | null {
+    if (ranked === null) return null;
+    const pick = this.pick(ranked);
+    const withMove = (disk: Disk): Disk => ({
+      ...disk,
+      host: { ...disk.host, move: hosts.find(({ host }) => host === disk.host.name)?.move },
+    });
+    const overrulesMajority = situation === 'recover' && pick.outcome.report.nothingToRecover !== undefined;
+    return { ...pick, disks: pick.disks.map(withMove), overrulesMajority, renewsLog };
+  }
+
+  history({ host, survivor }: About<'history'>): Promise<HistoryComparison> {
+    return this.compare(this.diskOf(host), this.diskOf(survivor));
+  }
+
+  protected async compare(disk: Disk, survivor: Disk, reached?: number): Promise<HistoryComparison> {
+    const own = { ...disk, memberId: recordedMember(disk)?.id };
+    return compareHistories(own, survivor, await this.loadHousekeepingTest(), reached);
+  }
+
+  protected async loadHousekeepingTest(): Promise<HousekeepingTest> {
+    return (await this.product.recovery.loadHousekeepingTest?.()) ?? (() => false);
+  }
+
+  protected pick(hosts: readonly string[]): DiskPick<Disk> {
+    const disks = hosts.map((host) => this.diskOf(host));
+    const pick = this.picks.get(hosts.join()) ?? pickAmong(disks, this.stated);
+    this.picks.set(hosts.join(), pick);
+    return pick;
+  }
+
+  protected diskOf(host: string): Disk {
+    return this.disks.get(host) as Disk;
+  }
+}
+
+/** What a recovery from the source of this pick may lose. */
+export function describeLoss({ disks, outcome }: DiskPick<RankedDisk>): RunReport['loss'] {
+  const { loss, source } = outcome.report;
+  const { verdict, safeTo } = loss;
+  const statement =
+    verdict === 'unknown' && loss.inDoubt === null && safeTo > 0
+      ? `Entries up to ${safeTo} are safe. Whether the lost members committed more without ${source} is unknown.`
+      : loss.statement;
+  const reading = disks.find(({ host }) => host.name === source)?.reading ?? null;
+  const time = reading === null || source === null ? null : describeLossTime(source, loss, reading);
+  return {
+    verdict: verdict === 'unknown' ? 'possible' : verdict,
+    lines: time === null ? [statement] : [statement, time],
+  };
+}

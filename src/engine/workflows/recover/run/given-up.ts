@@ -1,0 +1,74 @@
+// Keeps the writes that a run gives up, and says where they are.
+import path from 'node:path';
+import { keepCopy } from '../../../hosts/data/keep-copy.ts';
+import { listData } from '../../../hosts/data/listing.ts';
+import { updateMirror } from '../../../hosts/data/mirror.ts';
+import { commandText } from '../../../model/command.ts';
+import type { GivenUpWrites } from '../../../model/run-report.ts';
+import { REAL_FILES } from '../../../system/file-ops.ts';
+import { syncTree } from '../apply/build.ts';
+import type { Course } from './course.ts';
+import { dataOf } from './disks.ts';
+import { RunJournal } from './journal.ts';
+import { Steps } from './steps.ts';
+import type { SurveyedHost } from './survey.ts';
+
+/** A start may overwrite entries of the log, so the files are copied first: on their host if it has room, or else here. */
+export function copyBeforeStart(steps: Steps, host: SurveyedHost): Promise<void> {
+  const { journal, runCase, options } = steps;
+  return steps.take('backup', host, async () => {
+    const listing = await listData(dataOf(host, options));
+    const copyId = `${journal.nextChangeId()}-${journal.lines.length}`;
+    const onHost = await keepCopy(listing, copyId);
+    const place = onHost === null ? path.resolve(runCase.directory, `kept-${copyId}`) : placeOn(host, onHost);
+    if (onHost === null) {
+      await updateMirror(listing, place, options.progress);
+      syncTree(place, REAL_FILES);
+    }
+    journal.note({ event: 'kept', host: host.name, place });
+    return `copied to ${place}`;
+  });
+}
+
+export function placeOn({ target }: Pick<SurveyedHost, 'target'>, directory: string): string {
+  return `${target}:${directory}`;
+}
+
+/** The writes at risk, while they are still in their data directories. */
+export function previewGivenUp({ atRisk, hosts }: Course): GivenUpWrites[] {
+  return hosts.flatMap(({ host }) => {
+    const writes = atRisk.find((each) => each.host === host.name)?.writes;
+    if (writes === undefined) return [];
+    const entries = writes.isKnown ? writes.value : null;
+    return [atPlace({ host: host.name, entries, isKept: false }, placeOn(host, host.dataDir))];
+  });
+}
+
+/** The writes that the commands of an incident have given up, at the places where they are now. */
+export function listGivenUp({ lines }: RunJournal): GivenUpWrites[] {
+  const pending = new Map<string, GivenUpWrites>();
+  const kept: GivenUpWrites[] = [];
+  for (const line of lines) {
+    if (line.event === 'confirmed') for (const each of line.preview.givenUp ?? []) pending.set(each.host, each);
+    if (line.event !== 'kept') continue;
+    const writes = pending.get(line.host);
+    if (writes !== undefined) kept.push(atPlace({ ...writes, isKept: true }, line.place));
+    pending.delete(line.host);
+  }
+  return [...kept, ...pending.values()];
+}
+
+function atPlace(writes: Omit<GivenUpWrites, 'place' | 'listCommand'>, place: string): GivenUpWrites {
+  const { entries } = writes;
+  const listCommand =
+    entries && commandText('inspect log', [place], { 'from-index': entries.from, 'to-index': entries.to });
+  return { ...writes, place, listCommand };
+}
+
+/** The lines that end a statement of loss. Each command has a line of its own. */
+export function describePlaces(givenUp: readonly GivenUpWrites[]): string[] {
+  return givenUp.flatMap(({ host, isKept, place, listCommand }) => [
+    ...(isKept ? [`The earlier data of ${host} is in ${place}.`] : []),
+    ...(listCommand === null ? [] : [`This lists those entries of ${host}:`, listCommand]),
+  ]);
+}
