@@ -43,6 +43,8 @@ export interface ReplayRules {
   readTime(entry: ReplicatedEntry): number | null;
   /** Whether a backup needs a new snapshot after this entry, because a replay cannot be relied on to cross it. */
   needsSnapshot(entry: ReplicatedEntry): boolean;
+  /** The form that a command has in the log of a restored member. Null if a restore changes no command. */
+  readonly toRestoredCommand: ((command: Uint8Array) => Uint8Array) | null;
   /** Compares the content of a snapshot with the entries that led to it. Null if the product offers no way to. */
   readonly compareWithLog: ((file: string, entries: Iterable<ReplicatedEntry>) => Sameness) | null;
   /** Returns warnings about the job. @throws {RefusedError} If it cannot be done. */

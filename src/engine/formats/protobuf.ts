@@ -44,6 +44,11 @@ export class ProtobufReader {
     return true;
   }
 
+  /** Where the next field begins in `buffer`. */
+  get offset(): number {
+    return this.at;
+  }
+
   /** The varint as a number. @throws {ProtobufError} Above 2^53 - 1, which no term or index reaches. */
   get number(): number {
     this.expect(WIRE.varint);

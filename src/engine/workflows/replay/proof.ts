@@ -34,7 +34,8 @@ export function mergeSources(
     term === null || index === null ? [] : [{ term, index }],
   );
   const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)));
-  const stream = new EntryStream([...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)], 1, known);
+  const logs = [...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)];
+  const stream = new EntryStream(logs, 1, known, rules.toRestoredCommand);
   // The stream has compared the entries that a member shares with the repository.
   const isShared = members.every(({ reading: { report } }) => holdsEntryOf(shipped, report));
   const findings = snapshots.flatMap((snapshot, at) => {

@@ -1,3 +1,4 @@
+import type { ReplayRules } from '../../disk/replay.ts';
 import { CheckFailedError, RefusedError } from '../../errors.ts';
 import { type TermRun, termInRuns } from '../../model/member-report.ts';
 import type { EntryRange, ReplicatedEntry } from '../../model/reading.ts';
@@ -68,6 +69,7 @@ export class EntryStream {
     readonly sources: readonly LogSource[],
     from: LogIndex,
     known: readonly LogPosition[] = [],
+    private readonly toRestored: ReplayRules['toRestoredCommand'] = null,
   ) {
     this.stretches = sources.flatMap((source) => readStretches(source, from));
     this.anchors = [...known, ...sources.flatMap(({ snapshots }) => snapshots), ...this.findMajorities()];
@@ -217,7 +219,7 @@ export class EntryStream {
         try {
           for (const entry of source.entries(range)) {
             const other = others.next();
-            if (other.done !== true && contradicts(entry, other.value))
+            if (other.done !== true && contradicts(entry, other.value, this.toRestored))
               throw differentEntries(source, stretch.source, entry.index);
           }
         } finally {
@@ -249,12 +251,16 @@ function endOf({ runs }: Stretch): LogPosition {
 }
 
 /** Only commands are compared by content, because some servers each write their own first configuration. */
-function contradicts(a: ReplicatedEntry, b: ReplicatedEntry): boolean {
+function contradicts(a: ReplicatedEntry, b: ReplicatedEntry, toRestored: ReplayRules['toRestoredCommand']): boolean {
   if (a.index !== b.index || a.term !== b.term) return false;
   // Each member encrypts for itself, and the hash in the extensions covers the plain entry.
   if ((a.lockedBy ?? b.lockedBy) !== undefined)
     return Buffer.compare(a.extensions ?? a.data, b.extensions ?? b.data) !== 0;
-  return a.kind !== b.kind || (a.kind === 'command' && Buffer.compare(a.data, b.data) !== 0);
+  if (a.kind !== b.kind) return true;
+  if (a.kind !== 'command' || Buffer.compare(a.data, b.data) === 0) return false;
+  if (toRestored === null) return true;
+  // One of the logs may be that of a member that was restored from the other.
+  return Buffer.compare(toRestored(a.data), b.data) !== 0 && Buffer.compare(a.data, toRestored(b.data)) !== 0;
 }
 
 function differentEntries(a: LogSource, b: LogSource, index: LogIndex): RefusedError {

@@ -19,6 +19,7 @@ const NEWEST_TRANSACTION = -1;
 export const replayRules: ReplayRules = {
   splitsCalls: false,
   skipsIndexAtRestore: false,
+  toRestoredCommand: null,
   readTime: readAppendTime,
   needsSnapshot: ({ kind, data }) => kind === 'confChange' && recoveryOf(data) !== null,
   // The hash in each entry already covers the whole log before it.

@@ -19,6 +19,7 @@ const FIRST_VERSION = '3.0';
 export const replayRules: ReplayRules = {
   splitsCalls: false,
   skipsIndexAtRestore: false,
+  toRestoredCommand: null,
   readTime: readRenewTime,
   needsSnapshot: (entry) => readVersion(entry) !== null || isForcedRemoval(entry),
   compareWithLog,

@@ -8,12 +8,14 @@ import { UNSEAL_KEYS } from '../disk/vault-file.ts';
 import { decodeVaultWrites } from '../disk/vault-operations.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
+import { toRestoredCommand } from '../recover/vault-leader.ts';
 
 export function replayRules(kind: HashicorpKind): ReplayRules {
   return {
     // A write to a versioned secret, for example, stores the version and then its metadata.
     splitsCalls: kind === 'vault',
     skipsIndexAtRestore: true,
+    toRestoredCommand: kind === 'vault' ? toRestoredCommand : null,
     readTime: readAppendTime,
     // A restore and a recovery with peers.json both leave a gap in the log, which already ends its history.
     needsSnapshot: (entry) => kind === 'vault' && changesUnsealKeys(entry),

@@ -1,4 +1,8 @@
 import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
+import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
+
+/** The key that names the active node. */
+export const LOCK_KEY = 'core/lock';
 
 /** One change to Vault's storage. `value` is null for a delete, and points into the bytes of the command. */
 export interface VaultWrite {
@@ -36,6 +40,39 @@ export function decodeVaultWrites(command: Uint8Array): VaultWrite[] | null {
     throw error;
   }
   return writes;
+}
+
+/**
+ * Rewrites a command so that it deletes the chosen keys instead of writing them. All other bytes stay, including the
+ * fields and operations that only OpenBao has. Returns null if it writes none of those keys, or is not a command.
+ */
+export function turnPutsIntoDeletes(command: Uint8Array, isChosen: (key: Uint8Array) => boolean): Buffer | null {
+  const pieces: Uint8Array[] = [];
+  let copiedTo = 0;
+  try {
+    const reader = new ProtobufReader(command);
+    for (let start = 0; reader.next(); start = reader.offset) {
+      const key = reader.field === 1 ? decodePutKey(reader.message) : null;
+      if (key === null || !isChosen(key)) continue;
+      const removal = Buffer.concat([varintField(1, DELETE), bytesField(3, key)]);
+      pieces.push(command.subarray(copiedTo, start), bytesField(1, removal));
+      copiedTo = reader.offset;
+    }
+  } catch (error) {
+    if (error instanceof ProtobufError) return null;
+    throw error;
+  }
+  return pieces.length === 0 ? null : Buffer.concat([...pieces, command.subarray(copiedTo)]);
+}
+
+function decodePutKey(operation: ProtobufReader): Uint8Array | null {
+  let isPut = false;
+  let key: Uint8Array | null = null;
+  while (operation.next()) {
+    if (operation.field === 1) isPut = operation.number === PUT;
+    if (operation.field === 3) key = operation.bytes;
+  }
+  return isPut ? key : null;
 }
 
 function decodeOperation(bytes: Buffer, from: number, to: number): { operation: number; key: string; value: Buffer } {

@@ -22,6 +22,7 @@ import { snapshotId, streamSnapshot } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
 import { RESTORE_ADVICE } from './restore-advice.ts';
+import { isLeaderRecord, withoutLeaderRecords } from './vault-leader.ts';
 import type { ReplayedLog } from '../../../disk/replay.ts';
 import { readState } from '../snapshot/read-state.ts';
 
@@ -147,7 +148,9 @@ async function buildVault(job: Job, into: string): Promise<void> {
   fs.mkdirSync(path.join(into, 'raft', 'snapshots'), { recursive: true, mode: 0o700 });
   const config = encodeConfigBucket(position.index, [server], position);
   const fill = async (put: (key: Uint8Array, value: Uint8Array) => void): Promise<void> => {
-    const reader = new StorageEntryReader(put);
+    const reader = new StorageEntryReader((key, value) => {
+      if (!isLeaderRecord(key)) put(key, value);
+    });
     await job.readState((chunk) => reader.write(chunk));
     reader.end();
     if (reader.problem !== null) throw badSnapshotError(snapshot, reader.problem.message);
@@ -156,7 +159,7 @@ async function buildVault(job: Job, into: string): Promise<void> {
   await streamFreshBolt(file, [config], { name: DATA_BUCKET, fill }).catch((error: unknown) => {
     throw error instanceof RangeError ? badSnapshotError(snapshot, `is not Vault's: ${error.message}`) : error;
   });
-  writeLogAndId(job, into);
+  writeLogAndId({ ...job, log: job.log && withoutLeaderRecords(job.log) }, into);
 }
 
 function writeLogAndId({ position, server, log }: Job, into: string): void {

@@ -32,6 +32,7 @@ import { layoutAt } from '../disk/layout.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import { APIS, parseAnswer } from '../live/api.ts';
+import { isLeaderRecord } from '../recover/vault-leader.ts';
 import { SealSettings } from '../snapshot/vault-seal.ts';
 import { findVault, type FoundVault, readSealStatus, type SealStatus, startVault } from '../vault-server.ts';
 import { call, CallFailedError, LoneCluster } from './lone-server.ts';
@@ -280,7 +281,9 @@ export const backupRules: BackupRules = {
   /** Vault has no call that hashes its storage, and changes it as soon as it is unsealed. So the file is compared. */
   async prepare(copy) {
     const [expected, found] = [new SetDigest(), new SetDigest()];
-    await copy.readRecords((_type, _key, entry) => {
+    await copy.readRecords((_type, key, entry) => {
+      // A restore leaves these out, so the comparison fails if the copy holds one.
+      if (isLeaderRecord(Buffer.from(key))) return;
       const fields: Uint8Array[] = [new Uint8Array(), new Uint8Array()];
       for (const reader = new ProtobufReader(entry); reader.next();)
         if (reader.field <= fields.length) fields[reader.field - 1] = reader.bytes;
@@ -290,7 +293,7 @@ export const backupRules: BackupRules = {
     for (const { key, value } of BoltFile.open(source).bucket(DATA_BUCKET)?.items() ?? []) found.add(key, value);
     const ok = found.equals(expected);
     const comparison = ok
-      ? 'byte for byte as in the snapshot'
+      ? 'byte for byte as in the snapshot, without the records of its active node'
       : `which differ from the ${expected.count} of the snapshot`;
     return {
       checks: [
