@@ -37,6 +37,7 @@ const store: Store = {
     layout: { directories: [], movableLog: null, keyFiles: [], spareFiles: [] },
     findDataRoot: (place) => Promise.resolve(place),
     findMemberFiles: () => Promise.resolve(null),
+    detachCopy: null,
     checkFence: () => Promise.resolve(),
     restoreRecipe: () => Promise.resolve(null),
   },

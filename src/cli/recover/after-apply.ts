@@ -103,6 +103,12 @@ export function resultFindings(plan: RecoveryPlan): Finding[] {
   return [...productFindings(plan), ...kubernetesFindings(plan.kubernetes), ...keptAlarmFindings(plan.alarms)];
 }
 
+/** The warnings about a result that is built elsewhere, for which the old cluster is not probed. */
+export function copyFindings(plan: RecoveryPlan): Finding[] {
+  const warning = findProduct(plan)?.recovery.copyWarning;
+  return warning === undefined ? [] : [finding('copy-not-isolated', 'warn', warning.message, { fix: warning.fix })];
+}
+
 /** What is left to do by hand when a plan was applied, and on which hosts. */
 export function* afterApplyLines(plan: RecoveryPlan, style: Style): Lines {
   yield* warningLines(resultFindings(plan), style);

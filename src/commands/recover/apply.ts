@@ -1,6 +1,7 @@
 import path from 'node:path';
 import {
   afterApplyLines,
+  copyFindings,
   mayLackCertificates,
   resultFindings,
   startWords,
@@ -115,8 +116,9 @@ original data.`;
       showSteps: (names) => this.showSteps(names),
       changing: (resume, soFar) => this.changing(resume, soFar),
     });
+    const ofCopy = flags.into === undefined ? [] : copyFindings(plan);
     if (preview !== null) {
-      const warnings = resultFindings(plan).filter(({ severity }) => severity !== 'info');
+      const warnings = [...ofCopy, ...resultFindings(plan)].filter(({ severity }) => severity !== 'info');
       return {
         ...preview,
         findings: [...(preview.findings ?? []), ...warnings],
@@ -131,11 +133,12 @@ original data.`;
     ];
     return {
       data: answer,
-      findings: resultFindings(plan),
+      findings: [...ofCopy, ...resultFindings(plan)],
       next: verify === null ? [] : [verify],
       nextSteps: steps.map((step, at) => `${at + 1} ${step}`),
       *screen(style) {
         yield* changes.lines(style);
+        yield* warningLines(ofCopy, style);
         yield* afterApplyLines(plan, style);
         if (mayLackCertificates(verify))
           yield '  If the member uses TLS, give recover verify --cacert, --cert and --key.';

@@ -27,6 +27,12 @@ export interface StoreRecovery {
    */
   checkFence(dataDir: string): Promise<void>;
   /**
+   * Removes what would lead a server to the old cluster from a result that was built apart from its source, because that
+   * cluster may still run. Files may be hard links, so they are replaced and never written to. Equal files give an equal
+   * result. Returns a clause about each change. Null if the targets leave nothing of that kind.
+   */
+  readonly detachCopy: ((directory: string) => Promise<string[]>) | null;
+  /**
    * Decides how a snapshot becomes a data directory. Returns null for a snapshot that this store cannot restore.
    * @param from Where the snapshot can be read. Messages name `request.file`, which may be compressed.
    */
@@ -103,6 +109,8 @@ export interface ProductRecovery {
   readonly returningVoters: Readonly<Record<'recover' | 'restore', ReturningVoters>>;
   /** What a restored server does outside its cluster, as sentences about "it". */
   readonly restoreEffects?: readonly string[];
+  /** What a recovered copy can still do to an old cluster that runs, and how to prevent that. */
+  readonly copyWarning?: { readonly message: string; readonly fix: string };
   /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */
   readonly cachingPrograms: readonly string[];
   /** The flag or setting that names the data directory; null if no single flag or setting does. */

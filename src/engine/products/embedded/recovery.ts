@@ -19,6 +19,7 @@ export const storeRecovery: StoreRecovery = {
     return found === null || found.state === null ? null : found.root;
   },
   findMemberFiles: () => Promise.resolve(null),
+  detachCopy: null,
   checkFence: () => Promise.resolve(),
   async restoreRecipe({ format }, request, from) {
     return format === 'native' ? (await import('./recover/restore.ts')).nativeRecipe(request, from) : null;

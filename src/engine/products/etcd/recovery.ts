@@ -34,6 +34,7 @@ export const storeRecovery: StoreRecovery = {
   },
   findDataRoot: async (place) => (await dataDirectory()).findDataRoot(place),
   findMemberFiles: () => Promise.resolve(null),
+  detachCopy: null,
   checkFence: async (dataDir) => (await dataDirectory()).refuseFenceWithoutLog(dataDir),
   async restoreRecipe(snapshot, request, from) {
     if (snapshot.format !== 'etcd-db') return null;

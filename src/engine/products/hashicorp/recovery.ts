@@ -7,7 +7,7 @@ import {
 } from '../../disk/recovery-description.ts';
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
-import { hostAdviceFor, RESTORE_EFFECTS, returningVotersFor } from './recover/host-advice.ts';
+import { COPY_WARNINGS, hostAdviceFor, RESTORE_EFFECTS, returningVotersFor } from './recover/host-advice.ts';
 import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
@@ -55,6 +55,7 @@ export const storeRecovery: StoreRecovery = {
   },
   findDataRoot,
   findMemberFiles,
+  detachCopy: async (directory) => (await import('./recover/detach.ts')).detachCopy(directory),
   checkFence: () => Promise.resolve(),
   async restoreRecipe(snapshot, request, from) {
     if (!Object.hasOwn(snapshots.formats, snapshot.format)) return null;
@@ -95,6 +96,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
     hostAdvice: hostAdviceFor(product),
     returningVoters: returningVotersFor(product),
     restoreEffects: RESTORE_EFFECTS[product],
+    copyWarning: COPY_WARNINGS[product],
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     foundsWithoutRevision: product === 'consul',

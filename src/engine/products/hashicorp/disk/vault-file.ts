@@ -15,6 +15,7 @@ import type { FileSnapshot } from './file-snapshots.ts';
 import type { RaftLayout } from './layout.ts';
 import { danglingLink, fileState, type StoreParts, describeFailure } from './log-store.ts';
 import type { ServerStart } from './program.ts';
+import { LOCK_KEY } from './vault-operations.ts';
 import { checkVaultPages, DATA_BUCKET } from './vault-pages.ts';
 import { replayVaultLog, type VaultReplay } from './vault-replay.ts';
 import { decodeVaultState } from './vault-state.ts';
@@ -141,7 +142,10 @@ function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }
   const differing: number[] = [];
   for (const [key, { index, crc }] of writes) {
     if (index > applied.index) continue;
-    if (storedCrc(bucket, key) !== crc) differing.push(index);
+    const stored = storedCrc(bucket, key);
+    // A recovered copy has no lock until its server becomes active.
+    if (key === LOCK_KEY && stored === null) continue;
+    if (stored !== crc) differing.push(index);
   }
   return differing.sort((a, b) => a - b);
 }

@@ -6,7 +6,7 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { HashicorpKind } from '../live/api.ts';
-import { RESTORE_EFFECTS } from './host-advice.ts';
+import { COPY_WARNINGS, RESTORE_EFFECTS } from './host-advice.ts';
 
 type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
 
@@ -69,6 +69,7 @@ function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
     start: `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === 8300 ? '' : ` -server-port ${port}`}`,
     notes: [
       'Start it without -bootstrap-expect above 1; its other settings as before. Only the ACL tokens from the time of the snapshot are valid',
+      `${COPY_WARNINGS.consul.message}. ${COPY_WARNINGS.consul.fix}`,
     ],
   };
 }
@@ -101,6 +102,7 @@ function nomadAdvice(
         ? [`Before you start it, copy the keystore of an old server to ${path.posix.join(into, below, 'keystore')}`]
         : []),
       ...RESTORE_EFFECTS.nomad,
+      `${COPY_WARNINGS.nomad.message}. ${COPY_WARNINGS.nomad.fix}`,
       `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +
         (hasService ? '. Put the original keyring block into keyring.hcl first' : ''),
     ],

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { PartialError, UsageError } from '../../../errors.ts';
 import type { ApplyReport } from '../../../model/apply-report.ts';
+import { storeNamed } from '../../../products/index.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { removeTree, syncPath } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
@@ -43,6 +44,7 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
     }
     await run.build(staging, 'copies');
     await run.step('swap', async () => {
+      const detached = await detach(job, staging);
       // The build may have taken hours, and a server may have been started there since.
       if (!isFree(job, target)) throw targetTakenError(target);
       if (isArchive(target)) pack(staging, target);
@@ -54,7 +56,7 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
         }
         moveIntoPlace(ops, home, staging, target);
       }
-      return { detail: `${target} is whole` };
+      return { detail: [`${target} is whole`, ...detached].join('; ') };
     });
     return 'applied';
   };
@@ -69,6 +71,11 @@ export async function applyInto(job: RecoveryJob, preview: ApplyReport, onStep?:
       if (findUnmoved(ops, home) === null) removeTree(ops, home);
     }
   });
+}
+
+/** Nothing has shown that the old cluster is down, so the result must not lead its server there. */
+async function detach({ plan }: RecoveryJob, staging: string): Promise<string[]> {
+  return (await storeNamed(plan.store).recovery.detachCopy?.(staging)) ?? [];
 }
 
 /** An existing target may be the result of an earlier run. Only the run can tell, by building it again. */
@@ -123,7 +130,10 @@ async function isResult(job: RecoveryJob, target: string, home: string, staging:
     if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
     return buildResult(job, staging, 'copies');
   });
-  return differences(result, there).length === 0;
+  // Earlier versions did not detach their results.
+  if (differences(result, there).length === 0) return true;
+  if ((await detach(job, staging)).length === 0) return false;
+  return differences(await fingerprintTree(staging, { ops }), there).length === 0;
 }
 
 /** Packs a directory into a new archive, keeping holes and owners. The file appears completely or not at all. */
