@@ -2,6 +2,9 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { boltCounter } from '../../src/engine/formats/bbolt/bytes.ts';
+import { readBolt } from '../../src/engine/formats/bbolt/file.ts';
+import { decodeVaultWrites } from '../../src/engine/products/hashicorp/disk/vault-operations.ts';
+import { readResult } from '../../src/engine/products/hashicorp/recover/result-checks.ts';
 import type { RaftServer } from '../../src/engine/products/hashicorp/disk/configuration.ts';
 import { LOG_TYPE } from '../../src/engine/products/hashicorp/disk/raft-log.ts';
 import { bytesField, varintField } from '../../src/engine/formats/protobuf-writer.ts';
@@ -34,6 +37,8 @@ export interface MadeVault {
   rekeyAt?: number;
   /** The entry that writes the root key again, as a rotation of the encryption key does. */
   rotateAt?: number;
+  /** The entries with which a node takes the lock. */
+  locksAt?: readonly number[];
   /** From this entry on the term is 3. */
   nextTermAt?: number;
   /** Changes the pairs before they are written to vault.db. */
@@ -49,11 +54,12 @@ export function sealedValue(seed: string, bytes: number): Buffer {
 /** Entry 3 writes the keyring, entry 4 names the voters, and every tenth entry deletes the key of the one before. */
 function operationAt(
   index: number,
-  { cluster = 'a', valueBytes = 200, rekeyAt, rotateAt }: MadeVault,
+  { cluster = 'a', valueBytes = 200, rekeyAt, rotateAt, locksAt }: MadeVault,
 ): [string, Buffer | null] | null {
   if (index < 3 || index === 4) return null;
   if (index === rekeyAt) return ['core/shamir-kek', sealedValue('new keys', 60)];
   if (index === rotateAt) return ['core/master', sealedValue('rotated', 60)];
+  if (locksAt?.includes(index)) return ['core/lock', Buffer.from(`leader-${index}`)];
   if (index % 10 === 0) return [`logical/key-${index - 1}`, null];
   return [index === 3 ? 'core/keyring' : `logical/key-${index}`, sealedValue(`${cluster} ${index}`, valueBytes)];
 }
@@ -117,6 +123,19 @@ export function layVaultDisk(directory: string, made: MadeVault = {}): string {
   ];
   writeBolt(path.join(directory, 'vault.db'), state, { freelist: 'none' });
   return directory;
+}
+
+/** The keys about an active node that vault.db holds, or that the log has yet to write into it. */
+export function readLeaderRecords(directory: string): string[] {
+  const keys = readBolt(path.join(directory, 'vault.db'), 'vault.db', (bolt) =>
+    Array.from(bolt.bucket('data')?.items() ?? [], ({ key }) => Buffer.from(key).toString()),
+  );
+  const reading = readResult(directory);
+  for (const record of reading.records({ from: (reading.report.appliedIndex ?? 0) + 1 })) {
+    if (record.type !== 'entry' || record.kind !== 'command') continue;
+    for (const { key, value } of decodeVaultWrites(record.data) ?? []) if (value !== null) keys.push(key);
+  }
+  return keys.filter((key) => /^core\/(?:lock$|leader\/)/.test(key));
 }
 
 /** Overwrites the 4 KiB page at `byteOffset` with zeros. */

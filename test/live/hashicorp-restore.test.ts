@@ -3,8 +3,10 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { SnapshotFileReport } from '../../src/engine/model/snapshot-file.ts';
 import { freePorts } from '../../src/engine/raft/adapters/free-ports.ts';
+import { waitUntil } from '../../src/engine/system/wait.ts';
 import type { RestoreReport } from '../../src/engine/workflows/recover/restore/restore.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
@@ -12,10 +14,12 @@ import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { readLeaderRecords } from '../helpers/vault-disks.ts';
 
 interface Answer {
   readonly data: Record<string, unknown>;
   readonly Items: Record<string, string>;
+  readonly Members: unknown[];
   readonly SecretID: string;
   readonly keys: string[];
   readonly root_token: string;
@@ -86,14 +90,48 @@ for (const product of ['vault', 'nomad'] as const)
       assert.equal(shell.exitCode, null, output);
     }
 
-    async function restoreAndStart(file: string, id: string): Promise<RestoreReport & { url: string }> {
+    async function restoreAndStart(
+      file: string,
+      id: string,
+      ...more: string[]
+    ): Promise<RestoreReport & { url: string }> {
       const port = await portWithFreeNeighbours();
       const flags = ['--into', `${file} restored`, '--id', id, '--address', `127.0.0.1:${port}`, '--execute'];
-      const { data } = runJson<RestoreReport>(['snapshot', 'restore', file, ...flags]).envelope;
+      const { data } = runJson<RestoreReport>(['snapshot', 'restore', file, ...flags, ...more]).envelope;
+      if (product === 'vault') assert.deepEqual(readLeaderRecords(data.into), []);
       const url = `http://127.0.0.1:${port - 1}`;
       assert.ok(data.notes.some((note) => note.includes(url)));
       await paste(data.start, url);
       return { ...data, url };
+    }
+
+    /** Copies the data of an idle server. */
+    function copyData({ directory }: LoneServer): string {
+      execFileSync('cp', ['-a', '--sparse=always', directory, `${directory}-copy`]);
+      return `${directory}-copy`;
+    }
+
+    /** Recovers a member into a new directory, and starts it there with the command that a restore prints. */
+    async function recoverAndStart(source: string, snapshot: string, ...more: string[]): Promise<string> {
+      const port = await portWithFreeNeighbours();
+      const address = `127.0.0.1:${port}`;
+      const file = `${source}.json`;
+      const into = `${source}-recovered`;
+      const choices = ['--self-address', address, '--override', 'quorum-present', ...more];
+      const planned = runCli(['recover', 'plan', `m=${source}`, '-o', file, ...choices], { cwd: root });
+      assert.equal(planned.code, 0, planned.stderr);
+      const { planId, outcome } = JSON.parse(fs.readFileSync(file, 'utf8')) as RecoveryPlan;
+      const identity = ['--id', outcome.memberId ?? '', '--address', address];
+      const preview = runJson<RestoreReport>(['snapshot', 'restore', snapshot, '--into', into, ...identity]);
+      const applied = runJson(['recover', 'apply', file, '--into', into, '--execute', '--confirm', planId], {
+        cwd: root,
+      });
+      assert.equal(applied.code, 0, applied.stdout);
+      assert.ok(applied.envelope.findings.some(({ rule }) => rule === 'copy-not-isolated'));
+      if (product === 'vault') assert.ok(!readLeaderRecords(into).includes('core/lock'));
+      const url = `http://127.0.0.1:${port - 1}`;
+      await paste(preview.envelope.data.start, url);
+      return url;
     }
 
     const needsOf = (file: string) =>
@@ -158,6 +196,36 @@ api_addr = "${url}"\ncluster_addr = "https://127.0.0.1:${port}"\n${more}`,
         assert.equal(code, 3, stdout);
       });
 
+      it('passes no write to the running original, after a replayed election or a recovery', async () => {
+        const old = await lone('original');
+        const { token, unsealKey: key } = old;
+        const file = await saveWithSecret(old.url, token, 'before-election.snap');
+        await call(old.url, 'sys/seal', token, {});
+        await call(old.url, 'sys/unseal', '', { key });
+        await eventually('an election', () => call(old.url, 'kv/later', token, { value: 'replayed' }));
+        // Deleting the advertisement of its predecessor is the last thing that a new active node writes.
+        await until('an idle server', async () => readLeaderRecords(old.directory).length === 2);
+        const source = copyData(old);
+
+        const restored = await restoreAndStart(file, 's1', '--replay', source);
+        const both = ['--replay', source, '--replay', restored.into, '--id', 's1', '--address', '127.0.0.1:1'];
+        const again = runCli(['snapshot', 'restore', file, '--into', path.join(root, 'again'), ...both]);
+        assert.equal(again.code, 0, again.stderr);
+
+        const writeWhileUnsealing = async (url: string): Promise<void> => {
+          const write = () => call(url, 'kv/stray', token, { value: 'copy' }).then(Boolean, () => false);
+          await Promise.all([
+            waitUntil(write, { timeoutMs: 90_000, intervalMs: 1 }),
+            call(url, 'sys/unseal', '', { key }),
+          ]);
+          await assert.rejects(call(old.url, 'kv/stray', token), /404/);
+          await assertServesSecret(url, token);
+          assert.deepEqual((await call(url, 'kv/later', token)).data, { value: 'replayed' });
+        };
+        const recovered = await recoverAndStart(source, file, '--id', 'm=s1');
+        await Promise.all([restored.url, recovered].map(writeWhileUnsealing));
+      });
+
       it('is opened by its original auto-unseal', async () => {
         const keeper = await lone('keeper');
         await call(keeper.url, 'sys/mounts/transit', keeper.token, { type: 'transit' });
@@ -178,13 +246,18 @@ api_addr = "${url}"\ncluster_addr = "https://127.0.0.1:${port}"\n${more}`,
         const { SecretID: token } = await call(old.url, 'acl/bootstrap', '', {});
         await eventually('a keyring', () => call(old.url, 'var/a', token, { Items: { value: 'before' } }));
         const file = await save(old.url, token, 'nomad.snap');
-        await old.server.kill();
         assert.equal(needsOf(file), undefined);
 
         const { url } = await restoreAndStart(file, crypto.randomUUID());
         await eventually('a leader', () => call(url, 'var/b', token, { Items: { value: 'after' } }));
         assert.deepEqual((await call(url, 'var/a', token)).Items, { value: 'before' });
         assert.equal((await fetch(`${url}/v1/var/a`)).status, 403);
+
+        const recovered = await recoverAndStart(copyData(old), file);
+        await eventually('a leader', () => call(recovered, 'var/b', token, { Items: { value: 'after' } }));
+        for (const each of [old.url, url, recovered])
+          assert.equal((await call(each, 'agent/members', token)).Members.length, 1);
+        await assert.rejects(call(old.url, 'var/b', token), /404/);
 
         execFileSync(binary, ['operator', 'snapshot', 'redact', file], { env: env() });
         assert.deepEqual(needsOf(file), [{ kind: 'keystore' }]);
