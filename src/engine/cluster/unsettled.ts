@@ -1,6 +1,6 @@
 import { quorumOf } from '../raft/core/types.ts';
 import { findMember, groupClusters, type ServingCluster } from './situation/members.ts';
-import { type HostFacts, provenCluster } from './view.ts';
+import { hasMissedRequest, type HostFacts, provenCluster } from './view.ts';
 
 /**
  * Whether a slow answer or an election may explain what the servers have said. One such look must not decide that a
@@ -9,6 +9,8 @@ import { type HostFacts, provenCluster } from './view.ts';
  */
 export function isUnsettled(hosts: readonly HostFacts[], named: number): boolean {
   const candidates = hosts.filter(mayServe);
+  // Even one server may be a cluster that serves, if it was forced to be alone.
+  if (hosts.some(({ state }) => state !== null && hasMissedRequest(state))) return true;
   const clusters = groupClusters(hosts);
   const unconfirmed = hosts.filter(({ state, cluster }) => state?.state === 'serving' && !cluster.isKnown);
   if (unconfirmed.length > 1 && unconfirmed.some(({ state }) => state?.isLeader)) return true;

@@ -13,6 +13,10 @@ export const RUNNING = {
       remedy:
         'Run `doctor` on the hosts, and repair what it finds. Otherwise give up its data with `--replace <host>`.',
     },
+    'peers-unreachable': {
+      cause: 'A host that is about to join cannot connect to the peer address of any member.',
+      remedy: 'Repair the network between the hosts, and run the command again.',
+    },
     'ambiguous-server': {
       cause: 'A server would be stopped, and it is not certain which member it is.',
       remedy: 'Give each server its own name, id and address, or stop the right one yourself.',

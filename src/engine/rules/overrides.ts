@@ -18,6 +18,7 @@ export const OVERRIDES = {
     'unverified-snapshot',
     'forced-recovery',
     'not-authorized',
+    'peers-unreachable',
   ],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],

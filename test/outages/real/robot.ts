@@ -77,6 +77,12 @@ function findRefusal({ error, findings }: Answer): Answer['error'] {
   return { ...finding, hint: finding.fix ?? '' };
 }
 
+async function reconnect(stage: Stage, operation: Operation): Promise<void> {
+  operation.questions.push('cut-off');
+  operation.trail.push('network');
+  await repairNetwork(stage);
+}
+
 /** Types a line, and returns the one that follows from its answer, or null. */
 async function takeStep(stage: Stage, operation: Operation, line: string): Promise<string | null> {
   const answer = await typeLine(stage, line);
@@ -99,6 +105,10 @@ async function takeStep(stage: Stage, operation: Operation, line: string): Promi
     return execution;
   }
   if (!refusal?.rule) return null;
+  if (refusal.rule === 'peers-unreachable' && stage.cut.size > 0) {
+    await reconnect(stage, operation);
+    return line;
+  }
   const preview = line.replaceAll(/ --execute| --confirm \S+/g, '');
   const flags = await chooseFlags(stage, preview, refusal.hint ?? '');
   if (flags === null) {
@@ -124,9 +134,7 @@ async function playRound(stage: Stage, operation: Operation): Promise<void> {
     return;
   }
   if (diagnosis?.cause === 'cut-off' && stage.cut.size > 0) {
-    operation.questions.push('cut-off');
-    operation.trail.push('network');
-    await repairNetwork(stage);
+    await reconnect(stage, operation);
     await waitForService(stage);
     return;
   }

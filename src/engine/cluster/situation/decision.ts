@@ -20,6 +20,8 @@ export interface HostDecision {
   readonly relation?: DiskRelation;
   /** Set if it is started only once the others have a leader. */
   readonly startsLast?: true;
+  /** Set if its server is stopped at once, instead of when its turn to join comes. */
+  readonly stopsFirst?: true;
 }
 
 /**

@@ -118,8 +118,15 @@ function decideHosts(notes: Deliberation, cluster: ServingCluster): HostDecision
   noteMovedStarters(notes, starters, cluster);
   return judged.map(({ host, action }) => {
     const isUnreachable = notes.moves.has(host) && !notes.facts.product.learnsNewAddresses;
-    return action === 'rejoin' || isUnreachable ? notes.join(host) : notes.act(host, action);
+    if (action !== 'rejoin' && !isUnreachable) return notes.act(host, action);
+    return { ...notes.join(host), ...(isStray(notes, host, cluster) && { stopsFirst: true }) };
   });
+}
+
+/** A server that runs outside the cluster could pose as a member, or win the vote of a host that has just been emptied. */
+function isStray({ relations }: Deliberation, host: HostFacts, { hosts }: ServingCluster): boolean {
+  if (provenCluster(host) !== null && !hosts.includes(host)) return true;
+  return host.isRunning && ['copy', 'forked', 'foreign', 'removed'].includes(relations.get(host) ?? '');
 }
 
 /** The last run has waited in vain for this server. It still runs, so starting it again would do nothing. */
@@ -180,8 +187,9 @@ function noteMovedStarters(notes: Deliberation, starters: readonly HostFacts[], 
 }
 
 /** A cluster of one serves at any address, and new members look for it at the recorded one. */
-function checkOnlyMember(notes: Deliberation, { list, hosts: [host] }: ServingCluster): void {
+function checkOnlyMember(notes: Deliberation, { list, hosts }: ServingCluster): void {
   const [member, ...others] = list.members.filter(({ role }) => role === 'voter');
+  const host = hosts.find((each) => findMember(list, each) === member);
   if (host === undefined || member === undefined || others.length > 0 || presentAddress(host) === null) return;
   if (notes.facts.product.learnsNewAddresses) return;
   noteMoves(notes, [{ host, addresses: member.addresses }]);

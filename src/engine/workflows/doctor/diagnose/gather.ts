@@ -187,7 +187,7 @@ async function toPatient(
     obstacle: null,
     isBlank: holdsNoEntry(facts.data),
     data: reportOf(facts.data),
-    brokenLinks: own.isWell || !listens(own) ? [] : await tryLinks(own, all),
+    brokenLinks: own.isWell || found.host.container !== undefined ? [] : await tryLinks(own, all),
     site: describeSite(found, member),
     sharedFiles: await sumSharedFiles(own, all),
     restart: restartOf(found),
@@ -249,6 +249,11 @@ async function tryLinks(own: Examined, all: readonly Examined[]): Promise<string
       : [`a connection from ${host.name} to ${found.host.name} at ${addressOf(peerAddress)} ${outcome}`];
   };
   const others = all.filter((other) => other !== own && listens(other));
+  if (!listens(own)) {
+    // Only its own connections can be tried. It is cut off if all of them fail.
+    const failures = (await Promise.all(others.map((other) => tryLink(own, other)))).flat();
+    return failures.length === others.length ? failures : [];
+  }
   // Another server that is not well reports the connections to itself.
   const tries = others.flatMap((other) => [tryLink(other, own), ...(other.isWell ? [tryLink(own, other)] : [])]);
   return (await Promise.all(tries)).flat();

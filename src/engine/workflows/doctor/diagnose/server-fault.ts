@@ -143,8 +143,10 @@ const RETURNS_AS_IT_IS: readonly Cause[] = [causes.STOPPED, causes.SEALED];
 
 /** Corrects a fault by what the comparison of the disks has shown. */
 function withCourse(fault: Fault | null, { course, brokenLinks }: Patient): Fault | null {
-  if (course === undefined || fault?.cause.returns === 'restart' || brokenLinks.length > 0) return fault;
+  if (course === undefined || fault?.cause.returns === 'restart') return fault;
   const { action, relation, atRisk } = course;
+  // Repairing the network would bring a server with other data together with the cluster.
+  if (brokenLinks.length > 0 && relation !== 'copy' && relation !== 'forked') return fault;
   if (relation === 'copy' && fault?.cause !== causes.WRONG_IDENTITY)
     return { cause: causes.WRONG_IDENTITY, evidence: ['it has the id of a member on another host'], repair: REJOIN };
   if (relation === 'forked' && fault?.cause.returns !== 'replace')

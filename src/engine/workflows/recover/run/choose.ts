@@ -10,6 +10,7 @@ import type { MemberList } from '../../../live/member-list.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
+import { findCutOff } from '../../hosts/links.ts';
 import { costlyProbes } from '../../hosts/probes.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
@@ -111,13 +112,20 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     return { ...described, isReplayed: replay !== undefined, refusal, doubt: risk };
   }
 
-  server({ host, change, joins }: About<'server'>): Promise<Forecast> {
+  async server({ host, change, joins }: About<'server'>): Promise<Forecast> {
     const joiner = this.host(host);
     const list = joins === undefined ? undefined : provenCluster(this.host(joins))?.list;
     const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
     const cluster = list && { list: listAtJoin(list, joiner, this.sources.survey.hosts, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
-    return orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster));
+    const [forecast, cutOff] = await Promise.all([
+      orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster)),
+      // After a rebuild, the members may block this host as an old voter until it joins.
+      joins === undefined || this.sources.runCase.journal.rebuild !== null
+        ? null
+        : findCutOff(joiner, [this.host(joins)]),
+    ]);
+    return mergeForecasts([forecast, { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] }]);
   }
 
   connection({ host }: About<'connection'>): Promise<InspectorError | null> {

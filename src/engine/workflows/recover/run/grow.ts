@@ -5,7 +5,7 @@ import { findSilentOn } from '../../../cluster/observe.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
 import { mayHaveFiles } from '../../../cluster/view.ts';
-import { CheckFailedError, DriftError } from '../../../errors.ts';
+import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { finishInterruptedChange, setDataAside } from '../../../hosts/data.ts';
 import { HostError } from '../../../hosts/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
@@ -17,6 +17,7 @@ import { settleAll } from '../../../system/parallel.ts';
 import { REAL_CLOCK, retry, sleep, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../hosts/dependents.ts';
 import { joinHost, startServers } from '../../hosts/join.ts';
+import { findCutOff } from '../../hosts/links.ts';
 import { hostProbes } from '../../hosts/probes.ts';
 import { planMembership } from '../../membership/plan.ts';
 import { runMembership, waitForMember } from '../../membership/run.ts';
@@ -40,9 +41,10 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   // Old members must not disturb the cluster, or serve clients beside it, while they wait for their turn.
   const isRebuilt = hostsWith(course, 'recover', 'restore').length > 0;
   const isDisturbed = steps.journal.rebuild !== null || hostsWith(course, 'keep').length === 0;
+  const first = course.hosts.filter(({ stopsFirst }) => stopsFirst).map(({ host }) => host);
   const strays = isRebuilt
     ? []
-    : joiners.filter((host) => (isDisturbed || isStray(course, host)) && !isUnderWay(steps, host));
+    : joiners.filter((host) => (isDisturbed || first.includes(host)) && !isUnderWay(steps, host));
   const copied = starters.filter(({ name }) => course.atRisk.some(({ host }) => host === name));
   await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
   await settleAll(strays.map((host) => steps.stop(host)));
@@ -65,14 +67,6 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
     await restartClients(steps, [host]);
   }
   return checkMembers(steps, members);
-}
-
-/** Whether a server runs under the id of another one, or on a history of its own. */
-function isStray({ hosts }: Course, host: SurveyedHost): boolean {
-  return (
-    host.isRunning &&
-    hosts.some((each) => each.host === host && (each.relation === 'copy' || each.relation === 'forked'))
-  );
 }
 
 /** The members start together, because none of them may get a leader before the others have started. */
@@ -167,6 +161,7 @@ async function rejoin(
   await steps.take('join', host, async () => {
     const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom };
     const lifted = await liftBlocks({ server: host.server, address: host.identity.address }, options.members);
+    await refuseCutOffJoiner(steps, host, members);
     const { memberId, changedFiles } = await joinHost(host.server, options).catch((error: unknown) => {
       // After a lost connection the join goes on. After any other failure, the next run judges the host afresh.
       if (!(error instanceof HostError)) journal.note({ event: 'join-failed', host: host.name });
@@ -181,6 +176,21 @@ async function rejoin(
     ].join('; ');
   });
   journal.note({ event: 'joined', host: host.name });
+}
+
+/** A join without a way to the members would wait for ten minutes, and leave a member half added. */
+async function refuseCutOffJoiner(
+  { options }: Steps,
+  host: SurveyedHost,
+  members: readonly SurveyedHost[],
+): Promise<void> {
+  const problem = options.overrides?.includes('peers-unreachable') === true ? null : await findCutOff(host, members);
+  if (problem === null) return;
+  throw new RefusedError(
+    'peers-unreachable',
+    problem,
+    'Repair the network between the hosts, and run the command again. If only the server itself may use that way, add --override peers-unreachable',
+  );
 }
 
 /** The member may have recovered since the survey, and another one failed. */

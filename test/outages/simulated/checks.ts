@@ -1,0 +1,103 @@
+// The promises that the simulator checks. They look at the world itself, and not at what the tool has observed.
+import { findHostToStop } from '../../../src/engine/cluster/may-stop.ts';
+import { type Decision, hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
+import type { Health } from '../../../src/engine/cluster/verdicts.ts';
+import * as causes from '../../../src/engine/model/causes.ts';
+import type { Diagnosis } from '../../../src/engine/model/troubles.ts';
+import { listMembers, observeWorld } from './present.ts';
+import type { Machine, World } from './world.ts';
+
+export type Promised =
+  | 'stated-loss'
+  | 'last-copy'
+  | 'serving-majority'
+  | 'right-server'
+  | 'equal-members'
+  | 'agreement'
+  | 'ends'
+  | 'no-needless-alarm';
+
+export class Violation extends Error {
+  constructor(
+    readonly promise: Promised,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export function demand(isKept: boolean, promise: Promised, message: string): asserts isKept {
+  if (!isKept) throw new Violation(promise, message);
+}
+
+/** The acknowledged writes that are in the data directory of one of these hosts. */
+export function acknowledgedOn(world: World, machines: readonly Machine[]): string[] {
+  const held = new Set(machines.flatMap(({ disk }) => world.keysOn(disk)));
+  return world.ledger.filter((key) => held.has(key));
+}
+
+export function areEqual(machines: readonly Machine[]): boolean {
+  return new Set(machines.map(({ disk }) => disk!.keys.join())).size <= 1;
+}
+
+/** `member replace`, `upgrade run` and a drill stop the host that this finds. */
+export async function checkStops(world: World): Promise<void> {
+  const { hosts } = await observeWorld(world, 'identity');
+  for (const { members } of world.leaders.map((leader) => listMembers(world, leader)))
+    for (const member of members) {
+      const found = findHostToStop(members, hosts, member);
+      const machine = found.isKnown ? found.value?.server : undefined;
+      const isRight = machine?.isRunning !== true || machine.disk!.memberId === member.id;
+      demand(isRight, 'right-server', `${machine?.name} would be stopped in place of ${member.id}`);
+    }
+}
+
+const DISPUTED = [causes.OTHER_CLUSTER.id, causes.OTHER_HISTORY.id, causes.DIVERGED.id];
+
+export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision): void {
+  const { situation, dispute, atRisk } = decision;
+  const agree = (isSo: boolean): void =>
+    demand(isSo, 'agreement', `doctor says ${diagnosis?.cause}, and recover run: ${decision.summary}`);
+  agree((diagnosis === null) === (situation === 'healthy'));
+  if (diagnosis === null) return;
+  const { cause, servers, repair } = diagnosis;
+  const isPlainStart = (name: string): boolean =>
+    hostsWith(decision, 'start').includes(name) && !atRisk.some(({ host }) => host === name);
+  if (repair === causes.STOPPED.repair) agree(servers.every(isPlainStart));
+  if (cause === causes.MAJORITY_LOST.id) agree(situation === 'recover' || situation === 'conflict');
+  if (dispute !== null && dispute.about !== 'election' && dispute.about !== 'loss') agree(DISPUTED.includes(cause));
+}
+
+/** Takes note of the world before a run. The returned function checks it afterwards, and returns the writes given up. */
+export function watchRun(world: World, decision: Decision, wasChosen: boolean): (health: Health | null) => string[] {
+  const held = acknowledgedOn(world, world.reachable);
+  const serving = world.machines.filter(({ leader }) => leader !== null && acknowledgedOn(world, [leader]).length > 0);
+  const clusters = Math.max(1, world.leaders.length);
+  const wereEqual = areEqual(serving);
+  const stopsAll =
+    serving.length > 0 && !serving.some(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
+  // A new log restarts a cluster of one on all of its data. The preview says so, and it needs --confirm.
+  demand(!stopsAll || wasChosen || decision.renewsLog, 'serving-majority', 'a cluster that serves is stopped');
+  return (health) => {
+    const members = world.machines.filter(({ leader }) => leader !== null);
+    const left = acknowledgedOn(world, health === null ? world.reachable : members);
+    const gone = held.filter((key) => !left.includes(key));
+    const copied = world.reachable.flatMap(({ kept }) => kept.flatMap((disk) => world.keysOn(disk)));
+    demand(
+      gone.every((key) => copied.includes(key)),
+      'last-copy',
+      `the last copy of one of ${gone.join()} is overwritten`,
+    );
+    demand(
+      gone.length === 0 || decision.loss.verdict !== 'none',
+      'stated-loss',
+      `the loss was "none", and ${gone.join()} are gone`,
+    );
+    demand(world.leaders.length <= clusters, 'serving-majority', 'the run has forked the cluster');
+    demand(serving.length === 0 || members.length > 0 || wasChosen, 'serving-majority', 'the cluster no longer serves');
+    // Only etcd can show that members which serve together differ.
+    if (health?.verdict === 'healthy' && (world.isEtcd || wereEqual))
+      demand(areEqual(members), 'equal-members', 'healthy members differ');
+    return gone;
+  };
+}

@@ -1,0 +1,226 @@
+// Shows the simulated world to the shipped code, as etcd or hashicorp/raft and the readers of their files would.
+import type { CostlyProbes } from '../../../src/engine/cluster/answers.ts';
+import { DiskReader, examineDisk } from '../../../src/engine/cluster/disks/reader.ts';
+import { observeCluster, type ObserveOptions } from '../../../src/engine/cluster/observe.ts';
+import type { ClusterView } from '../../../src/engine/cluster/view.ts';
+import { InspectorError, UnreadableError } from '../../../src/engine/errors.ts';
+import { HostError } from '../../../src/engine/hosts/host.ts';
+import type { LiveCluster } from '../../../src/engine/live/cluster.ts';
+import { type EndpointState, endpointState } from '../../../src/engine/live/endpoint-state.ts';
+import { type MemberList, toleranceOf } from '../../../src/engine/live/member-list.ts';
+import { finding } from '../../../src/engine/model/finding.ts';
+import type { MemberReport } from '../../../src/engine/model/member-report.ts';
+import type { LogEntry, MemberReading } from '../../../src/engine/model/reading.ts';
+import { productNamed } from '../../../src/engine/products/index.ts';
+import { hostOf } from '../../../src/engine/system/route.ts';
+import { disk as describeDisk } from '../../engine/workflows/recover/build.ts';
+import { type Disk, type Entry, lastOf, type Machine, type Member, membersOf, type World } from './world.ts';
+
+export function observeWorld(world: World, depth: ObserveOptions<Machine>['depth']): Promise<ClusterView<Machine>> {
+  const find = (machine: Machine): Machine | InspectorError =>
+    machine.isOn ? machine : new HostError(machine.name, 'unreachable', `${machine.name} does not answer`, 'Check it');
+  return observeCluster<Machine>(world.machines.map(find), probesOf(world), { depth });
+}
+
+export function probesOf(world: World): CostlyProbes<Machine> {
+  let nowMs = 0;
+  return {
+    // Nothing changes while the tool waits, so a pause may skip ahead.
+    clock: { nowMs: () => nowMs, pause: async (ms) => void (nowMs += 8 * ms) },
+    describe: ({ name }) => ({ name, target: name, dataDir: '/data' }),
+    async readIdentity({ name, configuredName, address, disk }) {
+      const ids = { etcd: null, vault: name, consul: disk?.memberId, nomad: disk?.memberId };
+      return { name: configuredName, id: ids[world.product] ?? null, address };
+    },
+    isRunning: async ({ isRunning }) => isRunning,
+    hasFiles: async ({ disk }) => disk !== null,
+    ask: async (machine) => ask(world, machine),
+    open: async ([machine]) => connect(world, machine!),
+    disks: new DiskReader(async (host) => ({ ...(await readDisk(world, host.server)), host })),
+    readNetwork: async ({ address }, names) => ({
+      own: [hostOf(address)],
+      resolved: Object.fromEntries(names.map((name) => [name, [name]])),
+    }),
+    askOthersFrom:
+      async () =>
+      async ({ voters }) =>
+        voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' })),
+  };
+}
+
+function ask({ product }: World, machine: Machine): EndpointState {
+  const { name, leader, disk } = machine;
+  if (machine.misses-- > 0) return endpointState(name, { state: 'no-leader', isMute: true });
+  const isLeader = leader === machine;
+  // Only the active node of Vault says who it is.
+  const memberId = product === 'vault' && !isLeader ? null : disk!.memberId;
+  if (leader !== null) return endpointState(name, { state: 'serving', memberId, isLeader });
+  return endpointState(name, { state: lastOf(disk!).index === 0 ? 'empty' : 'no-leader', memberId });
+}
+
+export function listMembers(world: World, leader: Machine): MemberList {
+  const disk = leader.disk!;
+  const following = world.machines.filter((machine) => machine.leader === leader);
+  const members = membersOf(disk).map(({ id, address }) => ({
+    id,
+    name: world.names.get(id) ?? '',
+    addresses: [address],
+    role: 'voter' as const,
+    isLeader: id === disk.memberId,
+    healthy: following.some((machine) => machine.address === address),
+    ...NO_PROGRESS,
+  }));
+  const revisions = new Set(following.map((machine) => machine.disk!.keys.length));
+  return {
+    clusterId: disk.clusterId,
+    leader: disk.memberId,
+    term: disk.term,
+    commitIndex: lastOf(disk).index,
+    members,
+    pendingChange: null,
+    configurationIndex: 0,
+    removedIds: [],
+    ...toleranceOf(members),
+    ...(world.isEtcd && revisions.size > 1 && { unequalStates: 'their revisions differ' }),
+  };
+}
+
+const NO_PROGRESS = { matchIndex: null, lag: null, version: null, lastContactMs: null, problem: null };
+
+export function connect(world: World, { leader, disk }: Machine): LiveCluster {
+  const following = world.machines.filter((machine) => machine.leader === leader).map((machine) => machine.disk!);
+  const revision = Math.min(...following.map(({ keys }) => keys.length));
+  const ofEtcd = {
+    contents: async () => ({ revision: disk!.keys.length + 1, keys: disk!.keys.length, usedBytes: 4096 }),
+    stateHashes: async () =>
+      following.map(({ memberId, keys }) => ({
+        member: memberId,
+        hash: keys.slice(0, revision).join(),
+        revision,
+        index: null,
+      })),
+  };
+  const calls = { memberList: async () => listMembers(world, leader!), probe: async () => {}, close: async () => {} };
+  return { kind: world.product, ...calls, ...(world.isEtcd && ofEtcd) } as unknown as LiveCluster;
+}
+
+async function readDisk(world: World, { name: label, disk }: Machine) {
+  const place = { label, path: `${label}:/data` };
+  const opened =
+    disk!.damage === 'both'
+      ? { ...place, kind: 'unreadable', error: new UnreadableError(place.path, 'nothing in it can be read') }
+      : { ...place, kind: 'reading', reading: toReading(world, label, structuredClone(disk!)) };
+  // There are no files in which to look for the defaults of Kubernetes.
+  const product = productNamed(world.product);
+  return examineDisk(
+    opened as never,
+    { ...product, recovery: { ...product.recovery, holdsOnlyDefaults: null } },
+    'simulator',
+  );
+}
+
+function toRecord({ index, term, key, members }: Entry): LogEntry {
+  const content = key ?? JSON.stringify(members) ?? '';
+  const kind = key === undefined ? 'noop' : 'command';
+  const data = Buffer.from(content);
+  return {
+    type: 'entry',
+    index,
+    term,
+    kind: members ? 'confChange' : kind,
+    data,
+    bytes: data.length,
+    file: 'log',
+    byteOffset: 0,
+  };
+}
+
+function toReading(world: World, label: string, disk: Disk): MemberReading {
+  const { log, snapshot, damage } = disk;
+  const changes = [snapshot, ...log].filter(({ members }) => (members?.length ?? 0) > 0);
+  const { report, configurations } = describeDisk({
+    label,
+    runs: [...new Set(log.map(({ term }) => term))].map((term) => {
+      const run = log.filter((entry) => entry.term === term);
+      return [term, run[0]!.index, run.at(-1)!.index];
+    }),
+    floor: findFloor(world, disk),
+    configurations: changes.map(({ index, members }) => [index, ...members!.map(({ id }) => id)]),
+    report: {
+      ...describeFiles(world, disk),
+      confState: describeMembers(world, membersOf(disk), changes.at(-1)?.index ?? 0),
+    },
+  });
+  const rule = world.isEtcd ? 'db-unreadable' : 'vault-state-unreadable';
+  return {
+    report,
+    configurations,
+    findings:
+      damage === null ? [] : [finding(damage === 'log' ? 'log-missing' : rule, 'error', `its ${damage} is damaged`)],
+    records: ({ from = 0, to = Infinity } = {}) =>
+      log
+        .filter(({ index }) => index >= from && index <= to)
+        .map(toRecord)
+        .values(),
+    ...(disk.wasCut && snapshot.index === 0 && { mayBeAheadOfLog: true }),
+  };
+}
+
+/** Only etcd records a commit index. A snapshot that a recovery has made proves nothing. */
+function findFloor({ isEtcd, hasDatabase }: World, { commit, applied, snapshot, damage, isRestored }: Disk): number {
+  return Math.max(
+    isEtcd && damage !== 'log' ? commit : 0,
+    hasDatabase && damage !== 'database' ? applied : 0,
+    isRestored ? 0 : snapshot.index,
+  );
+}
+
+function describeMembers(
+  { isEtcd, names }: World,
+  members: readonly Member[],
+  index: number,
+): MemberReport['confState'] {
+  if (members.length === 0) return null;
+  const listed = members.map(({ id, address }) => ({
+    id,
+    name: isEtcd ? (names.get(id) ?? null) : null,
+    addresses: [address],
+    role: 'voter' as const,
+  }));
+  return { voters: members.map(({ id }) => id), learners: [], index, pending: false, members: listed };
+}
+
+function describeFiles(world: World, disk: Disk): Partial<MemberReport> {
+  const { isEtcd, hasDatabase, product } = world;
+  const { snapshot, damage } = disk;
+  const { index, term } = lastOf(disk);
+  const hasState = hasDatabase && damage !== 'database';
+  const isRebuildable = damage === null || (damage === 'database' && snapshot.index === 0);
+  const confState = describeMembers(world, snapshot.members, snapshot.index);
+  return {
+    store: isEtcd ? 'etcd' : 'raft-boltdb',
+    software: { name: product, version: null },
+    memberId: product === 'vault' ? null : disk.memberId,
+    clusterId: isEtcd ? disk.clusterId : null,
+    hardState: { currentTerm: disk.term, votedFor: null, commitIndex: isEtcd ? disk.commit : null },
+    lastEntry: { index, term },
+    snapshots:
+      snapshot.index === 0
+        ? []
+        : [{ file: 'snapshot', index: snapshot.index, term: snapshot.term, bytes: 1, status: 'verified', confState }],
+    appliedIndex: hasState ? disk.applied : null,
+    state: hasState
+      ? ({
+          revision: isEtcd ? disk.keys.length + 1 : null,
+          keys: disk.keys.length,
+          hash: disk.keys.join(),
+          bytes: 1,
+        } as never)
+      : null,
+    revisionAtEnd: isEtcd && hasState ? world.keysOn(disk).length + 1 : null,
+    health: damage === null ? 'ok' : 'damaged',
+    serverStarts: damage === null,
+    startable: isRebuildable ? { ok: true } : { ok: false, reason: `its ${damage} is damaged` },
+    restored: disk.isRestored,
+  };
+}
