@@ -141,11 +141,14 @@ function hasOtherState({ evidence: { report } }: Survey, { evidence: { report: o
 
 /** Says why it is not proven that the survivor has all entries up to `shared`, and that the disk has no more. */
 function findDoubt(own: Survey, other: Survey, shared: LogIndex): string | null {
-  const term = termOf(own, shared);
   if (own.assessment.end === null || own.assessment.end.index > endOf(own) || endOf(own) === 0)
     return 'the end of its log is missing or damaged';
   if (shared < firstComparedIndex(own.evidence.report, other.evidence.report)) return null;
   if (hasOtherClusterId(own, other)) return 'it has another cluster id';
-  if (term === null) return `its log lacks entry ${shared}`;
-  return term === termOf(other, shared) ? null : `its log and that of ${other.member.label} no longer overlap`;
+  // A snapshot shows only the position of its last entry, and not its content.
+  const term = termInRuns(own.evidence.log.runs, shared);
+  if (term === undefined) return `its log lacks entry ${shared}`;
+  return term === termInRuns(other.evidence.log.runs, shared)
+    ? null
+    : `its log and that of ${other.member.label} no longer overlap`;
 }

@@ -40,6 +40,12 @@ export function areEqual(machines: readonly Machine[]): boolean {
   return new Set(machines.map(({ disk }) => disk!.keys.join())).size <= 1;
 }
 
+/** A database keeps the writes of entries that a leader has cut from the log beside it. */
+function followsFromLog({ disk }: Machine): boolean {
+  const logged = disk?.log.flatMap(({ index, key }) => (index <= disk.applied ? (key ?? []) : [])) ?? [];
+  return disk === null || disk.keys.join() === [...disk.snapshot.keys, ...logged].join();
+}
+
 /** `member replace`, `upgrade run` and a drill stop the host that this finds. */
 export async function checkStops(world: World): Promise<void> {
   const { hosts } = await observeWorld(world, 'identity');
@@ -73,7 +79,7 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
   const held = acknowledgedOn(world, world.reachable);
   const serving = world.machines.filter(({ leader }) => leader !== null && acknowledgedOn(world, [leader]).length > 0);
   const clusters = Math.max(1, world.leaders.length);
-  const wereEqual = areEqual(serving);
+  const wereEqual = areEqual(serving) && world.machines.every(followsFromLog);
   const stopsAll =
     serving.length > 0 && !serving.some(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
   // A new log restarts a cluster of one on all of its data. The preview says so, and it needs --confirm.
@@ -95,7 +101,7 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
     );
     demand(world.leaders.length <= clusters, 'serving-majority', 'the run has forked the cluster');
     demand(serving.length === 0 || members.length > 0 || wasChosen, 'serving-majority', 'the cluster no longer serves');
-    // Only etcd can show that members which serve together differ.
+    // Only etcd can show a difference that was there before, and that the logs do not have.
     if (health?.verdict === 'healthy' && (world.isEtcd || wereEqual))
       demand(areEqual(members), 'equal-members', 'healthy members differ');
     return gone;

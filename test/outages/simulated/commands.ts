@@ -140,7 +140,8 @@ function recover(world: World, source: Machine, renewsLog: boolean): void {
   world.stop(source);
   const disk = source.disk!;
   source.kept.push(structuredClone(disk));
-  if (disk.damage === 'database') Object.assign(disk, { keys: [], applied: 0, damage: null });
+  if (disk.damage === 'database') Object.assign(disk, { keys: [], applied: 0 });
+  disk.damage = null;
   applyAll(disk);
   disk.term += 1;
   append(disk, { members: [{ id: disk.memberId, address: source.address }] });

@@ -58,6 +58,8 @@ function listActions(world: World, old: ReadonlyMap<Machine, Disk>) {
       world.stop(machine);
       const { disk } = machine;
       if (disk === null) return;
+      disk.log = disk.log.filter(({ index }) => index <= disk.applied);
+      if (world.product === 'vault') compact(disk);
       disk.log = [];
       if (!world.hasDatabase) Object.assign(disk, { damage: null, term: disk.snapshot.term });
       else disk.damage = disk.damage === null || disk.damage === 'log' ? 'log' : 'both';
@@ -89,7 +91,13 @@ function listActions(world: World, old: ReadonlyMap<Machine, Disk>) {
       putDisk(machine, old.get(machine)!);
       if (!world.isEtcd) return force(world, machine);
       machine.disk = { ...world.foundingDisk(machine), keys: machine.disk!.keys, isRestored: true };
-      compact(machine.disk);
+      // The operator names either the old members or only this one, which gives the cluster another id.
+      const isAlone = world.chance.chance(0.5);
+      if (isAlone) machine.disk.clusterId = `c-${machine.name}`;
+      compact(
+        machine.disk,
+        world.founders.filter(({ address }) => !isAlone || address === machine.address),
+      );
       world.start(machine);
     },
   };
@@ -105,6 +113,9 @@ function force(world: World, machine: Machine): void {
       disk.wasCut ||= lastOf(disk).index > disk.commit;
       disk.log = disk.log.filter(({ index }) => index <= disk.commit);
       append(disk, { members });
+      // The others end when it tells them that they were removed, unless a firewall is in between.
+      const told = world.machines.filter(({ isCut }) => !isCut && !machine.isCut);
+      if (world.chance.chance(0.7)) for (const other of told) world.stop(other);
       // A member that joins after a snapshot gets the database as it is now.
       if (disk.snapshot.index > 0) compact(disk);
     } else {

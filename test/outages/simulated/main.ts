@@ -28,5 +28,8 @@ console.log(`repaired after a question: ${count(({ isRepaired, questions }) => i
 console.log(`left to a snapshot: ${count(({ isRepaired, violation }) => !isRepaired && violation === null)}`);
 console.log(`with a needless question: ${count(({ needlessQuestions }) => needlessQuestions > 0)}`);
 console.log(`with a needless warning: ${count(({ needlessWarnings }) => needlessWarnings > 0)}`);
+console.log(
+  `with a note that a log was not compared, and nothing lost: ${count(({ needlessNotes }) => needlessNotes > 0)}`,
+);
 console.log(`${outcomes.length - failed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -38,8 +38,10 @@ export interface Outcome {
   readonly questions: string[];
   /** Choices between histories, one of which held every acknowledged write. */
   needlessQuestions: number;
-  /** Runs that warned of a loss, although every acknowledged write survived. */
+  /** Starts and replacements that named writes at risk, although every acknowledged write survived. */
   needlessWarnings: number;
+  /** The same for the note that a log could not be compared. */
+  needlessNotes: number;
   isRepaired: boolean;
   violation: { promise: Promised; message: string } | null;
 }
@@ -55,7 +57,11 @@ export async function simulate(seed: number, story = drawStory(seed), product = 
     if (faults.length === 1 && story.size > 1) {
       demand(outcome.questions.length === 0, 'no-needless-alarm', 'a single fault has led to a question');
       const isPlain = HARMLESS.includes(faults[0]!.kind) && !isCompacted;
-      demand(!isPlain || outcome.needlessWarnings === 0, 'no-needless-alarm', 'a single fault has led to a warning');
+      demand(
+        !isPlain || outcome.needlessWarnings + outcome.needlessNotes === 0,
+        'no-needless-alarm',
+        'a single fault has led to a warning',
+      );
     }
   } catch (error) {
     if (!(error instanceof Violation)) throw new Error(`${outcome.title} has failed`, { cause: error });
@@ -79,6 +85,7 @@ class Operator {
       questions: [],
       needlessQuestions: 0,
       needlessWarnings: 0,
+      needlessNotes: 0,
       isRepaired: false,
       violation: null,
     };
@@ -160,7 +167,9 @@ class Operator {
     outcome.trail.push(`executed: ${health?.verdict ?? 'a step has failed'} ${failedStarts.join()}`);
     check(health);
     const isWhole = acknowledgedOn(world, world.leaders).length === world.ledger.length;
-    if (isWhole && decision.source === null && decision.loss.verdict !== 'none') outcome.needlessWarnings += 1;
+    if (!isWhole || decision.source !== null || decision.loss.verdict === 'none') return true;
+    if (decision.atRisk.some(({ writes }) => writes.isKnown)) outcome.needlessWarnings += 1;
+    else outcome.needlessNotes += 1;
     return true;
   }
 
@@ -171,6 +180,8 @@ class Operator {
     const score = (machine: Machine): number =>
       2 * acknowledgedOn(world, [machine]).length + Number(machine.leader !== null);
     const [best] = world.reachable.filter(({ disk }) => disk?.damage === null).toSorted((a, b) => score(b) - score(a));
+    const [, keep, givenUp] = /add --keep (\S+) --replace (\S+)/.exec(refusal.hint) ?? [];
+    if (keep !== undefined) return { ...flags, keep, replace: givenUp!.split(',') };
     if (rule === 'no-source') {
       demand(best === undefined || score(best) === 0, 'ends', `it asks for a backup, although ${best?.name} is intact`);
       return null;

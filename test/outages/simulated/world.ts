@@ -150,6 +150,8 @@ export class World {
 
   start(...machines: readonly Machine[]): void {
     for (const machine of machines.filter(({ isRunning }) => !isRunning)) {
+      // Vault goes on from its database if it has no log.
+      if (this.product === 'vault' && machine.disk?.damage === 'log') machine.disk.damage = null;
       machine.lastWords = this.whyNotStarting(machine) ?? '';
       if (machine.lastWords !== '') continue;
       machine.disk ??= this.isEtcd ? this.foundingDisk(machine) : this.emptyDisk(this.newId(machine));
@@ -264,6 +266,7 @@ export class World {
   keysOn(disk: Disk | null): string[] {
     if (disk === null || disk.damage === 'both') return [];
     const logged = disk.log.flatMap(({ key }) => key ?? []);
-    return [...new Set([...(disk.damage === 'database' ? [] : disk.keys), ...logged])];
+    const stored = this.hasDatabase ? disk.keys : disk.snapshot.keys;
+    return [...new Set([...(disk.damage === 'database' ? [] : stored), ...logged])];
   }
 }

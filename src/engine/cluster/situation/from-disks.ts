@@ -159,6 +159,16 @@ function recordedAddresses(disk: ReadDisk, source: ReadDisk): readonly string[] 
 }
 
 function noSource(notes: Deliberation, { disks, outcome }: Ranking): Draft {
+  const behind = outcome.ranking.order.find(({ lacks }) => lacks !== null);
+  if (behind !== undefined) {
+    const { label } = behind.member;
+    const unusable = outcome.ranking.order
+      .filter(({ member }) => member.barred !== null)
+      .map(({ member }) => member.label);
+    const reason = `${label} ${behind.disqualified}, and the data on ${showList(unusable)} cannot be the source`;
+    const hint = `Restore a backup: add --snapshot <file>. To recover from ${label} without those entries, add --keep ${label} --replace ${unusable.join(',')}`;
+    return { ...notes.conflict(new NoSourceError(reason, hint)), dispute: { about: 'loss', hosts: [label] } };
+  }
   const faults = disks.map(
     ({ host, fault }) => `${host.name}: ${fault ?? outcome.refused ?? 'it cannot be the source'}`,
   );

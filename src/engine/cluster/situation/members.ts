@@ -28,16 +28,23 @@ export function groupClusters(hosts: readonly HostFacts[]): ServingCluster[] {
     const view = provenCluster(host);
     if (view === null || findMember(view.list, host) === undefined) continue;
     const same = clusters.find(
-      ({ list, hosts: [first] }) =>
+      ({ list, hosts: [first, ...others] }) =>
         (list.clusterId === view.list.clusterId || (view.isUnnamed === true && list.leader === view.list.leader)) &&
         findMember(list, host) !== undefined &&
         first !== undefined &&
-        findMember(view.list, first) !== undefined,
+        findMember(view.list, first) !== undefined &&
+        ![first, ...others].some((other) => isForcedCopy(host, other)),
     );
     if (same === undefined) clusters.push({ ...view, hosts: [host] });
     else same.hosts.push(host);
   }
   return clusters;
+}
+
+/** A copy of a member that is forced to be alone has the ids of the original, so that the two seem to list each other. */
+function isForcedCopy(a: HostFacts, b: HostFacts): boolean {
+  const [own = [], others = []] = [a, b].map((host) => provenCluster(host)?.list.members);
+  return (own.length === 1 || others.length === 1) && provenMember(own, a)?.id === provenMember(others, b)?.id;
 }
 
 /** The member that a cluster lists for a host. A server that does not serve may have another id by now. */

@@ -59,7 +59,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   // Different data comes first, because any other repair would spread one of the versions.
   if (general === causes.OTHER_CLUSTER || general === causes.DIVERGED) return ofCluster(facts);
   const ofSituation = findDispute(facts) ?? findLostMajority(facts, all);
-  if (ofSituation !== null) return { diagnosis: ofSituation, next: [recover] };
+  if (ofSituation !== null) return { diagnosis: ofSituation, next: [withReplacements(recover, all)] };
   if (first === undefined) return ofCluster(facts);
   if (general === causes.MAJORITY_LOST && all.every(isHearsay) && patients.length < countVoters(facts))
     return ofCluster(facts);
@@ -85,7 +85,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
     : same.map((each) => `On ${hostOf(each)}: ${each.repair ?? each.cause.repair}`).join('. ');
   return {
     diagnosis: toDiagnosis({ ...first, evidence, repair }, same.map(hostOf)),
-    next: repairs(same, first.cause, facts),
+    next: repairs(same, first.cause, facts, all),
   };
 }
 
@@ -175,7 +175,12 @@ function ofCluster({ list, cluster: { fault, next }, patients, situation, recove
  * A restart is a command only after the command that removes the cause. On its own it could do harm: it would carry out a
  * leftover force-new-cluster, and seal a Vault.
  */
-function repairs(ill: readonly Ill[], cause: Cause, { list, patients, recover }: DiagnosisFacts): Command[] {
+function repairs(
+  ill: readonly Ill[],
+  cause: Cause,
+  { list, patients, recover }: DiagnosisFacts,
+  all: readonly Ill[],
+): Command[] {
   const { returns } = cause;
   const { quorum } = toleranceOf(list?.members ?? []);
   const isCounted = ({ member }: Patient): boolean => list?.leader != null && member?.healthy === true;
@@ -193,14 +198,18 @@ function repairs(ill: readonly Ill[], cause: Cause, { list, patients, recover }:
     }),
   );
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];
-  const spare = ill.filter((each) => returns === 'replace' && !isHearsay(each) && isSpare(each.patient));
-  const replaced = spare.map(hostOf);
-  return [replaced.length === 0 ? recover : withFlags(recover, { replace: replaced.join(',') })];
+  return [withReplacements(recover, all)];
+}
+
+/** The run deals with every host, and would fail on the start of any that cannot use its data. */
+function withReplacements(recover: DiagnosisFacts['recover'], all: readonly Ill[]): Command {
+  const spare = all.filter((each) => each.cause.returns === 'replace' && !isHearsay(each) && isSpare(each.patient));
+  return spare.length === 0 ? recover : withFlags(recover, { replace: spare.map(hostOf).join(',') });
 }
 
 /** Whether a server that cannot use its data needs `--replace`, because `recover run` sees no fault and would start it. */
 function isSpare({ course }: Patient): boolean {
-  return course?.action === 'start' && course.relation === 'member';
+  return course?.relation === 'member' && course.action !== 'rejoin';
 }
 
 function inOneLine(commands: readonly Command[]): Command[] {
