@@ -2,7 +2,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { UnreachableError } from '../../../errors.ts';
+import { CorruptDataError, UnreachableError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { ProtobufReader } from '../../../formats/protobuf.ts';
 import type { CallOptions } from '../../../live/cluster.ts';
@@ -26,6 +26,7 @@ import type { Isolation } from '../../../model/verify-report.ts';
 import { freePorts } from '../../../raft/adapters/free-ports.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import { type HttpRequest, HttpClient } from '../../../system/http.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { runShell } from '../../../system/process.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { layoutAt } from '../disk/layout.ts';
@@ -56,7 +57,8 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   if (found === null) return { why: programMissing('vault', copy.binary) };
   if (!isFile(path.join(directory, STATE_FILE)) || member.id === null)
     return { why: `the plan does not cover ${STATE_FILE}, which Vault needs to start` };
-  const seal = readSeal(directory);
+  // A preview asks with the files from before the recovery, whose database may have to be rebuilt.
+  const seal = unlessThrown(CorruptDataError, () => readSeal(directory), undefined);
   if (seal?.kind === 'auto-unseal')
     return {
       why:
