@@ -202,6 +202,50 @@ const SHELL_WRITERS = [
   'engine/workflows/steps/command-once.ts', // Its script runs on the operator's machine, and not as root on a host.
 ];
 
+/** Ways to find out what a server is, other than through `observeCluster`. */
+const SURVEYS =
+  /\baccess\.ask\(|\bconfiguredIdentity\b|(?:[rR]ules|Rules\(\)\))\.identity\(|\bfindSilentFollowers\(|\baskServer\(/;
+
+/** The files above `engine/cluster` that may do so, with the number of such lines in each. */
+const SURVEYORS: Readonly<Record<string, number>> = {
+  // These supply the view.
+  'cli/cluster/live-command.ts': 1,
+  'engine/workflows/hosts/probes.ts': 4,
+  // These follow one server that they start, or draft its settings.
+  'engine/workflows/drill/stage/host-stage.ts': 1,
+  'engine/workflows/hosts/forecast.ts': 1,
+  'engine/workflows/hosts/join.ts': 3,
+  'engine/workflows/hosts/start-server.ts': 1,
+  // `doctor host` examines one server, and `doctor` reads the terms of its endpoints a second time.
+  'engine/workflows/doctor/cluster/examine.ts': 1,
+  'engine/workflows/doctor/host/examine-host.ts': 1,
+  'engine/workflows/doctor/host/remote-member.ts': 1,
+};
+
+const OF_SERVER = String.raw`(?:\w+\.)*(?:identity\??\.(?:id|name|address)|(?:state|own)\??\.memberId|facts\.name)\b`;
+
+/** Ways to match a host with a member, other than through `identify`. */
+const MATCHES = new RegExp(
+  [
+    String.raw`[!=]== ${OF_SERVER}|${OF_SERVER} [!=]== (?!null|undefined)|includes\(${OF_SERVER}`,
+    String.raw`\.id === id \|\| \w+\.name === name`,
+    String.raw`member\.name === [\w.]*host\b`,
+  ].join('|'),
+);
+
+/** The files above `engine/cluster` that may do so, with the number of such lines in each. */
+const MATCHERS: Readonly<Record<string, number>> = {
+  'engine/workflows/hosts/join.ts': 3, // It recognises the member that it has added itself.
+  'engine/workflows/recover/run/survey.ts': 1, // It compares the hosts with each other.
+};
+
+function countAboveView(all: readonly Source[], pattern: RegExp): Record<string, number> {
+  const counts = all
+    .filter(({ file }) => /^(?:engine\/workflows|cli|commands)\//.test(file))
+    .map(({ file, text }) => [file, text.split('\n').filter((line) => pattern.test(line)).length] as const);
+  return Object.fromEntries(counts.filter(([, count]) => count > 0));
+}
+
 describe('architecture', () => {
   const all = sources();
 
@@ -290,6 +334,27 @@ describe('architecture', () => {
     const direct = /\b(?:findServer|changeSettings|undoSettingsChange)\b[^;]*\/(?:find-server|change-settings)\.ts'/;
     const wrong = all.filter(({ text }) => direct.test(text)).map(({ file }) => file);
     assert.deepEqual(wrong, [], 'import it from workflows/hosts/platforms.ts');
+  });
+
+  it('lets no workflow survey a cluster by itself', () => {
+    assert.deepEqual(countAboveView(all, SURVEYS), SURVEYORS, 'use observeCluster');
+  });
+
+  it('lets no workflow match hosts to members by itself', () => {
+    assert.deepEqual(countAboveView(all, MATCHES), MATCHERS, 'use engine/cluster/identify.ts');
+  });
+
+  it('recognises the usual ways to survey and to match', () => {
+    assert.match('await Promise.all(servers.map((server) => access.ask(server, ASK_MS)));', SURVEYS);
+    assert.match('(await server.product.loadJoinRules()).identity(installedServer(server))', SURVEYS);
+    assert.match('return member.id === id || member.name === name;', MATCHES);
+    assert.match('members.find(({ addresses }) => addresses.includes(host.identity.address))', MATCHES);
+    assert.match('members.find(({ id }) => id === host.state?.memberId)', MATCHES);
+  });
+
+  it('makes good verdicts in one place', () => {
+    const makers = all.filter(({ text }) => /\bas (?:Loss|Health)\b/.test(text)).map(({ file }) => file);
+    assert.deepEqual(makers, ['engine/cluster/verdicts.ts']);
   });
 
   it('keeps the core free of the world', () => {

@@ -1,0 +1,141 @@
+// Several faults at once, and an operator's own attempts, on real servers.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { formatPeer, listMembers, writeKey } from '../../outages/real/clients.ts';
+import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
+import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
+import { isPassed } from '../../outages/real/judge.ts';
+import { repairAndJudge } from '../../outages/real/play.ts';
+import { killServer } from '../../outages/real/servers.ts';
+import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
+import { parseStory } from '../../outages/story.ts';
+import { waitFor } from '../bed/bed.ts';
+import { callApi } from '../bed/products/hashicorp.ts';
+
+for (const where of ['on its host', 'in the case'])
+  itAfter({ product: 'consul' }, '3/write', `keeps the writes that a start cuts from a log ${where}`, async (stage) => {
+    const { bed } = stage;
+    const route = 'operator/autopilot/configuration';
+    await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
+    await playEvents(stage, 'lag:3,crash:1,nolog:2,start:2,start:3,write');
+    // The new history has to be of a later term than any entry on the stopped disk.
+    for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,crash:3,start:2,start:3,write');
+    if (where === 'in the case') await bed.root(1, 'mount -o remount,size=200m "$1"', bed.installer.dataDir);
+    const preview = await typeOnHosts(stage, 'recover run');
+    assert.equal(preview.data?.loss?.verdict, 'possible', preview.said);
+    const place = await checkGivenUp(stage, await execute(stage, preview));
+    // If both histories have used one term, the disk cannot follow, and is set aside instead.
+    const isCopiedHere = where === 'in the case' && preview.data.situation === 'start';
+    assert.equal(place.startsWith('consul-1:'), !isCopiedHere, place);
+  });
+
+itAfter(
+  { product: 'etcd' },
+  '3/write',
+  'grows a forced member whose database is ahead of its log into equal members',
+  async (stage) => {
+    const last = stage.ledger.acknowledged.at(-1)!;
+    await waitFor('the database to be written', () =>
+      stage.bed.root(3, 'grep -qa "$1" /var/lib/etcd/member/snap/db', last),
+    );
+    await Promise.all([1, 2, 3].map((n) => killServer(stage, n)));
+    await playEvents(stage, 'wipe:1,wipe:2,force:3,write');
+    await execute(stage, await typeOnHosts(stage, 'recover run'));
+    assert.deepEqual(await listMissingKeys(stage), []);
+  },
+);
+
+itAfter(
+  { product: 'nomad' },
+  '3/wipe:1,wipe:2,crash:3',
+  'offers a recovery for a leader that calls itself',
+  async (stage) => {
+    const { bed } = stage;
+    const server = `${bed.installer.dataDir}/server`;
+    const peers = [
+      { id: (await bed.root(3, 'cat "$1/node-id"', server)).trim(), address: formatPeer(stage, 3) },
+      { id: crypto.randomUUID(), address: '127.0.0.1:4647', non_voter: true },
+    ];
+    await bed.root(3, 'echo "$2" >"$1"; chown nomad: "$1"', `${server}/raft/peers.json`, JSON.stringify(peers));
+    await bed.startService(3);
+    await waitFor(
+      'a leader that deposes itself',
+      async () => (await bed.log(3, 500)).split('leadership lost').length > 4,
+      90_000,
+      1000,
+    );
+    const refused = await typeOnHosts(stage, 'recover run');
+    assert.equal(refused.code, 4, refused.said);
+    assert.match(refused.said, /127\.0\.0\.1:4647[^]*--override quorum-present/);
+    await execute(stage, await typeOnHosts(stage, 'recover run --override quorum-present'));
+    assert.deepEqual(await listMissingKeys(stage), []);
+  },
+);
+
+itAfter(
+  { product: 'etcd' },
+  '3/lag:2,wipe:1',
+  'names different data before a stopped member, and repairs it',
+  async (stage) => {
+    const { bed } = stage;
+    fs.copyFileSync(bed.laptopPath(OLD_SNAPSHOT), bed.path(1, OLD_SNAPSHOT));
+    const restore = `cd /var/lib/etcd; . /etc/default/etcd
+    etcdutl snapshot restore "$1" --data-dir new --name etcd-1 --initial-advertise-peer-urls "$2" \\
+      --initial-cluster "$ETCD_INITIAL_CLUSTER" --initial-cluster-token "$ETCD_INITIAL_CLUSTER_TOKEN"
+    mv new/member .; rmdir new; chown -R etcd: member`;
+    await bed.root(1, restore, OLD_SNAPSHOT, formatPeer(stage, 1));
+    await playEvents(stage, 'crash:3,start:3,start:1,write');
+    const { verdict, first, trail, reason } = await repairAndJudge(stage, parseStory('3/lag:2,restore:1'));
+    assert.deepEqual([first.diagnosis, verdict], ['diverged', 'justified question'], `${reason} ${trail.join(' ')}`);
+  },
+);
+
+itAfter(
+  { product: 'etcd' },
+  '3/crash:3,wipe:1,wipe:2,start:1,start:2',
+  'does not call the last copy merely stopped',
+  async (stage) => {
+    const doctor = await typeOnHosts(stage, 'doctor');
+    assert.equal(doctor.data?.diagnosis?.cause, 'majority-lost', doctor.said);
+    await execute(stage, await typeLine(stage, doctor.next[0]!));
+    assert.deepEqual(await listMissingKeys(stage), []);
+  },
+);
+
+itAfter(
+  { product: 'etcd', spares: 1 },
+  '3/rename:1:3,lag:3',
+  'does not stop a server that shares the name of the replaced member',
+  async (stage) => {
+    const { id } = (await listMembers(stage, 2)).find(({ address }) => address === formatPeer(stage, 3))!;
+    const hosts = '--host etcd-1,etcd-2,etcd-3,etcd-4';
+    await execute(
+      stage,
+      await typeLine(stage, `raft-inspector member replace ${BigInt(id).toString(16)} etcd-4 ${hosts}`),
+    );
+    assert.ok(await writeKey(stage, 1));
+  },
+);
+
+itAfter(
+  { product: 'vault' },
+  '3/off:1,off:2,crash:3,start:3',
+  'counts the voters that were not named',
+  async (stage) => {
+    const doctor = await typeLine(stage, 'raft-inspector doctor --host vault-3');
+    assert.equal(doctor.data?.diagnosis?.cause, 'majority-lost', doctor.said);
+  },
+);
+
+for (const [product, story] of [
+  ['etcd', '3/lag:3,cut:1,clone:3:1,start:3'],
+  ['etcd', '3/rename:2:1,wipe:3'],
+  ['etcd', '3/cut:3,baddb:3'],
+  ['etcd', '3/slow:1,slow:2,slow:3'],
+  ['vault', '3/lag:3,force:3'],
+  ['vault', '3/baddb:1,baddb:2,wipe:3'],
+] as const)
+  itAfter({ product }, story, 'ends repaired', async (stage) => {
+    const { verdict, reason, trail } = await repairAndJudge(stage, parseStory(story));
+    assert.ok(isPassed(verdict), `${verdict}: ${reason} ${trail.join(' ')}`);
+  });
