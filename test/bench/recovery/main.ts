@@ -1,6 +1,6 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--rounds 3] [--steps] [--kubernetes]
-//   [--only survey,script,on-hosts,run,unrehearsed]
+// Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--round-trip-ms 80] [--rounds 3] [--steps]
+//   [--kubernetes] [--only doctor,survey,script,on-hosts,run,unrehearsed]
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -16,12 +16,13 @@ import { installTool } from '../../hosts/bed/system.ts';
 const LOST = [1, 2];
 const SURVIVOR = 3;
 const CLIENT = 4;
-const PARTS = ['survey', 'script', 'on-hosts', 'run', 'unrehearsed'];
+const PARTS = ['doctor', 'survey', 'script', 'on-hosts', 'run', 'unrehearsed'];
 
 const { values: options } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '20' },
     mbit: { type: 'string' },
+    'round-trip-ms': { type: 'string', default: '0' },
     kubernetes: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '3' },
     steps: { type: 'boolean', default: false },
@@ -36,6 +37,12 @@ if (!(sizes.every((size) => size > 0 && size <= 1800) && Number.isInteger(rounds
 
 if (options.mbit !== undefined && !(Number(options.mbit) > 0)) {
   console.error("--mbit takes the speed of the laptop's link in Mbit/s.");
+  process.exit(2);
+}
+
+const roundTripMs = Number(options['round-trip-ms']);
+if (!(roundTripMs >= 0 && roundTripMs <= 1000)) {
+  console.error('--round-trip-ms takes the round trip between the laptop and the hosts, up to 1000 ms.');
   process.exit(2);
 }
 
@@ -89,9 +96,10 @@ async function limitLink(bed: Bed, mbit: string): Promise<void> {
   await bed.root(LAPTOP, 'tc qdisc replace dev eth0 "$@"', ...limit);
 }
 
-/** Fills a new cluster, and takes two of its hosts away. */
-async function loseMajority(bed: Bed, megabytes: number): Promise<{ keys: number; clusterId: string }> {
+/** Makes a new cluster and fills it. Returns the number of its keys. */
+async function fillCluster(bed: Bed, megabytes: number): Promise<number> {
   await bed.reset();
+  if (roundTripMs > 0) await bed.delayLaptop(roundTripMs);
   if (options.mbit !== undefined) await limitLink(bed, options.mbit);
   say('filling a new cluster');
   // One key of Kubernetes makes a recovery raise the revision, and write a new log.
@@ -99,6 +107,21 @@ async function loseMajority(bed: Bed, megabytes: number): Promise<{ keys: number
   const keys = await answerOf<number>(startClient(bed, 'fill', String(megabytes * 1e6)));
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
   say(`it holds ${keys} keys`);
+  return keys;
+}
+
+/** Times `doctor` on the healthy cluster. A run that fails is not a measurement. */
+async function measureDoctor(bed: Bed): Promise<Figures> {
+  const began = performance.now();
+  const result = await bed.cli(['doctor', ...bed.hostFlags(), '--json']);
+  const seconds = (performance.now() - began) / 1000;
+  outputOf('doctor', result);
+  return { doctor: seconds };
+}
+
+/** Fills a new cluster, and takes two of its hosts away. */
+async function loseMajority(bed: Bed, megabytes: number): Promise<{ keys: number; clusterId: string }> {
+  const keys = await fillCluster(bed, megabytes);
   const status = (): Promise<string> =>
     bed.client(['etcdctl', '--endpoints', bed.endpoint(SURVIVOR), 'endpoint', 'status', '-w', 'fields']);
   const clusterId = BigInt(/"ClusterID" : (\d+)/.exec(await status())![1]!).toString(16);
@@ -197,17 +220,19 @@ function median(all: readonly Figures[], name: string): number {
 
 function showTables(
   megabytes: number,
-  surveys: readonly Figures[],
+  commands: Readonly<Record<string, readonly Figures[]>>,
   recoveries: ReadonlyMap<string, readonly Figures[]>,
 ): void {
   const row = (...cells: string[]): void => console.log(`| ${cells.join(' | ')} |`);
   const link = options.mbit === undefined ? 'an unlimited link' : `a link of ${options.mbit} Mbit/s`;
+  const delay = roundTripMs > 0 ? ` with a round trip of ${roundTripMs} ms` : '';
   const machine = `${os.availableParallelism()} cores of ${os.cpus()[0]?.model}, Node ${process.version}`;
-  console.log(`\nA database of ${megabytes} MB, ${link}, medians of ${rounds} rounds, ${machine}\n`);
-  if (surveys[0] !== undefined) {
-    row('with two hosts off the network', 's');
+  console.log(`\nA database of ${megabytes} MB, ${link}${delay}, medians of ${rounds} rounds, ${machine}\n`);
+  for (const [title, all] of Object.entries(commands)) {
+    if (all[0] === undefined) continue;
+    row(title, 's');
     row('---', '---:');
-    for (const name of Object.keys(surveys[0])) row(`\`${name}\``, median(surveys, name).toFixed(1));
+    for (const name of Object.keys(all[0])) row(`\`${name}\``, median(all, name).toFixed(1));
     console.log();
   }
 
@@ -244,13 +269,23 @@ try {
 }
 
 async function measureSize(megabytes: number): Promise<void> {
+  const healthy: Figures[] = [];
+  if (parts.includes('doctor')) {
+    await fillCluster(bed, megabytes);
+    for (let round = 1; round <= rounds; round++) {
+      say(`round ${round}: doctor`);
+      healthy.push(await measureDoctor(bed));
+    }
+  }
+
   const surveys: Figures[] = [];
   const ways = Object.keys(WAYS).filter((way) => parts.includes(PART_OF[way]!));
   const recoveries = new Map(ways.map((way) => [way, [] as Figures[]]));
   for (let round = 1; round <= rounds; round++) {
     // The survey changes nothing, so the first recovery gets the same cluster.
-    let cluster: Awaited<ReturnType<typeof loseMajority>> | null = await loseMajority(bed, megabytes);
+    let cluster: Awaited<ReturnType<typeof loseMajority>> | null = null;
     if (parts.includes('survey')) {
+      cluster = await loseMajority(bed, megabytes);
       say(`round ${round}: survey`);
       surveys.push(await measureSurvey(bed));
     }
@@ -261,5 +296,5 @@ async function measureSize(megabytes: number): Promise<void> {
       cluster = null;
     }
   }
-  showTables(megabytes, surveys, recoveries);
+  showTables(megabytes, { 'on three healthy hosts': healthy, 'with two hosts off the network': surveys }, recoveries);
 }

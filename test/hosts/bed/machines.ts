@@ -205,6 +205,23 @@ export class Machines {
   }
 
   /**
+   * Delays every packet between the laptop and the hosts, until the laptop is switched off. The hosts reach each other
+   * without a delay. It needs perl and /dev/net/tun.
+   */
+  async delayLaptop(roundTripMs: number): Promise<void> {
+    const script = `for device in delay-near delay-far bridge1; do ip link delete $device 2>/dev/null || :; done
+      nice -n -10 perl "$1" delay-near delay-far "$2"
+      ip link add bridge1 up type bridge
+      ip link set delay-far master bridge0 up
+      ip link set delay-near master bridge1 up
+      ip link set port${LAPTOP} master bridge1`;
+    const args = [path.join(import.meta.dirname, 'delay.pl'), String(roundTripMs / 2)];
+    // In the pid namespace of the bed, the relay ends with the machines.
+    const words = ['-t', this.networkPid(), '-m', '-n', '-p', 'sh', '-ec', script, 'sh', ...args];
+    outputOf('the delay of the laptop', await new Running(words).ended);
+  }
+
+  /**
    * Ends the open ssh connections of a host, by killing the processes that serve them. New ones can be made at once.
    */
   async dropSsh(n: number): Promise<void> {
