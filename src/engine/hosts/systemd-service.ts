@@ -20,6 +20,9 @@ const STOP = 'systemctl stop --no-block -- "$1"';
 
 const LOG = 'journalctl --no-pager --quiet --all -o cat -n "$2" ${3:+"--since=@$3"} -u "$1"';
 
+/** The cluster may be down until the stop is noticed, and asking systemd costs little. */
+const STOP_POLLING = { intervalMs: 25, maxIntervalMs: 100 } as const;
+
 interface UnitState {
   /** Whether systemd runs the unit, or is going to. */
   readonly isActive: boolean;
@@ -91,7 +94,7 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
     async stop() {
       let state = parseUnit(await runTask(host, `stop ${unit}`, `${STOP} && ${SHOW}`, [unit]));
       const hasStopped = async (): Promise<boolean> => !state.isActive || !(state = await readUnit()).isActive;
-      if ((await waitUntil(hasStopped, { ...POLLING, timeoutMs: SERVICE_LIMITS.stopMs })) === null)
+      if ((await waitUntil(hasStopped, { ...STOP_POLLING, timeoutMs: SERVICE_LIMITS.stopMs })) === null)
         throw serviceFailure(host, unit, 'stop', `it is still ${state.summary}`);
       // A server in a container can outlive the command that systemd watches.
       const isGone = async (): Promise<boolean> => (await findProcesses()).length === 0;
