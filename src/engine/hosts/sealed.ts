@@ -7,6 +7,16 @@ import type { Host, HostResult, HostRunOptions } from './host.ts';
 /** The key pair of this process. It is never written anywhere. */
 let keyPair: Promise<crypto.KeyPairKeyObjectResult> | undefined;
 
+function ownKeyPair(): Promise<crypto.KeyPairKeyObjectResult> {
+  keyPair ??= promisify(crypto.generateKeyPair)('rsa', { modulusLength: 2048 });
+  return keyPair;
+}
+
+/** Begins to generate the key pair, which takes some tenths of a second. `runSealed` reports a failure. */
+export function prepareSealing(): void {
+  ownKeyPair().catch(() => undefined);
+}
+
 /**
  * Runs a script whose output holds private keys. With `log_output`, sudo stores all output on the host, so the host
  * encrypts it for this process if it has openssl. The exit code of the script is lost then.
@@ -18,9 +28,7 @@ export async function runSealed(
   args: readonly string[],
   options: Pick<HostRunOptions, 'timeoutMs'> & { readonly maxBytes: number },
 ): Promise<HostResult> {
-  const { publicKey, privateKey } = await (keyPair ??= promisify(crypto.generateKeyPair)('rsa', {
-    modulusLength: 2048,
-  }));
+  const { publicKey, privateKey } = await ownKeyPair();
   const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
   const limits = { ...options, maxBytes: 2 * options.maxBytes + 1024 };
   const result = await host.run(shellScript('hosts/shell/seal-output.sh'), [pem, script, ...args], limits);

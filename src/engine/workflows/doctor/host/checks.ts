@@ -5,7 +5,7 @@ import { HOST_RULES } from '../../../places/from/launch.ts';
 import type { CertificateFiles } from './certificates.ts';
 import { judgeClock } from './clock.ts';
 import { judgeFileSystem, judgeSyncs, raftTiming } from './disk.ts';
-import type { DirectoryFacts, HostFacts } from './host-facts.ts';
+import type { DirectoryFacts, HostFacts, LogDisk } from './host-facts.ts';
 import { checkMember, holdsNoEntry, type MemberChecks } from './member-checks.ts';
 import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT } from './ownership.ts';
 import { judgePorts } from './ports.ts';
@@ -34,6 +34,7 @@ export interface CheckOptions {
 interface Context extends CheckOptions {
   /** What the product's own rules say about the member's settings. */
   readonly byProduct: MemberChecks;
+  readonly disk: LogDisk | null;
 }
 
 type Results = DoctorCheck | readonly DoctorCheck[];
@@ -45,7 +46,7 @@ const CHECKS: readonly Check[] = [
   checkData,
   withDirectory(({ path }, { server, data }) => judgeMounts(server, path, !holdsNoEntry(data))),
   withDirectory((_directory, _facts, { byProduct }) => byProduct.settings),
-  withDirectory(checkDisk),
+  checkDisk,
   withDirectory(checkOwnership),
   ({ visibleProcesses }) =>
     visibleProcesses === 'none'
@@ -62,10 +63,14 @@ const CHECKS: readonly Check[] = [
 ];
 
 export async function runChecks(facts: HostFacts, options: CheckOptions): Promise<HostReport> {
-  const context = { ...options, byProduct: await checkMember(facts.member, facts.data, options.certificate) };
+  const { directory, kind, pid } = facts;
+  const [byProduct, disk] = await Promise.all([
+    checkMember(facts.member, facts.data, options.certificate),
+    'path' in directory ? directory.logDisk() : null,
+  ]);
+  const context = { ...options, byProduct, disk };
   const checks: DoctorCheck[] = [];
   for (const check of CHECKS) checks.push(...[await check(facts, context)].flat());
-  const { directory, kind, pid } = facts;
   return { state: overallState(checks), dataDir: 'path' in directory ? directory.path : null, kind, pid, checks };
 }
 
@@ -103,8 +108,7 @@ export function bootstrapWarning({ settings, program }: ServerSettings): { what:
   };
 }
 
-async function checkDisk(directory: DirectoryFacts, facts: HostFacts, { measures }: Context): Promise<Results> {
-  const disk = await directory.logDisk();
+async function checkDisk(facts: HostFacts, { measures, disk }: Context): Promise<Results> {
   if (disk === null) return [];
   const times = measures ? await disk.measureSyncs() : 'not measured, because of --no-write';
   const { fileSystem } = disk;

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { PartialError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
-import { runSealed } from '../../../hosts/sealed.ts';
+import { prepareSealing, runSealed } from '../../../hosts/sealed.ts';
 import { runTask, splitRecords } from '../../../hosts/task.ts';
 import { scratchDirectory } from '../../../places/unpack-room.ts';
 import { numberAfter, readProcFile } from '../../../system/proc.ts';
@@ -42,14 +42,22 @@ export interface KernelFacts {
 
 /** The kernel's files are copied to a temporary directory, where the readers for this machine can read them. */
 export async function readKernelFacts(host: Host, pid: number | null): Promise<KernelFacts> {
-  const output = await runTask(
+  // The certificates and keys of the host are read soon after this.
+  prepareSealing();
+  const ask = async (...words: string[]): Promise<string | null> => {
+    const { code, stdout } = await host.run('timeout 2 "$@"', words, LIMITS);
+    return code === 0 ? stdout : null;
+  };
+  const root = scratchDirectory();
+  const mark = path.join(root, SYNCHRONISED);
+  const reading = runTask(
     host,
     'read /proc',
     shellScript('workflows/doctor/host/shell/read-kernel.sh'),
     [String(pid ?? ''), SYNCHRONISED],
     LIMITS,
   );
-  const root = scratchDirectory();
+  const [output, clock] = await Promise.all([reading, clockFacts(ask, mark)]);
   for (const [name = '', text = ''] of splitRecords(output, 2)) {
     const file = path.join(root, path.resolve('/', name));
     fs.mkdirSync(path.dirname(file), { recursive: true });
@@ -57,10 +65,6 @@ export async function readKernelFacts(host: Host, pid: number | null): Promise<K
   }
   const proc = path.join(root, 'proc');
   const limit = pid === null ? null : readFileLimit(pid, proc);
-  const ask = async (...words: string[]): Promise<string | null> => {
-    const { code, stdout } = await host.run('timeout 2 "$@"', words, LIMITS);
-    return code === 0 ? stdout : null;
-  };
   const accounts = (readProcFile(root, 'etc/passwd') ?? '').split('\n').map((line) => line.split(':'));
   return {
     resources: {
@@ -69,7 +73,8 @@ export async function readKernelFacts(host: Host, pid: number | null): Promise<K
       load: Number(readProcFile(proc, 'loadavg')?.split(' ')[1] ?? 0),
     },
     fileLimit: limit && { ...limit, open: numberAfter(readProcFile(root, 'open'), '') },
-    clock: await clockFacts(ask, path.join(root, SYNCHRONISED)),
+    // The mark of systemd-timesyncd had not been copied yet when the programs were asked.
+    clock: clock ?? (await clockFacts(async () => null, mark)),
     uid: numberAfter(readProcFile(proc, String(pid), 'status'), 'Uid:'),
     isSuspended: isSuspended(readProcFile(proc, String(pid), 'status')),
     mounts: { wanted: readProcFile(root, 'etc/fstab') ?? '', present: readProcFile(proc, 'mounts') ?? '' },
