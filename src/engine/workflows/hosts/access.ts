@@ -11,7 +11,7 @@ import { sleep } from '../../system/wait.ts';
 import { askEndpoint } from '../connect/ask-endpoint.ts';
 import { askOthersWith } from '../connect/ask-others.ts';
 import type { HostServer } from './find-server.ts';
-import { nameIn, readCertificates, readKeyPair, type ServerFiles } from './host-certificates.ts';
+import { type KeyPair, nameIn, readCertificates, readKeyPair, type ServerFiles } from './host-certificates.ts';
 import { type Destination, type Gateway, type HostRoute, routeThrough } from './route.ts';
 
 /** What the operator's flags, environment and profile give for one product. The endpoints may be empty. */
@@ -166,8 +166,10 @@ class HostAccess implements ClusterAccess {
     const given = this.operator(server);
     const listener = server.product.client.readListener(server.settings);
     const own = listener === null ? null : await this.contact(server);
-    const peer = await readKeyPair(server, listener?.peerPair == null ? [] : [listener.peerPair]);
+    let peer: KeyPair | null = null;
     return async (question) => {
+      // Often no voter has to be asked, and then the key need not leave its host.
+      peer ??= await readKeyPair(server, listener?.peerPair == null ? [] : [listener.peerPair]);
       // The other hosts that this command has talked to can say more about their servers than a Raft port does.
       const others = [...this.known.values()].filter(({ destination }) => destination.host !== server.host);
       const ask = askOthersWith({
