@@ -4,6 +4,7 @@ import type { Container, Host } from '../../hosts/host.ts';
 import { runTask, splitRecords } from '../../hosts/task.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { MAX_CONFIGURATION_BYTES, type ServerFiles } from './files.ts';
+import { dropInDirectories } from './systemd.ts';
 
 /** Each round follows the references of the files from the round before. */
 const MAX_ROUNDS = 12;
@@ -50,7 +51,13 @@ export class HostFiles implements ServerFiles {
   /** Fetches files ahead of their use. */
   async fetch(places: readonly string[]): Promise<void> {
     if (this.host.container !== undefined) return this.#fetchFrom(this.host.container, places);
-    const args = [String(MAX_CONFIGURATION_BYTES + 1), ...new Set(places.map((place) => path.resolve('/', place)))];
+    const wanted = places.map((place) => path.resolve('/', place));
+    // A unit comes with its drop-ins, which saves a round trip.
+    const dropIns = wanted
+      .filter((place) => place.endsWith('.service'))
+      .flatMap((unit) => dropInDirectories(unit, path.basename(unit)))
+      .filter((directory) => !this.#entries.has(directory));
+    const args = [String(MAX_CONFIGURATION_BYTES + 1), ...new Set([...wanted, ...dropIns])];
     const script = shellScript('places/from/shell/fetch-files.sh');
     const output = await runTask(this.host, 'read the configuration', script, args, { maxBytes: MAX_BYTES });
     const [uname = [], ...records] = splitRecords(output, 4);

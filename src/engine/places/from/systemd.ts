@@ -263,7 +263,7 @@ function findDropIns(file: string, name: string, files: ServerFiles): string[] {
   return sorted.filter((dropIn) => !['other', 'directory'].includes(files.kind(dropIn) ?? ''));
 }
 
-function dropInDirectories(file: string, name: string): string[] {
+export function dropInDirectories(file: string, name: string): string[] {
   const names = [name, ...(name.includes('@') ? [name.replace(/@[^@]*(?=\.service$)/, '@')] : [])];
   const stem = name.replace(/\.service$/, '').replace(/@.*$/, '');
   for (let end = stem.lastIndexOf('-'); end > 0; end = stem.lastIndexOf('-', end - 1))

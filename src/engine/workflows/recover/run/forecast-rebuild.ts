@@ -82,9 +82,12 @@ async function forecastRecovery(source: SurveyedHost, pick: HostsPick, context: 
   const advice = 'Let the run rehearse it with your own server program, from PATH or --binary.';
   const onUntested = (server: string) => warnings.push(`This recovery has not been tested with ${server}. ${advice}`);
   const plan = (): Promise<RecoveryPlan> => planRecovery(pick, options, { onUntested });
+  const listed = listData(dataOf(source, options));
+  // A refusal of the plan is reported first.
+  listed.catch(() => undefined);
   const planned = await (partialCopyFor(source, runCase, options)?.read(plan, options.progress) ?? plan());
+  const listing = await listed;
   const copy = pick.disks.find(({ host }) => host.name === source.name)?.place?.directory ?? '';
-  const listing = await listData(dataOf(source, options));
   // The result is the data without the files that the plan removes.
   const { files } = contentOf(listing, copy, copy);
   const isRemoved = (file: string): boolean =>
