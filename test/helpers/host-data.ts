@@ -37,6 +37,7 @@ export function readFiles(root: string, below = ''): Record<string, string> {
 export function metered(host: Host): { host: Host; take(): { calls: number; sent: number; fetched: number } } {
   let count = { calls: 0, sent: 0, fetched: 0 };
   const run: Host['run'] = (script, args, { input = [], output, ...options } = {}) => {
+    count.sent += Buffer.byteLength(options.inputText ?? '');
     count.calls += 1;
     async function* counted(): AsyncGenerator<Uint8Array> {
       for await (const chunk of input) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { pause } from '../helpers/pause.ts';
 import { type Bed, type Result, type Running, waitFor } from './bed/bed.ts';
-import { readOrEmpty } from './bed/processes.ts';
+import { quote, readOrEmpty } from './bed/processes.ts';
 import { LAPTOP_USER } from './bed/system.ts';
 import { assertFullStrength, assertSurvivesRestart, recoverRun, writeKeys } from './run-helpers.ts';
 
@@ -17,7 +17,7 @@ export type Fault = 'kill' | 'drop' | 'silence' | 'reboot';
 
 export type Point =
   /**
-   * A call of ssh, before it is made or while its script runs. With `step`, calls count from the start of that step on
+   * A call to a host, before it is made or while its script runs. With `step`, calls count from the start of that step on
    * a host on which no earlier run has begun it. `next` stands for any such step.
    */
   | { readonly moment: 'before' | 'during'; readonly number: number; readonly step?: string }
@@ -53,29 +53,7 @@ const SCENARIOS = {
   },
 };
 
-/** Numbers the calls of ssh. The fatal one names its host in `due`, and passes no answer on until `struck` exists. */
-const WRAPPER = `#!/bin/sh
-cd "$HOME/calls"
-for word; do
-  case $word in -G | -O) exec ssh "$@" ;; -W) is_forward=yes ;; esac
-  [ "\${last:-}" != -- ] || host=$word
-  last=$word
-done
-[ -z "$STEP" ] || grep -s "$STEP" "$HOME/${JOURNAL}" | grep -qvF -f ../begun || exec ssh "$@"
-set -C
-number=1
-until true 2>/dev/null >"$number"; do number=$((number + 1)); done
-[ $number = "$FATAL" ] || exec ssh "$@"
-strike() { echo "$host" >due; until [ -e struck ]; do sleep 0.02; done; }
-if [ "$MOMENT" = before ]; then strike; exec ssh "$@"; fi
-ssh "$@" | {
-  if [ -n "\${is_forward:-}" ]; then head -c 1 >first
-  else while IFS= read -r line; do printf '%s\\n' "$line"; case $line in *script | *connected) break ;; esac; done
-  fi
-  strike
-}
-exit 255
-`;
+const WRAPPER = `#!/bin/sh\nexec node ${quote(`${import.meta.dirname}/counting-ssh.mjs`)} "$@"\n`;
 
 /** One damaged cluster, and the command that repairs it. */
 export class Incident {
@@ -150,7 +128,7 @@ export class Incident {
     const call = point?.moment === 'line' ? null : point;
     const step =
       call?.step === undefined ? '' : `"event":"step","step":${call.step === 'next' ? '' : `"${call.step}"`}`;
-    const env = { FATAL: String(call?.number ?? 0), MOMENT: call?.moment ?? '', STEP: step };
+    const env = { FATAL: String(call?.number ?? 0), MOMENT: call?.moment ?? '', STEP: step, JOURNAL };
     const begun = this.lines.flatMap((line) => /"event":"step","step":"[^"]*","host":[^,]*/.exec(line) ?? []);
     fs.writeFileSync(bed.laptopPath('begun'), begun.map((line) => `${line}\n`).join(''));
     return bed.spawnCli(['recover', ...words, '--json'], {

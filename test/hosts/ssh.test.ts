@@ -97,7 +97,8 @@ describe('hosts over real ssh', () => {
   it('shares one connection, and does without if the host allows only one session', async () => {
     assert.deepEqual(await probe('many', ['etcd-2', 'one-session']), {
       'etcd-2': { connections: 1 },
-      'one-session': { connections: 20 },
+      // Eight calls run at a time, and the later ones use their shells.
+      'one-session': { connections: 8 },
     });
   });
 

@@ -66,7 +66,9 @@ export function commandService(
     isDone: (hasEnded: boolean) => Promise<boolean | 'failed'>,
   ): Promise<string | null> => {
     const names = [`${program}-${verb}`, randomBytes(6).toString('hex')];
-    await runTask(host, `run --service-${verb}`, shellScript('hosts/shell/command-launch.sh'), [...names, command]);
+    await runTask(host, `run --service-${verb}`, shellScript('hosts/shell/command-launch.sh'), [...names, command], {
+      mayLeaveProcesses: true,
+    });
     const timeoutMs = verb === 'stop' ? limits.stopMs : limits.startMs;
     let code = '';
     let givesUpAt = Infinity;

@@ -73,6 +73,16 @@ export interface HostRunOptions {
   /** Scripts run as root, through `sudo -n` unless the login is root. With this option they run as the login user. */
   readonly asLoginUser?: boolean;
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  /**
+   * Takes the place of `input`. A short text is sent with the script, which is faster. It may then show in the list of
+   * processes as `args` do, so it must hold no secret.
+   */
+  readonly inputText?: string;
+  /**
+   * Set this if a process may outlive the script, as with any command of the operator. No later script then shares its
+   * output or its process group.
+   */
+  readonly mayLeaveProcesses?: boolean;
   /** Receives stdout, which is then neither collected nor limited. */
   readonly output?: Writable;
   /** More output than this is an error; 1 MiB by default. */

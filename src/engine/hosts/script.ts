@@ -12,10 +12,22 @@ import { HostError, type HostResult, type HostRunOptions } from './host.ts';
 /** Runs the first line of its input. It has no character that csh or fish would read differently than sh. */
 export const LINE_RUNNER = `/bin/sh -c 'LC_ALL=C; IFS= read -r line && eval "$line"'`;
 
+/** Only a request without a streamed input ends with this code, so input that a script leaves unread is never run. */
+const AWAITS_NEXT = 75;
+/**
+ * Runs one request after another. Each gets a process of its own, because a lock knows a script by its pid. A shell that
+ * may not start another runs the first request itself, which then reports that.
+ */
+const REQUEST_LOOP =
+  `if /bin/sh -c : 2>/dev/null; then while ${LINE_RUNNER}; [ $? = ${AWAITS_NEXT} ]; do :; done; ` +
+  'else IFS= read -r line && eval "$line"; fi';
+
 const PRELUDE =
   'export LC_ALL=C PATH="${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; ' +
   `nl=$(printf '\\n.'); nl=\${nl%.}`;
 const MAX_STDOUT_BYTES = 1024 * 1024;
+/** A shell reads a request byte by byte, so a longer input is faster as a stream. */
+const MAX_INLINE_CHARACTERS = 16 * 1024;
 const MAX_WORDS_BYTES = 4096;
 /** Begins each mark. Text rarely holds it, so output is almost never held back as the possible start of a mark. */
 const MARK_START = 0x1e;
@@ -28,6 +40,10 @@ export interface ScriptCall extends HostRunOptions {
   readonly guard?: string | null;
   /** The limit for the time until the script starts. */
   readonly startMs: number;
+  /** Is given the program, instead of its being ended, if its shell can take another script. */
+  readonly keep?: (child: ChildProcessWithoutNullStreams) => void;
+  /** Whether the program was kept by an earlier call with the same `usesSudo`. */
+  readonly isReused?: boolean;
 }
 
 /** A call that ended without a result. */
@@ -50,25 +66,39 @@ function oneLineWord(text: string): string {
   return singleQuoted(text).replaceAll('\n', `'"$nl"'`);
 }
 
-function request({ script, args, usesSudo = false, guard = null }: ScriptCall, id: string): string {
+/** The end of a streamed input is the end of its shell's input too. */
+function leavesShellOpen({ keep, input, inputText = '', mayLeaveProcesses }: ScriptCall): boolean {
+  const isStreamed = input !== undefined || inputText.length > MAX_INLINE_CHARACTERS || inputText.includes('\0');
+  return keep !== undefined && !isStreamed && mayLeaveProcesses !== true;
+}
+
+function request(call: ScriptCall, id: string): string {
+  const { script, args, inputText, usesSudo = false, guard = null } = call;
+  const staysOpen = leavesShellOpen(call);
   const mark = (word: string): string => `printf '\\036${id}%s\\n' ${word}`;
   const markBoth = (word: string): string => `${mark(word)}; ${mark(word)} >&2`;
-  const call = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}; code=$?`;
+  const command = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}`;
+  const withInput =
+    inputText === undefined ? `${command} </dev/null` : `printf %s ${oneLineWord(inputText)} | ${command}`;
+  const run = `${staysOpen ? withInput : command}; code=$?`;
   const guarded =
-    guard === null ? call : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${call}; leave; else code=barred; fi`;
+    guard === null ? run : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${run}; leave; else code=barred; fi`;
   // Under sudo's NOEXEC, the shell runs, but can start nothing, not even another shell.
   const noexec = usesSudo ? 'case $code in 126|127) /bin/sh -c : 2>/dev/null || code=noexec ;; esac; ' : '';
-  const last = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}\n`;
-  if (!usesSudo) return last;
+  const line = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}`;
+  const last = staysOpen ? `${line}; exit ${AWAITS_NEXT}\n` : `${line}\n`;
+  if (call.isReused === true) return last;
+  const lines = staysOpen ? `${REQUEST_LOOP}\n${last}` : last;
+  if (!usesSudo) return lines;
   const elevate = `if [ "$(id -u)" = 0 ]; then exec ${LINE_RUNNER}; else sudo -n ${LINE_RUNNER}; fi`;
-  return `${PRELUDE}; ${markBoth('shell')}; ${elevate}\n${last}`;
+  return `${PRELUDE}; ${markBoth('shell')}; ${elevate}\n${lines}`;
 }
 
 /** Splits a stream into its bytes and the words of the marks between them. */
 async function* splitAtMarks(stream: Readable, id: string): AsyncGenerator<Buffer | string> {
   const prefix = Buffer.concat([Buffer.of(MARK_START), Buffer.from(id)]);
   let rest: Buffer = Buffer.alloc(0);
-  for await (const chunk of stream as AsyncIterable<Buffer>) {
+  for await (const chunk of stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     let at = rest.indexOf(prefix);
     for (let end; at >= 0 && (end = rest.indexOf('\n', at)) >= 0; at = rest.indexOf(prefix)) {
@@ -86,6 +116,13 @@ async function* splitAtMarks(stream: Readable, id: string): AsyncGenerator<Buffe
   }
 }
 
+/** @throws If the call cannot be made, or is no longer wanted. */
+export function checkCall(host: string, call: ScriptCall): void {
+  if ([call.script, ...call.args].some((text) => text.includes('\0')))
+    throw new UsageError(`a name or path for ${host} contains a NUL character`, 'Remove that character');
+  call.signal?.throwIfAborted();
+}
+
 /**
  * Runs a script through a program that leads to `LINE_RUNNER`. It returns as soon as the script has ended, even if a
  * daemon that the script started keeps the pipes open.
@@ -98,21 +135,28 @@ export async function runScript(
   start: () => ChildProcessWithoutNullStreams,
   call: ScriptCall,
 ): Promise<HostResult | Unfinished> {
-  const { input = [], maxBytes = MAX_STDOUT_BYTES, timeoutMs, signal } = call;
-  if ([call.script, ...call.args].some((text) => text.includes('\0')))
-    throw new UsageError(`a name or path for ${host} contains a NUL character`, 'Remove that character');
-  signal?.throwIfAborted();
+  const input = call.inputText === undefined ? (call.input ?? []) : [Buffer.from(call.inputText)];
+  const { maxBytes = MAX_STDOUT_BYTES, timeoutMs, signal } = call;
+  checkCall(host, call);
 
   const id = randomBytes(12).toString('hex');
   const child = start();
   const seen = { reached: 'nothing' as Unfinished['reached'], code: null as string | null, isLate: false };
   let startError: NodeJS.ErrnoException | null = null;
-  child.on('error', (error) => (startError ??= error));
-  const closed = new Promise<number | null>((resolve) => child.once('close', resolve));
+  if (call.isReused !== true) {
+    child.on('error', (error) => (startError ??= error));
+    for (const stream of child.stdio) stream?.on('error', () => undefined);
+  }
+  let onClose!: (exitCode: number | null) => void;
+  const closed = new Promise<number | null>((resolve) => (onClose = resolve));
+  child.once('close', onClose);
 
   const failures: unknown[] = [];
   let isStopped = false;
+  let isKept = false;
   const stop = (): void => {
+    // A timer that was already due must not end a shell that belongs to the next call.
+    if (isKept) return;
     isStopped = true;
     child.kill('SIGKILL');
     for (const stream of child.stdio) stream?.destroy();
@@ -162,14 +206,19 @@ export async function runScript(
     fail(new UnreadableError(host, `a command printed more than ${maxBytes} bytes`, 'Check the paths that you named'));
   const stdout = collector(maxBytes, tooMuch);
   const stderr = collector(MAX_WORDS_BYTES);
+  if (leavesShellOpen(call)) child.stdin.write(request(call, id));
   // A script that has read enough closes its input. Its exit code shows whether that was a failure.
-  pipeline(requestAndInput(), child.stdin).catch(() => undefined);
+  else pipeline(requestAndInput(), child.stdin).catch(() => undefined);
   await Promise.all([
     pipeline(scriptBytes('stdout'), call.output ?? stdout.stream).catch(fail),
     pipeline(scriptBytes('stderr'), stderr.stream).catch(fail),
   ]);
-  if (seen.code !== null) stop();
-  const exitCode = await closed;
+  // A script that a signal has ended may have left its children running.
+  isKept = leavesShellOpen(call) && !isStopped && seen.code !== null && Number(seen.code) < 128;
+  if (isKept) call.keep?.(child.off('close', onClose));
+  else if (seen.code !== null) stop();
+  else if (leavesShellOpen(call)) child.stdin.end();
+  const exitCode = isKept ? null : await closed;
   stop();
   for (const timer of timers) clearTimeout(timer);
   signal?.removeEventListener('abort', onAbort);
@@ -180,7 +229,8 @@ export async function runScript(
     return { reached: 'shell', words: '', exitCode, startError, isLate: false, mayNotExecute: true };
   if (seen.code !== null) return { code: Number(seen.code), stdout: stdout.text(), stderr: stderr.text() };
   return {
-    reached: seen.reached,
+    // An open shell may have started the script, even if no mark has come back.
+    reached: call.isReused === true ? 'script' : seen.reached,
     words: `${noise.stdout}\n${noise.stderr}`,
     exitCode,
     startError,

@@ -6,8 +6,9 @@ import { shellQuote } from '../model/shell-quote.ts';
 import { run } from '../system/process.ts';
 import { sleep } from '../system/wait.ts';
 import { type Host, HostError, type HostResult, type HostRunOptions, type Reach } from './host.ts';
+import { IdleShells } from './idle-shells.ts';
 import { lockWithScripts } from './script-lock.ts';
-import { LINE_RUNNER, runScript, type Unfinished } from './script.ts';
+import { checkCall, LINE_RUNNER, runScript, type ScriptCall, type Unfinished } from './script.ts';
 import { nameSystemWithoutSsh } from './ssh-absent.ts';
 import { explainFailure, type SshRoute, wasTurnedAway } from './ssh-faults.ts';
 import { newSocketPath, tether } from './tether.ts';
@@ -45,6 +46,8 @@ interface Link {
   /** The process that holds the shared connection, if it is ours. */
   readonly master: ChildProcessWithoutNullStreams | null;
 }
+
+type SshCall = ScriptCall & { readonly usesSudo: boolean };
 
 /** Machines that the operator's `ssh` reaches, and on which `sudo` leads to root. */
 export const SSH: Transport = {
@@ -100,6 +103,10 @@ class SshClient {
   private link: Promise<Link> | null = null;
   private readonly children = new Set<ChildProcess>();
   private readonly forwards = new Map<string, Promise<net.Server>>();
+  /** The addresses to which sshd has already opened a connection, so that it is known to allow that. */
+  private readonly forwardable = new Set<string>();
+  private readonly idle = new IdleShells();
+  private closings = 0;
   private calls = 0;
   private readonly waiting: (() => void)[] = [];
 
@@ -115,8 +122,11 @@ class SshClient {
       const link = await this.connect();
       const usesSudo = options.asLoginUser !== true;
       const call = { ...options, script, args, usesSudo, guard: usesSudo ? this.guard : null, startMs: this.startMs };
-      const end = await runScript(this.name, () => this.start(link.args, LINE_RUNNER), call);
-      if ('code' in end) return end;
+      const end = await this.runInShell(link, call);
+      if ('code' in end) {
+        this.idle.noteAnswer();
+        return end;
+      }
       throw explainFailure(this.name, this.destination, end, end.reached === 'nothing' ? await this.route() : null);
     } catch (error) {
       // Whoever reads the output must not wait for ever.
@@ -127,6 +137,37 @@ class SshClient {
       if (next === undefined) this.calls -= 1;
       else next();
     }
+  }
+
+  /**
+   * A script is never sent twice, so after a pause an empty one goes first. If that fails, the call gets a new session,
+   * for which ssh connects again or says why it cannot.
+   */
+  private async testIdleShell({ usesSudo, startMs, timeoutMs, signal }: SshCall): Promise<void> {
+    signal?.throwIfAborted();
+    const open = this.idle.take(usesSudo);
+    if (open === null) return;
+    const { closings } = this;
+    const limits = { startMs, ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) };
+    const keep = (): void => this.idle.keep(open, usesSudo);
+    const end = await runScript(this.name, () => open, { script: ':', args: [], ...limits, isReused: true, keep });
+    if ('code' in end) return;
+    if (this.closings !== closings) throw explainFailure(this.name, this.destination, end, null);
+    this.idle.trim(0);
+  }
+
+  private async runInShell(link: Link, call: SshCall): Promise<HostResult | Unfinished> {
+    if (this.idle.isStale) await this.testIdleShell(call);
+    // A call that is refused later would leave its shell open, and without an owner.
+    checkCall(this.name, call);
+    const open = this.idle.take(call.usesSudo);
+    // An idle shell counts as a session too.
+    if (open === null) this.idle.trim(MAX_CALLS - this.calls);
+    return runScript(this.name, () => open ?? this.start(link.args, LINE_RUNNER), {
+      ...call,
+      isReused: open !== null,
+      keep: (child) => this.idle.keep(child, call.usesSudo),
+    });
   }
 
   async forward(address: string): Promise<string> {
@@ -142,12 +183,15 @@ class SshClient {
 
   async close(): Promise<void> {
     this.link = null;
+    this.closings += 1;
+    this.idle.trim(0);
     for (const listening of this.forwards.values())
       listening.then(
         (server) => server.close(),
         () => undefined,
       );
     this.forwards.clear();
+    this.forwardable.clear();
     await Promise.all(
       [...this.children].map((child) => {
         child.ref();
@@ -167,6 +211,7 @@ class SshClient {
 
   private connect(): Promise<Link> {
     if (this.link !== null) return this.link;
+    this.idle.trim(0);
     const link = this.logIn();
     const forget = (): void => void (this.link === link && (this.link = null));
     link.then(({ master }) => master?.once('exit', forget), forget);
@@ -257,7 +302,7 @@ class SshClient {
 
   /** Each connection gets an `ssh -W`, so the local port stays valid when the host is connected to again. */
   private async listen(address: string): Promise<net.Server> {
-    await this.reachByForwarding(address, FORWARD_PROBE_MS);
+    if (!this.forwardable.has(address)) await this.reachByForwarding(address, FORWARD_PROBE_MS);
     const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
       socket.on('error', () => undefined).unref();
       this.connect().then(
@@ -311,6 +356,7 @@ class SshClient {
     // The master prints the reasons for all probes, without their addresses. A connection of its own leaves no doubt.
     if (typeof end !== 'string' && link.master !== null && failedOpens(end.words).length !== 1)
       end = await this.probe({ args: ['-S', 'none'], master: null }, address, timeoutMs);
+    if (end === 'open') this.forwardable.add(address);
     if (typeof end === 'string') return end;
     const [outcome] = failedOpens(end.words);
     if (outcome === undefined) throw explainFailure(this.name, this.destination, end, await this.route());

@@ -33,7 +33,7 @@ export class Engine {
 
   call(words: readonly string[], options: HostRunOptions = {}): Promise<HostResult> {
     const limits = { maxBytes: MAX_BYTES, timeoutMs: CALL_MS };
-    return this.machine.run('exec "$@"', [this.program, ...words], { ...limits, ...options });
+    return this.machine.run('exec "$@"', [this.program, ...words], { ...limits, mayLeaveProcesses: true, ...options });
   }
 
   /** @throws {HostError} If the engine does not answer. */

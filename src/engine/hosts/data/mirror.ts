@@ -214,7 +214,7 @@ function digester({ hasher }: Listing): Digest {
 
 async function hashOnHost({ data, hasher }: Listing, parts: readonly FileRange[]): Promise<string[]> {
   const lines = parts.map(({ file, index, bytes }) => `${index}\t${Math.ceil(bytes / BLOCK_BYTES)}\t${file.source}\n`);
-  const options = { input: [Buffer.from(lines.join(''))], maxBytes: 140 * (parts.length + 1) };
+  const options = { inputText: lines.join(''), maxBytes: 140 * (parts.length + 1) };
   const result = await data.host.run(
     shellScript('hosts/data/shell/hash-blocks.sh'),
     [hasher.program, String(BLOCK_BYTES)],

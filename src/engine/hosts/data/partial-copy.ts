@@ -255,8 +255,10 @@ async function findContentEnds(
 
 async function probe({ data }: Listing, questions: readonly string[][]): Promise<string[]> {
   if (questions.length === 0) return [];
-  const input = questions.map((fields) => Buffer.from(`${fields.join('\t')}\n`));
-  const result = await data.host.run(shellScript('hosts/data/shell/probe-files.sh'), [String(PROBE_BYTES)], { input });
+  const inputText = questions.map((fields) => `${fields.join('\t')}\n`).join('');
+  const result = await data.host.run(shellScript('hosts/data/shell/probe-files.sh'), [String(PROBE_BYTES)], {
+    inputText,
+  });
   const answers = result.stdout.split('\n').slice(0, -1);
   if (result.code !== 0 || answers.length !== questions.length) throw scriptError(data, result, 'read');
   return answers;

@@ -64,7 +64,7 @@ export async function readRanges<Range extends FileRange>(
   const unpacker = isCompressed ? zlib.createGunzip({ finishFlush: zlib.constants.Z_SYNC_FLUSH }) : null;
   unpacker?.on('error', () => failed.abort(new UnreadableError(placeName(data), 'the host sent broken gzip data')));
   unpacker?.pipe(plain);
-  const options = { input: requestLines(ranges, blockBytes), output: unpacker ?? plain, signal: failed.signal };
+  const options = { inputText: requestLines(ranges, blockBytes), output: unpacker ?? plain, signal: failed.signal };
   const result = await data.host
     .run(shellScript('hosts/data/shell/read-blocks.sh'), [String(blockBytes), packingOf(listing)], options)
     .then(async (ended) => {
@@ -80,14 +80,14 @@ export async function readRanges<Range extends FileRange>(
 }
 
 /** Joins neighbouring ranges, because each line costs the host three processes. */
-function requestLines(ranges: readonly FileRange[], blockBytes: number): Buffer[] {
+function requestLines(ranges: readonly FileRange[], blockBytes: number): string {
   const joined: { file: HostEntry; index: number; bytes: number }[] = [];
   for (const { file, index, bytes } of ranges) {
     const last = joined.at(-1);
     if (last?.file === file && last.index * blockBytes + last.bytes === index * blockBytes) last.bytes += bytes;
     else joined.push({ file, index, bytes });
   }
-  return joined.map(({ file, index, bytes }) =>
-    Buffer.from(`${index}\t${Math.ceil(bytes / blockBytes)}\t${bytes}\t${file.source}\n`),
-  );
+  return joined
+    .map(({ file, index, bytes }) => `${index}\t${Math.ceil(bytes / blockBytes)}\t${bytes}\t${file.source}\n`)
+    .join('');
 }

@@ -41,7 +41,7 @@ export function installedServer(server: HostServer): InstalledServer {
           `${foundIn} on ${host.name} does not say which program runs the server, so "${args.join(' ')}" cannot be run`,
           'Name the systemd unit with --from',
         );
-      const result = await host.run(RUN_AS, [data.owner ?? '', ...program, ...args]);
+      const result = await host.run(RUN_AS, [data.owner ?? '', ...program, ...args], { mayLeaveProcesses: true });
       if (result.code !== 0) throw failure(`"${args.join(' ')}" failed`, result);
     },
   };
