@@ -49,8 +49,7 @@ export class IdleShells {
 
   private end(shell: IdleShell): void {
     this.forget(shell);
-    shell.child.kill('SIGKILL');
-    for (const stream of shell.child.stdio) stream?.destroy();
+    discard(shell.child);
   }
 
   private forget(shell: IdleShell): void {
@@ -59,10 +58,16 @@ export class IdleShells {
   }
 }
 
-function isOpen({ killed, exitCode, signalCode, stdin, stdout }: ChildProcessWithoutNullStreams): boolean {
+/** Ends an ssh and closes its pipes. The master holds their other ends, for minutes if the host is still connecting. */
+export function discard(child: ChildProcessWithoutNullStreams): void {
+  child.kill('SIGKILL');
+  for (const stream of child.stdio) stream?.destroy();
+}
+
+export function isOpen({ killed, exitCode, signalCode, stdin, stdout }: ChildProcessWithoutNullStreams): boolean {
   return !killed && exitCode === null && signalCode === null && stdin.writable && stdout.readable;
 }
 
-function handlesOf(child: ChildProcessWithoutNullStreams): { ref(): void; unref(): void }[] {
+export function handlesOf(child: ChildProcessWithoutNullStreams): { ref(): void; unref(): void }[] {
   return [child, ...(child.stdio as unknown as Socket[])];
 }

@@ -6,7 +6,7 @@ import { shellQuote } from '../model/shell-quote.ts';
 import { run } from '../system/process.ts';
 import { sleep } from '../system/wait.ts';
 import { type Host, HostError, type HostResult, type HostRunOptions, type Reach } from './host.ts';
-import { IdleShells } from './idle-shells.ts';
+import { discard, handlesOf, IdleShells, isOpen } from './idle-shells.ts';
 import { lockWithScripts } from './script-lock.ts';
 import { checkCall, LINE_RUNNER, runScript, type ScriptCall, type Unfinished } from './script.ts';
 import { nameSystemWithoutSsh } from './ssh-absent.ts';
@@ -25,6 +25,8 @@ const MAX_CALLS = 8;
 const LOGIN_ATTEMPTS = 4;
 /** How long a host gets to refuse a forwarding. After that, it is waiting for the address. */
 const FORWARD_PROBE_MS = 1000;
+/** How long the connection of a probe waits for the client on whose behalf it was made. */
+const SPARE_MS = 500;
 const OPTIONS = [
   'BatchMode=yes',
   'ConnectionAttempts=1',
@@ -105,6 +107,8 @@ class SshClient {
   private readonly forwards = new Map<string, Promise<net.Server>>();
   /** The addresses to which sshd has already opened a connection, so that it is known to allow that. */
   private readonly forwardable = new Set<string>();
+  /** Connections that a probe has just opened, and on which nothing has been sent, by their address. */
+  private readonly spares = new Map<string, ChildProcessWithoutNullStreams>();
   private readonly idle = new IdleShells();
   private closings = 0;
   private calls = 0;
@@ -316,7 +320,9 @@ class SshClient {
 
   private carry(socket: net.Socket, link: Link, address: string): void {
     if (socket.destroyed) return;
-    const child = this.start([...link.args, '-W', address]);
+    const spare = this.spares.get(address);
+    this.spares.delete(address);
+    const child = spare !== undefined && isOpen(spare) ? spare : this.start([...link.args, '-W', address]);
     for (const handle of [child, ...(child.stdio as unknown as net.Socket[])])
       handle.on('error', () => socket.destroy()).unref();
     child.stderr.resume();
@@ -326,6 +332,19 @@ class SshClient {
       child.kill('SIGKILL');
       child.stdout.destroy();
     });
+  }
+
+  /** A client usually follows a probe at once, and saves a process and a round trip by taking its connection. */
+  private keepSpare(address: string, child: ChildProcessWithoutNullStreams): void {
+    const older = this.spares.get(address);
+    if (older !== undefined) discard(older);
+    this.spares.set(address, child);
+    for (const handle of handlesOf(child)) handle.unref();
+    setTimeout(() => {
+      if (this.spares.get(address) !== child) return;
+      this.spares.delete(address);
+      discard(child);
+    }, SPARE_MS).unref();
   }
 
   async reach(address: string, timeoutMs: number): Promise<Reach> {
@@ -374,12 +393,15 @@ class SshClient {
   private async probe({ args, master }: Link, address: string, timeoutMs: number): Promise<Reach | Unfinished> {
     const child = this.start(['-vv', ...args, '-W', address]);
     const seen = { reach: null as Reach | null, isAsked: false, isLate: false, words: '' };
+    let onEnd!: (exitCode: number | null) => void;
+    const ended = new Promise<number | null>((resolve) => (onEnd = resolve));
     const endWith = (reach: Reach | null): void => {
-      seen.reach ??= reach;
+      if (seen.reach !== null) return;
+      seen.reach = reach;
       seen.isLate = reach === null;
-      child.kill('SIGKILL');
-      // The master holds the other ends until the host gives up connecting, which takes minutes if packets are dropped.
-      for (const stream of child.stdio) stream?.destroy();
+      if (reach !== 'open' || master === null) return discard(child);
+      this.keepSpare(address, child);
+      onEnd(null);
     };
     let timer = setTimeout(endWith, this.startMs, null);
     const note = (line: string): void => void (seen.words = `${seen.words}${line}\n`.slice(-4096));
@@ -402,8 +424,8 @@ class SshClient {
       unfinished = lines.pop()?.slice(-4096) ?? '';
       for (const line of lines) onLine(line);
     });
-    child.on('error', () => undefined).stdout.resume();
-    const exitCode = await new Promise<number | null>((resolve) => child.once('close', resolve));
+    child.on('error', () => undefined).once('close', onEnd);
+    const exitCode = await ended;
     clearTimeout(timer);
     await new Promise(setImmediate);
     master?.stderr.off('data', noteChunk);
