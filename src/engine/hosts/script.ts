@@ -135,7 +135,6 @@ export async function runScript(
   start: () => ChildProcessWithoutNullStreams,
   call: ScriptCall,
 ): Promise<HostResult | Unfinished> {
-  const input = call.inputText === undefined ? (call.input ?? []) : [Buffer.from(call.inputText)];
   const { maxBytes = MAX_STDOUT_BYTES, timeoutMs, signal } = call;
   checkCall(host, call);
 
@@ -143,10 +142,7 @@ export async function runScript(
   const child = start();
   const seen = { reached: 'nothing' as Unfinished['reached'], code: null as string | null, isLate: false };
   let startError: NodeJS.ErrnoException | null = null;
-  if (call.isReused !== true) {
-    child.on('error', (error) => (startError ??= error));
-    for (const stream of child.stdio) stream?.on('error', () => undefined);
-  }
+  if (call.isReused !== true) catchErrors(child, (error) => (startError ??= error));
   let onClose!: (exitCode: number | null) => void;
   const closed = new Promise<number | null>((resolve) => (onClose = resolve));
   child.once('close', onClose);
@@ -197,7 +193,7 @@ export async function runScript(
   async function* requestAndInput(): AsyncGenerator<Uint8Array> {
     yield Buffer.from(request(call, id));
     try {
-      yield* input;
+      yield* call.inputText === undefined ? (call.input ?? []) : [Buffer.from(call.inputText)];
     } catch (error) {
       fail(error);
     }
@@ -213,9 +209,8 @@ export async function runScript(
     pipeline(scriptBytes('stdout'), call.output ?? stdout.stream).catch(fail),
     pipeline(scriptBytes('stderr'), stderr.stream).catch(fail),
   ]);
-  // A script that a signal has ended may have left its children running.
-  isKept = leavesShellOpen(call) && !isStopped && seen.code !== null && Number(seen.code) < 128;
-  if (isKept) call.keep?.(child.off('close', onClose));
+  isKept = !isStopped && offerShell(child, call, seen.code);
+  if (isKept) child.off('close', onClose);
   else if (seen.code !== null) stop();
   else if (leavesShellOpen(call)) child.stdin.end();
   const exitCode = isKept ? null : await closed;
@@ -236,6 +231,21 @@ export async function runScript(
     startError,
     isLate: seen.isLate,
   };
+}
+
+/** A broken pipe needs no report of its own, because the last mark is then missing. */
+function catchErrors(child: ChildProcessWithoutNullStreams, onError: (error: Error) => void): void {
+  child.on('error', onError);
+  for (const stream of child.stdio) stream?.on('error', () => undefined);
+}
+
+/** Passes a shell that can take another script to `keep`, and returns whether it has done so. */
+function offerShell(child: ChildProcessWithoutNullStreams, call: ScriptCall, code: string | null): boolean {
+  // A script that a signal has ended may have left its children running.
+  const hasEndedByItself = code !== null && Number(code) < 128;
+  if (!leavesShellOpen(call) || !hasEndedByItself) return false;
+  call.keep?.(child);
+  return true;
 }
 
 /** If this process was busy for the whole time, what has arrived meanwhile is read before `action` is called. */
