@@ -21,7 +21,10 @@ export async function findStateDifference(cluster: LiveCluster, list: MemberList
     if (hashes instanceof InspectorError) return unknown(hashes.message);
     const { verdict, detail } = compareStates(list, hashes);
     if (verdict === 'apart') return observed(`their hash ${detail}`);
-    if (verdict === 'equal') return observed(null);
-    if (attempt === ATTEMPTS) return unknown(detail);
+    const moments = new Set(
+      hashes.map(({ revision, compactRevision, index }) => [revision ?? index, compactRevision].join()),
+    );
+    if (verdict === 'equal' && moments.size === 1 && hashes.length >= voters.length) return observed(null);
+    if (attempt === ATTEMPTS) return unknown('not all of them were at the same entry');
   }
 }

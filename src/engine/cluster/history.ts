@@ -60,7 +60,9 @@ export function compareHistories(
   const { conflict } = comparePair(disk.evidence, survivor.evidence, { a: disk.reading, b: survivor.reading });
   // A recovery may give a cluster a new id, and keep its history.
   const isUnrelated = hasOtherClusterId(own, other) && other.evidence.report.restored !== true;
-  const differsAt = isUnrelated ? 1 : Math.min(conflict?.index ?? Infinity, findOtherTerm(own, other));
+  const differsAt = isUnrelated
+    ? 1
+    : Math.min(conflict?.index ?? Infinity, findOtherTerm(own, other), findForcedStart(own, other));
   const from = Math.min(differsAt, endOf(other) + 1, endOf(own) + 1);
   if (from < differsAt && from <= Math.min(endOf(own), reached))
     return notCompared(`the end of the log of ${label} could not be read`);
@@ -103,6 +105,19 @@ function findOtherTerm(own: Survey, other: Survey): LogIndex {
   return (
     divergenceAfterCompaction(own.member, own.member.last.index, other.member, other.member.last.index) ?? Infinity
   );
+}
+
+/**
+ * A forced start leaves a snapshot with one voter where the old history has several. That shows the first entry which
+ * differs even after the log has been compacted. Returns Infinity if there is no such snapshot.
+ */
+function findForcedStart({ member }: Survey, { evidence }: Survey): LogIndex {
+  const countVoters = (index: LogIndex): number =>
+    member.configurations.findLast((each) => each.index <= index)?.voters.length ?? 0;
+  const forced = evidence.report.snapshots.filter(
+    ({ index, confState }) => confState?.voters.length === 1 && countVoters(index) > 1,
+  );
+  return Math.min(...forced.map(({ index }) => index + 1));
 }
 
 /** Finds the writes of clients from an index on. An entry that the disk covers without having it in its log may be one. */

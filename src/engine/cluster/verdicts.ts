@@ -53,7 +53,9 @@ export function judgeLoss(accounts: readonly (Proof | WritesAtRisk)[], rebuild: 
 
 export function worstLoss(losses: readonly StatedLoss[]): StatedLoss {
   const verdict = (['certain', 'possible'] as const).find((each) => losses.some((loss) => loss.verdict === each));
-  return { verdict: verdict ?? 'none', lines: [...new Set(losses.flatMap(({ lines }) => lines))] };
+  // A certain loss must not stand below good news.
+  const ordered = losses.toSorted((a, b) => Number(b.verdict === 'certain') - Number(a.verdict === 'certain'));
+  return { verdict: verdict ?? 'none', lines: [...new Set(ordered.flatMap(({ lines }) => lines))] };
 }
 
 export function describeRisk({ host, writes, keptBy }: WritesAtRisk): StatedLoss {

@@ -37,7 +37,7 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
-   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed`.split(
+   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed alone`.split(
     /\s+/,
   ),
 );
@@ -195,6 +195,9 @@ export class Described {
         clusterId: clusterId === 'none' ? null : clusterId,
         confState: { voters, learners: [], index: Number(words['index'] ?? 3), pending: false, members },
         ...(words['revision'] !== undefined && { state: { revision: Number(words['revision']) } as never }),
+        ...('alone' in words && {
+          snapshots: [{ index: Number(words['alone']), term: 2, confState: { voters: [id] } } as never],
+        }),
         ...(fault !== null && { health: 'unreadable', startable: { ok: false, reason: fault } as never }),
       },
     });

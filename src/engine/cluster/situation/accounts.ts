@@ -116,7 +116,7 @@ function dispute(
   const { rebuild } = notes.facts.run;
   const choice =
     rebuild === null
-      ? 'To go on with the history of one host and set all other data aside, add --keep <host>'
+      ? 'Each history may have writes that the other lacks. To keep that of one host and set all other data aside, add --keep <host>'
       : `To set that data aside, add --keep ${serving[0] ?? rebuild.host}. To go back to the old cluster, undo this run`;
   const conflict = notes.disagreement(
     `${survivor} lacks ${showList(held)}`,

@@ -1,3 +1,4 @@
+import { findClashes } from '../../cluster/identify.ts';
 import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
 import { HostError } from '../../hosts/host.ts';
@@ -109,7 +110,7 @@ async function forecastIdentity(
     const readFile: InstalledServer['readFile'] = async (file) =>
       file.startsWith(`${installed.settings.get('data-dir')}/`) && file !== foundIn ? null : installed.readFile(file);
     const { id, name } = await rules.identity({ ...installed, readFile });
-    const twin = cluster.list.members.find((member) => member.healthy && (member.id === id || member.name === name));
+    const twin = findClashes(cluster.list.members, { id, name, address: null }).find(({ healthy }) => healthy);
     if (twin !== undefined) throw runsElsewhereError(server, twin, 'name-in-use');
   }
   // With a known cluster the new id is known too, and the draft shows whether it has a certificate.

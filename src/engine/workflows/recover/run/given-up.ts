@@ -69,6 +69,8 @@ function atPlace(writes: Omit<GivenUpWrites, 'place' | 'listCommand'>, place: st
 export function describePlaces(givenUp: readonly GivenUpWrites[]): string[] {
   return givenUp.flatMap(({ host, isKept, place, listCommand }) => [
     ...(isKept ? [`The earlier data of ${host} is in ${place}.`] : []),
-    ...(listCommand === null ? [] : [`This lists those entries of ${host}:`, listCommand]),
+    ...(listCommand === null
+      ? []
+      : [`This command lists the entries of ${host} that the cluster may lack:`, listCommand]),
   ]);
 }

@@ -189,7 +189,7 @@ async function refuseCutOffJoiner(
   throw new RefusedError(
     'peers-unreachable',
     problem,
-    'Repair the network between the hosts, and run the command again. If only the server itself may use that way, add --override peers-unreachable',
+    'Its server is stopped, and its data is set aside. Repair the network between the hosts, and run the command again. If only the server itself may use that way, add --override peers-unreachable',
   );
 }
 

@@ -193,7 +193,8 @@ class Run {
       JSON.stringify([
         preview.situation,
         preview.confirm,
-        preview.loss.verdict,
+        // The log of a busy leader cannot always be read. A doubt is then stated, and the data is kept either way.
+        preview.source === null ? preview.loss.verdict === 'certain' : preview.loss.verdict,
         course.replay?.report.to,
         preview.hosts.map(({ action }) => action),
       ]);
