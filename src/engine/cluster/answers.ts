@@ -55,7 +55,7 @@ export class ClusterAnswers<Server> extends Rankings<Disk<Server>> implements Pa
     const served = provenCluster(host);
     const disk = await this.disk(about);
     const { reading } = disk;
-    if (reading === null) return this.compare(disk, disk);
+    if (reading === null) return notCompared('its log cannot be read');
     const { disks } = this.probes;
     const compareFrom = async (own: Disk<Server>, index: number): Promise<HistoryComparison> => {
       const stopped = served === null ? this.diskOf(host.name) : null;

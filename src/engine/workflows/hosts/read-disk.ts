@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ClusterAnswers } from '../../cluster/answers.ts';
 import { type DiskOn, DiskReader, type DiskRequest, examineDisk } from '../../cluster/disks/reader.ts';
+import type { DiskFacts } from '../../cluster/situation/facts.ts';
 import { listData } from '../../hosts/data/listing.ts';
 import { type HostData, isMainFile, isSpareFile } from '../../hosts/data/shape.ts';
 import { unlessFailed } from '../../live/failures.ts';
@@ -11,7 +12,7 @@ import type { OpenedMember, OpenOptions } from '../../places/open.ts';
 import { scratchDirectory } from '../../places/unpack-room.ts';
 import { loadReaders } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
-import { examineHostData, mirrorOf } from '../recover/apply/on-host.ts';
+import { copyOf, examineHostData } from '../recover/apply/on-host.ts';
 import { partialCopyOf } from '../recover/apply/partial-copies.ts';
 import type { ClusterAccess } from './access.ts';
 import { costlyProbes, type SeenHost } from './probes.ts';
@@ -57,12 +58,14 @@ export async function readHostDisk<Host extends SeenHost>(
   for (let attempt = 1; ; attempt += 1) {
     const disk = await examineHostData(data, directory, how, examine);
     if (disk.fault !== null && host.isRunning && attempt < ATTEMPTS_WHILE_RUNNING) continue;
-    const isSound = disk.fault === null && disk.evidence.report.health !== 'damaged';
-    if (!isSound && copy !== 'parts' && partial?.wantEverything() === true) continue;
-    const holdsNoStore =
-      disk.reading === null && (await hasNoStore(data, partial?.directory ?? mirrorOf(data, directory)));
+    if (showsDamage(disk) && copy !== 'parts' && partial?.wantEverything() === true) continue;
+    const holdsNoStore = disk.reading === null && (await hasNoStore(data, copyOf(data, directory, partial)));
     return { ...disk, host, holdsNoStore, isPartlyRead: partial !== null && partial.unread.length > 0 };
   }
+}
+
+function showsDamage({ fault, evidence }: DiskFacts): boolean {
+  return fault !== null || evidence.report.health === 'damaged';
 }
 
 /** A copy that could not be made shows nothing, and a database that is not recognised may be a damaged one. */

@@ -67,7 +67,7 @@ export async function examineHostData<T>(
   return read();
 }
 
-function copyOf(data: HostData, caseDir: string, partial: PartialCopy | null | undefined): string {
+export function copyOf(data: HostData, caseDir: string, partial: PartialCopy | null | undefined): string {
   return partial?.directory ?? mirrorOf(data, caseDir);
 }
 

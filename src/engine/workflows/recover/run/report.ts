@@ -60,8 +60,12 @@ export function previewCourse(
     events: [],
     servingAt: null,
     fullStrengthAt: null,
-    voters: { healthy: course.health?.healthyVoters ?? 0, wanted },
+    voters: { healthy: countHealthy(course.health), wanted },
   };
+}
+
+function countHealthy(health: Health | null): number {
+  return health?.healthyVoters ?? 0;
 }
 
 function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {
@@ -156,7 +160,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     startedAt: first.startedAt,
     servingAt: journal.all('serving').at(-1)?.at ?? null,
     fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
-    voters: { healthy: health?.healthyVoters ?? 0, wanted: last.voters.wanted },
+    voters: { healthy: countHealthy(health), wanted: last.voters.wanted },
   };
 }
 
