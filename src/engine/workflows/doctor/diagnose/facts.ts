@@ -8,15 +8,15 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import type { Cause, RepairSite } from '../../../model/troubles.ts';
 import type { ServerFacts } from '../host/server-checks.ts';
 
-export interface PlannedRepair extends Pick<HostDecision, 'action' | 'relation'> {
+export interface PlannedRepair extends Pick<HostDecision, 'action' | 'relation'>, Pick<Decision, 'renewsLog'> {
   readonly atRisk: WritesAtRisk | undefined;
 }
 
 export function findCourse(situation: Fact<Decision>, name: string): PlannedRepair | undefined {
   if (!situation.isKnown) return undefined;
-  const { hosts, atRisk } = situation.value;
+  const { hosts, atRisk, renewsLog } = situation.value;
   const own = hosts.find(({ host }) => host === name);
-  return own && { ...own, atRisk: atRisk.find(({ host }) => host === name) };
+  return own && { ...own, renewsLog, atRisk: atRisk.find(({ host }) => host === name) };
 }
 
 /** What was found on one host. */

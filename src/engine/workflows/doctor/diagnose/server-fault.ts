@@ -157,6 +157,7 @@ function withCourse(fault: Fault | null, { course, brokenLinks }: Patient): Faul
     };
   if (fault === null || !RETURNS_AS_IT_IS.includes(fault.cause)) return fault;
   if (action === 'rejoin') return { ...fault, repair: REJOIN, command: null };
+  if (course.renewsLog) return { ...fault, repair: 'Leave its start to recover run, which gives it a new log first' };
   if (atRisk === undefined) return fault;
   return { ...fault, repair: 'Leave its start to recover run, which keeps a copy of its data first', command: null };
 }
