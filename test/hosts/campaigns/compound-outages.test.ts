@@ -1,7 +1,7 @@
 // Several faults at once, and an operator's own attempts, on real servers.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { formatPeer, listMembers, writeKey } from '../../outages/real/clients.ts';
+import { formatPeer, listMembers, readServedKeys, writeKey } from '../../outages/real/clients.ts';
 import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
 import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
 import { isPassed } from '../../outages/real/judge.ts';
@@ -34,12 +34,14 @@ itAfter(
   '3/write',
   'grows a forced member whose database is ahead of its log into equal members',
   async (stage) => {
+    assert.ok(await writeKey(stage, 3));
     const last = stage.ledger.acknowledged.at(-1)!;
     await waitFor('the database to be written', () =>
       stage.bed.root(3, 'grep -qa "$1" /var/lib/etcd/member/snap/db', last),
     );
     await Promise.all([1, 2, 3].map((n) => killServer(stage, n)));
     await playEvents(stage, 'wipe:1,wipe:2,force:3,write');
+    assert.ok((await readServedKeys(stage, 3)).includes(last), 'The forced start itself has lost the key.');
     await execute(stage, await typeOnHosts(stage, 'recover run'));
     assert.deepEqual(await listMissingKeys(stage), []);
   },
@@ -132,6 +134,7 @@ for (const [product, story] of [
   ['etcd', '3/rename:2:1,wipe:3'],
   ['etcd', '3/cut:3,baddb:3'],
   ['etcd', '3/slow:1,slow:2,slow:3'],
+  ['consul', '3/off:3,cut:1,force:1,busy'],
   ['vault', '3/lag:3,force:3'],
   ['vault', '3/baddb:1,baddb:2,wipe:3'],
 ] as const)

@@ -1,5 +1,5 @@
 // Decides why one server does not serve. What a check has seen counts more than what a log suggests.
-import type { MemberList } from '../../../live/member-list.ts';
+import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
 import * as causes from '../../../model/causes.ts';
 import { formatCommand } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
@@ -45,7 +45,18 @@ const OF_CLIENTS: readonly Cause[] = [causes.CREDENTIALS_REFUSED, causes.QUOTA_F
  * @param all The servers with which it is compared.
  */
 export function findFault(patient: Patient, list: MemberList | null, all: readonly Patient[] = []): Fault | null {
-  return withCourse(findOwnFault(patient, list, all), patient);
+  return findOldMember(patient, list) ?? withCourse(findOwnFault(patient, list, all), patient);
+}
+
+/** Once the network works, an old member can win the vote of one that was forced to be alone, and depose it. */
+function findOldMember({ server, brokenLinks, course }: Patient, list: MemberList | null): Fault | null {
+  if (server?.isRunning !== true || brokenLinks.length === 0 || course?.relation !== 'removed') return null;
+  if (toleranceOf(list?.members ?? []).voters !== 1) return null;
+  return {
+    cause: causes.MEMBER_REMOVED,
+    evidence: ['it still runs with the old members, while another server has become a cluster of one', ...brokenLinks],
+    repair: 'Let recover run stop it and set its data aside. Repair the network only afterwards, or it may depose the leader',
+  };
 }
 
 function findOwnFault(patient: Patient, list: MemberList | null, all: readonly Patient[]): Fault | null {
