@@ -276,7 +276,8 @@ describe('live: a rolling upgrade of etcd', function () {
     assert.equal((await upgrade('status', 'bad.yaml')).data.state, 'partial');
 
     // It may stop its member at any moment, when the run no longer waits for it: no other upgrade begins.
-    await upgrade('plan', '--to', NEW, ...trio.words, '--hook-restart', 'sleep 15', '-o', 'slow.yaml');
+    const untilTestEnds = `for n in $(seq 300); do test -d '${trio.root}' || break; sleep 1; done`;
+    await upgrade('plan', '--to', NEW, ...trio.words, '--hook-restart', untilTestEnds, '-o', 'slow.yaml');
     const slow = await upgrade('run', 'slow.yaml', '--execute', '--restart-timeout', '1s');
     assert.match(slow.findings[0]?.message ?? '', /is still running after 1 s/);
     assert.equal((await plan(NEW, '3.5', 'up.yaml')).exit.code, 0);
