@@ -29,23 +29,36 @@ for (const where of ['on its host', 'in the case'])
     assert.equal(place.startsWith('consul-1:'), !isCopiedHere, place);
   });
 
-itAfter(
-  { product: 'etcd' },
-  '3/write',
-  'grows a forced member whose database is ahead of its log into equal members',
-  async (stage) => {
-    assert.ok(await writeKey(stage, 3));
-    const last = stage.ledger.acknowledged.at(-1)!;
-    await waitFor('the database to be written', () =>
-      stage.bed.root(3, 'grep -qa "$1" /var/lib/etcd/member/snap/db', last),
-    );
-    await Promise.all([1, 2, 3].map((n) => killServer(stage, n)));
-    await playEvents(stage, 'wipe:1,wipe:2,force:3,write');
-    assert.ok((await readServedKeys(stage, 3)).includes(last), 'The forced start itself has lost the key.');
-    await execute(stage, await typeOnHosts(stage, 'recover run'));
-    assert.deepEqual(await listMissingKeys(stage), []);
-  },
-);
+for (const when of ['at once', 'after failed elections'])
+  itAfter(
+    { product: 'etcd' },
+    '3/write,wipe:1,write',
+    `keeps the last write of a member that was forced ${when}`,
+    async (stage) => {
+      const { bed } = stage;
+      // With two members left, the log gets this entry before it is committed, and does not record the commit.
+      assert.ok(await writeKey(stage, 3));
+      const last = stage.ledger.acknowledged.at(-1)!;
+      await waitFor('the database to be written', () =>
+        bed.root(3, 'grep -qa "$1" /var/lib/etcd/member/snap/db', last),
+      );
+      await killServer(stage, 3);
+      await playEvents(stage, 'wipe:2');
+      if (when === 'after failed elections') {
+        await bed.root(3, 'echo ETCD_PRE_VOTE=false >>"$1"', bed.installer.settings);
+        await playEvents(stage, 'start:3');
+        const countElections = async () => (await bed.log(3, 2000)).split('became candidate').length;
+        const before = await countElections();
+        await waitFor('a later term', async () => (await countElections()) > before + 1);
+      }
+      await playEvents(stage, 'force:3,write');
+      assert.ok((await readServedKeys(stage, 3)).includes(last), 'The forced start itself has lost the key.');
+      const preview = await typeOnHosts(stage, 'recover run');
+      assert.equal(preview.data?.situation, 'recover', preview.said);
+      await execute(stage, preview);
+      assert.deepEqual(await listMissingKeys(stage), []);
+    },
+  );
 
 itAfter(
   { product: 'nomad' },

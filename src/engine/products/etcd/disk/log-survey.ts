@@ -77,6 +77,8 @@ export class LogSurvey {
    * member the only one.
    */
   dropped: { from: LogIndex; to: LogIndex } | null = null;
+  /** The last index that a forced start has cut off in any term, or 0. Up to here, the db may hold other writes. */
+  forcedCutEnd: LogIndex = 0;
   /** The number of entries after the applied index that can create a revision. */
   revisions = 0;
   /** Where damage in the newest segment ended the log. */
@@ -199,6 +201,14 @@ export class LogSurvey {
     return this.damages.some(({ kind }) => kind === 'torn');
   }
 
+  /** No leader replaces an entry of its own term, or begins its term with a membership change. */
+  private noteForcedCut(index: LogIndex, term: number): void {
+    const { run } = this;
+    const isSameTerm = run.termAt(index) === term;
+    if (isSameTerm) this.dropped = { from: index, to: run.last };
+    if (isSameTerm || term > (run.termAt(index - 1) ?? term)) this.forcedCutEnd = Math.max(this.forcedCutEnd, run.last);
+  }
+
   private entry(frame: WalFrameReader, segment: WalSegment): string | undefined {
     const { header, run } = this;
     const wrong = header.decode(frame.buffer, frame.dataFrom, frame.dataTo);
@@ -207,7 +217,7 @@ export class LogSurvey {
     if (this.gap !== null) this.entryAfterGap(this.gap, filePosition(segment.ordinal, frame.offset));
     this.cross(header);
     if (this.lastSeen && index <= this.lastSeen.index) {
-      if (header.type === CONF_CHANGE && run.termAt(index) === term) this.dropped = { from: index, to: run.last };
+      if (header.type === CONF_CHANGE) this.noteForcedCut(index, term);
       this.stepBack(filePosition(segment.ordinal, frame.offset), index);
     }
     if (this.reports.length > 0) this.seenBehindDamage(index);

@@ -58,5 +58,5 @@ export function minorVersion(version: string | null): number {
  * snapshot, a new member replays that log, and so lacks those writes.
  */
 export function mayBeAheadOfLog({ log, usable }: MemberParts): boolean {
-  return log.survey.dropped !== null && usable.length === 0;
+  return log.survey.forcedCutEnd > 0 && usable.length === 0;
 }

@@ -84,7 +84,8 @@ function compareWithLog(parts: MemberParts): ChangedRow[] {
   const applied = db?.consistentIndex ?? 0;
   if (db?.scan == null || db.revision === null || directory.db?.name !== backend.name) return [];
   if (applied > log.survey.run.last) return [];
-  const from = Math.max(log.survey.report(1).firstIndex, applied - COMPARED_ENTRIES + 1);
+  const from = Math.max(log.survey.report(1).firstIndex, applied - COMPARED_ENTRIES + 1, log.survey.forcedCutEnd + 1);
+  if (from > applied) return [];
   const records = readRecords(directory.segments, log.survey, log.ends, { from, to: applied });
   return findChangedRows(directory.db, db.revision, records, from === 1 && holdsEverything(parts));
 }

@@ -120,7 +120,13 @@ function judgeParts(report: MemberReport, parts: MemberParts, judged: Judged): F
     ...missingParts(directory),
     ...snapshotFindings(parts, missingFile, starts),
     ...backend.findings,
-    ...(own && running === null ? changedRowFindings(parts.changedRows, backend.name, holdsEverything(parts)) : []),
+    ...(own && running === null
+      ? changedRowFindings(
+          parts.changedRows,
+          backend.name,
+          holdsEverything(parts) && parts.log.survey.forcedCutEnd === 0,
+        )
+      : []),
     ...fitFindings(report, parts).filter(({ rule }) => foreign.db === null || rule !== 'db-ahead-of-log'),
     ...foreign.findings,
     ...restoredFindings(report, parts),

@@ -37,7 +37,8 @@ export function dbFault(source: SourceDirectory, parts: MemberParts, use: 'kept'
   const foreign = reading.findings.find(({ rule }) => rule === 'db-of-other-cluster');
   // A db with a wrong value is still the best there is, unless the log can replace it.
   const differs = reading.findings.find(({ rule }) => rule === 'db-differs-from-log');
-  if (differs !== undefined && whyIncomplete(source, parts) === null) return differs.message;
+  const isLogWhole = parts.log.survey.forcedCutEnd === 0 && whyIncomplete(source, parts) === null;
+  if (differs !== undefined && isLogWhole) return differs.message;
   // The check of the pages does not look into the rows.
   const row = reading.findings.find(({ rule }) => rule === 'db-page-bad');
   const inRow = row === undefined ? null : `its db is damaged (${row.message})`;
@@ -165,6 +166,8 @@ function fromFirstEntry({ reading }: SourceDirectory, parts: MemberParts): Rebui
       'applies them all at its next start.',
   ];
   if (lost > 0) notes.push(`The old db had applied ${lost} entries more than the log holds: they are lost.`);
+  if (parts.log.survey.forcedCutEnd > 0)
+    notes.push('A forced start has cut entries from this log. If the old db had applied them, their writes are lost.');
   return { db: null, content: null, applied: 1, index: 1, store: null, notes };
 }
 

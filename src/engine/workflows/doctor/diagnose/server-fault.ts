@@ -55,7 +55,8 @@ function findOldMember({ server, brokenLinks, course }: Patient, list: MemberLis
   return {
     cause: causes.MEMBER_REMOVED,
     evidence: ['it still runs with the old members, while another server has become a cluster of one', ...brokenLinks],
-    repair: 'Let recover run stop it and set its data aside. Repair the network only afterwards, or it may depose the leader',
+    repair:
+      'Let recover run stop it and set its data aside. Repair the network only afterwards, or it may depose the leader',
   };
 }
 
