@@ -1,4 +1,4 @@
-// npm run test:outages:hosts -- [--product etcd] [--seeds 1-15] [--story <text>]... [--jobs 2] [--logs <directory>]
+// npm run test:outages:hosts -- [--product etcd] [--seeds 1-15] [--sample 8] [--story <text>]... [--jobs 2] [--logs <directory>]
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -17,6 +17,7 @@ const { values } = parseArgs({
   options: {
     product: { type: 'string' },
     seeds: { type: 'string' },
+    sample: { type: 'string' },
     story: { type: 'string', multiple: true, default: [] },
     jobs: { type: 'string', default: '1' },
     logs: { type: 'string' },
@@ -38,6 +39,21 @@ function parseRange(range: string): number[] {
   return Array.from({ length: Number(to) - Number(from) + 1 }, (_, at) => Number(from) + at);
 }
 
+function parseCount(flag: string, text: string): number {
+  return /^[1-9]\d*$/.test(text) ? Number(text) : refuse(`${flag} takes a positive number`);
+}
+
+/** Keeps, for each product, the first stories with an operator's attempt and as many without one. */
+function takeSample(drawn: readonly Play[], count: number): Play[] {
+  const seen = new Map<string, number>();
+  return drawn.filter(({ product, story }) => {
+    const group = `${product} ${hasAttempt(story)}`;
+    const earlier = seen.get(group) ?? 0;
+    seen.set(group, earlier + 1);
+    return earlier < count;
+  });
+}
+
 async function playAndPrint({ product, seed, story }: Play): Promise<Verdict> {
   const title = [product, seed, formatStory(story)].filter((word) => word !== null).join(' ');
   const beganAtMs = performance.now();
@@ -56,10 +72,11 @@ async function playAndPrint({ product, seed, story }: Play): Promise<Verdict> {
   return verdict;
 }
 
-const jobs = /^[1-9]\d*$/.test(values.jobs) ? Number(values.jobs) : refuse('--jobs takes a positive number');
+const jobs = parseCount('--jobs', values.jobs);
 const seeds = values.seeds?.split(',').flatMap(parseRange) ?? [];
+const drawn = seeds.map((seed) => ({ product: chooseProduct(seed), seed, story: drawStory(seed) }));
 const plays: Play[] = [
-  ...seeds.map((seed) => ({ product: chooseProduct(seed), seed, story: drawStory(seed) })),
+  ...(values.sample === undefined ? drawn : takeSample(drawn, parseCount('--sample', values.sample))),
   ...values.story.map((text) => ({ product: chooseProduct(0), seed: null, story: parseStory(text) })),
 ];
 if (plays.length === 0) refuse('There is no story to play. Add --seeds 1-60 or --story 3/lag:3,wipe:1');
