@@ -55,6 +55,8 @@ const AGENT: readonly KnownMessage[] = [
 ];
 
 const VAULT: LogRules = {
+  // Each active node makes such a certificate for itself, so a mismatch only shows that the active node has changed.
+  ignores: /certificate is valid for fw-[\da-f-]+, not fw-/,
   signature: /vault|openbao|storage\.raft|core: /i,
   starts: /==> (?:Vault|OpenBao) server configuration/,
   stops: /==> (?:Vault|OpenBao) shutdown triggered/,
