@@ -46,15 +46,15 @@ export class Rankings<Disk extends RankedDisk> {
     private readonly stated: OperatorFacts = {},
   ) {}
 
-  async ranking({ hosts }: About<'ranking'>): Promise<AnswerTo<'ranking'>> {
-    const pick = this.pick(hosts);
+  async ranking({ hosts, admitsNonVoters }: About<'ranking'>): Promise<AnswerTo<'ranking'>> {
+    const pick = this.pick(hosts, admitsNonVoters);
     return { outcome: pick.outcome, loss: describeLoss(pick) };
   }
 
   /** The ranking on which a decision rests, with the new addresses that it has found. Null if it compared no disks. */
-  pickFor({ ranked, hosts, situation, renewsLog }: Decision): DiskPick<Disk> | null {
+  pickFor({ ranked, hosts, situation, renewsLog, admitsNonVoters }: Decision): DiskPick<Disk> | null {
     if (ranked === null) return null;
-    const pick = this.pick(ranked);
+    const pick = this.pick(ranked, admitsNonVoters);
     const withMove = (disk: Disk): Disk => ({
       ...disk,
       host: { ...disk.host, move: hosts.find(({ host }) => host === disk.host.name)?.move },
@@ -76,10 +76,12 @@ export class Rankings<Disk extends RankedDisk> {
     return (await this.product.recovery.loadHousekeepingTest?.()) ?? (() => false);
   }
 
-  protected pick(hosts: readonly string[]): DiskPick<Disk> {
+  protected pick(hosts: readonly string[], admitsNonVoters = false): DiskPick<Disk> {
     const disks = hosts.map((host) => this.diskOf(host));
-    const pick = this.picks.get(hosts.join()) ?? pickAmong(disks, this.stated);
-    this.picks.set(hosts.join(), pick);
+    const key = [admitsNonVoters, ...hosts].join();
+    const stated = admitsNonVoters ? { ...this.stated, allowLearner: true, allowRemoved: true } : this.stated;
+    const pick = this.picks.get(key) ?? pickAmong(disks, stated);
+    this.picks.set(key, pick);
     return pick;
   }
 

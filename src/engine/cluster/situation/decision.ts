@@ -61,6 +61,8 @@ export interface Draft {
   readonly survivors: readonly string[];
   /** With `recover`, set if the source gets a new log that begins with a snapshot of its database. */
   readonly renewsLog: boolean;
+  /** Set if the source is a learner or a removed member, because no voter's data is left. */
+  readonly admitsNonVoters?: true;
   /** What a rebuild may lose. */
   readonly rebuildLoss: RunReport['loss'] | null;
   /** With `recover`, the parts of the loss that no ranking of disks shows. */

@@ -149,7 +149,7 @@ export interface Questions {
   states: { about: { hosts: readonly string[] }; answer: StateDifference };
   /** Whether one of these running servers gets a leader, and keeps it, within the time that elections take. */
   leader: { about: { hosts: readonly string[] }; answer: boolean };
-  ranking: { about: { hosts: readonly string[] }; answer: RankingFacts };
+  ranking: { about: { hosts: readonly string[]; admitsNonVoters?: true }; answer: RankingFacts };
   /** The writes on a disk of the old cluster that the rebuild did not keep. */
   laterWrites: { about: { host: string }; answer: HistoryComparison['unshared'] };
   /** Whether voters on other machines run, as the host reaches them. */

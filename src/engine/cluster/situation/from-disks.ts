@@ -133,8 +133,8 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   const { backup } = notes.facts;
   const { report, clusterId } = ranking.outcome;
   const source = findSource(ranking);
-  if (source === undefined)
-    return backup === null ? noSource(notes, ranking) : restore(notes, ranking, 'No host has usable data', null);
+  if (source === undefined && backup !== null) return restore(notes, ranking, 'No host has usable data', null);
+  if (source === undefined) return fromNonVoter(notes, ranking) ?? noSource(notes, ranking);
 
   const placements = ranking.disks.map((disk) => ({ host: disk.host, addresses: recordedAddresses(disk, source) }));
   noteMoves(notes, placements, report.nothingToRecover !== undefined && !notes.isOverridden('quorum-present'));
@@ -149,6 +149,32 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   if (restored !== null) return restored.conflict === null ? { ...restored, voters: cluster.voters } : restored;
   const summary = `${whyRecover(notes, ranking, source)}, and ${source.host.name} holds the most data.`;
   return refuseRecovery(notes, ranking, source) ?? { ...recover(notes, ranking, source, summary), ...cluster };
+}
+
+/** The last copy may be on a learner or on a removed member. No write has waited for it, so a person has to choose it. */
+function fromNonVoter(notes: Deliberation, { disks, outcome }: Ranking): Draft | null {
+  if (!outcome.ranking.order.some(({ member }) => member.role === 'learner' || member.role === 'none')) return null;
+  const ranking = { disks, ...notes.inquiry.ask('ranking', { hosts: hostNames({ disks }), admitsNonVoters: true }) };
+  const source = findSource(ranking);
+  if (source === undefined) return null;
+  const { name } = source.host;
+  const doubt = `${name} is not a voter, so it may lack any number of the last writes`;
+  if (notes.kept !== source.host) {
+    const hint = `Bring back the host of a voter, or restore a backup with --snapshot <file>. To recover from ${name}, add --keep ${name}`;
+    const conflict = notes.conflict(new NoSourceError(`no voter has usable data, and ${doubt}`, hint));
+    return { ...conflict, dispute: { about: 'loss', hosts: [name] } };
+  }
+  const draft = recover(notes, ranking, source, `No voter has usable data, and ${name} holds the last copy.`);
+  const risk: RunReport['loss'] = { verdict: 'possible', lines: [`${doubt}.`] };
+  return {
+    ...draft,
+    rebuildLoss: worstLoss([draft.rebuildLoss ?? ranking.loss, risk]),
+    doubts: [...(draft.doubts ?? []), risk],
+    clusterId: ranking.outcome.clusterId,
+    memberId: source.evidence.report.memberId,
+    voters: ranking.outcome.report.quorum.voters,
+    admitsNonVoters: true,
+  };
 }
 
 /** The source has the newest configuration. */
@@ -169,9 +195,11 @@ function noSource(notes: Deliberation, { disks, outcome }: Ranking): Draft {
     const hint = `Restore a backup: add --snapshot <file>. To recover from ${label} without those entries, add --keep ${label} --replace ${unusable.join(',')}`;
     return { ...notes.conflict(new NoSourceError(reason, hint)), dispute: { about: 'loss', hosts: [label] } };
   }
-  const faults = disks.map(
-    ({ host, fault }) => `${host.name}: ${fault ?? outcome.refused ?? 'it cannot be the source'}`,
-  );
+  const faults = disks.map(({ host, fault }) => {
+    const barred = outcome.ranking.order.find(({ member }) => member.label === host.name)?.member.barred ?? null;
+    const reason = barred === null ? (outcome.refused ?? 'it cannot be the source') : `it ${barred}`;
+    return `${host.name}: ${fault ?? reason}`;
+  });
   return notes.conflict(
     new NoSourceError(
       faults.length === 0

@@ -222,7 +222,7 @@ async function prepareRecovery(
       }),
     ),
   );
-  const pick = { ...previewed, ...pickAmong(disks) };
+  const pick = { ...previewed, ...pickAmong(disks, previewed?.facts) };
   const loss = lossAfterStop(course, previewed, pick);
   const isWorse = loss.verdict !== course.loss.verdict && loss.verdict !== 'none';
   if (pick.outcome.report.source !== source.name || isWorse)
