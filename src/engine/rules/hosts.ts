@@ -14,7 +14,8 @@ export const RUNNING = {
         'Run `doctor` on the hosts, and repair what it finds. Otherwise give up its data with `--replace <host>`.',
     },
     'peers-unreachable': {
-      cause: 'A host that is about to join cannot connect to the peer address of any member.',
+      cause:
+        'A host that is about to join cannot connect to the peer address of any member, or the servers that have to elect a leader cannot connect to each other.',
       remedy: 'Repair the network between the hosts, and run the command again.',
     },
     'ambiguous-server': {

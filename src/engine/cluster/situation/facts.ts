@@ -171,7 +171,7 @@ export interface Questions {
     about: { host: string; data: 'disk' | 'backup' | 'live'; removesMembers: boolean };
     answer: MissingCredentials | null;
   };
-  /** What stands in the way of building and installing the new data. */
+  /** What stands in the way of building and installing the new data, or of an election among the old members. */
   rebuild: { about: { decision: Decision }; answer: Forecast };
 }
 

@@ -5,18 +5,18 @@ import { type Answering, decideWith } from '../../../cluster/inquire.ts';
 import { decideCourse } from '../../../cluster/situation/decide.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { provenCluster } from '../../../cluster/view.ts';
-import type { InspectorError } from '../../../errors.ts';
+import { type InspectorError, RefusedError } from '../../../errors.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
-import { findCutOff } from '../../hosts/links.ts';
+import { findCutOff, findSplitMajority } from '../../hosts/links.ts';
 import { costlyProbes } from '../../hosts/probes.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
 import type { Course } from './course.ts';
-import type { Decision } from '../../../cluster/situation/decision.ts';
+import { type Decision, hostsWith } from '../../../cluster/situation/decision.ts';
 import type { About, AnswerTo } from '../../../cluster/situation/facts.ts';
 import { disksOf } from './disks.ts';
 import { forecastRebuild } from './forecast-rebuild.ts';
@@ -147,9 +147,22 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     return missing ?? null;
   }
 
-  rebuild({ decision }: About<'rebuild'>): Promise<Forecast> {
+  async rebuild({ decision }: About<'rebuild'>): Promise<Forecast> {
     const { course, pick } = this.bind(decision);
-    return orObstacle(forecastRebuild(course, pick, this.sources.runCase, this.sources.options));
+    const rebuilding = orObstacle(forecastRebuild(course, pick, this.sources.runCase, this.sources.options));
+    return mergeForecasts(await Promise.all([rebuilding, this.forecastElection(decision)]));
+  }
+
+  /** No server is stopped for a majority that could not elect a leader. */
+  private async forecastElection(decision: Decision): Promise<Partial<Forecast>> {
+    const needsElection = hostsWith(decision, 'keep', 'recover', 'restore').length === 0;
+    if (!needsElection || this.sources.options.overrides?.includes('peers-unreachable') === true) return {};
+    const starters = hostsWith(decision, 'start').map((name) => this.host(name));
+    const problem = await findSplitMajority(starters, decision.voters);
+    if (problem === null) return {};
+    const hint =
+      'Repair the network between the hosts, and run the command again. If only the servers themselves may use that way, add --override peers-unreachable';
+    return { obstacles: [new RefusedError('peers-unreachable', `${problem}, so no leader could be elected`, hint)] };
   }
 
   /** Puts the hosts, disks and replay in the place of their names. */
