@@ -1,5 +1,6 @@
 // The entry of the rescue executable (scripts/rescue.mjs): Node, the tool and its native code in one file. Both the
 // main thread and the thread of a reading command begin here.
+import '../cli/user-variables.ts';
 import { getAsset } from 'node:sea';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { main } from '../cli/main.ts';
