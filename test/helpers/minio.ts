@@ -10,10 +10,10 @@ import { temporaryDirectory } from './temporary-directory.ts';
 import { WITHOUT_AWS } from './without-aws.ts';
 
 const CACHE = process.env['RAFT_INSPECTOR_MINIO_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-minio');
-const BINARY = path.join(CACHE, 'bin/minio');
+export const MINIO = path.join(CACHE, 'bin/minio');
 
 export function minioMissing(): string | null {
-  return fs.existsSync(BINARY) ? null : 'MinIO is not installed (scripts/minio-binary.sh)';
+  return fs.existsSync(MINIO) ? null : 'MinIO is not installed (scripts/minio-binary.sh)';
 }
 
 /** A real MinIO on loopback, with the empty bucket `backups`. */
@@ -64,7 +64,7 @@ export class Minio {
       ...this.settings,
     };
     const words = ['server', '--quiet', '--address', this.address, path.join(this.root, 'data')];
-    this.server = ChildServer.start('minio', BINARY, words, { env });
+    this.server = ChildServer.start('minio', MINIO, words, { env });
     const isReady = async () => (await fetch(`http://${this.address}/minio/health/cluster`)).ok;
     await this.server.ready(() => isReady().catch(() => false), 60_000);
   }

@@ -42,6 +42,19 @@ describe('the S3 store on MinIO', () => {
     assert.deepEqual(await listNames(store, 'log'), []);
   });
 
+  it('signs again if the store rejects a region that only the default profile has named', async () => {
+    const directory = temporaryDirectory('raft-inspector-region-');
+    const env = { ...bench.minio.env, AWS_CONFIG_FILE: path.join(directory, 'config') };
+    fs.writeFileSync(env.AWS_CONFIG_FILE, '[default]\nregion = eu-west-1\n');
+    const guessing = new S3Store(`s3://backups/${bench.prefix}`, env);
+    const told = new S3Store(guessing.location, { ...env, AWS_REGION: 'eu-west-1' });
+    assert.equal(await guessing.get('log/a'), null);
+    await putAll(guessing, ['log/a']);
+    assert.deepEqual(await listNames(guessing, 'log'), ['log/a']);
+    await assert.rejects(putAll(told, ['log/b']), /region/);
+    fs.rmSync(directory, { recursive: true });
+  });
+
   it('lists more than a page, and removes 1,000 objects in one request', async () => {
     const names = Array.from({ length: 1002 }, (_, at) => `log/${String(at).padStart(4, '0')}`);
     for await (const _ of inParallel(names, 8, (name) => bench.direct.put(name, [])));

@@ -13,7 +13,7 @@ import {
   silentFailure,
   STALE_CODES,
 } from './failure.ts';
-import type { Settings } from './settings.ts';
+import { DEFAULT_REGION, type Settings } from './settings.ts';
 
 /** A page of a listing has 1,000 keys of up to 1 KiB. */
 const MAX_ANSWER_BYTES = 8 << 20;
@@ -42,7 +42,7 @@ export class S3Client {
   private readonly signingKeys = new WeakMap<Credentials, Map<string, ArrayBuffer>>();
 
   constructor(
-    readonly settings: Settings,
+    public settings: Settings,
     private readonly credentials: RenewingCredentials,
   ) {
     this.http = new HttpClient(settings.ca === null ? {} : { tls: { ca: settings.ca, certificate: null, key: null } });
@@ -72,8 +72,29 @@ export class S3Client {
     }
   }
 
+  /** Servers reject a wrong region in many ways, so any rejection counts. A region that works is kept. */
   private async openAs(credentials: Credentials, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
-    const response = await this.send(credentials, call);
+    const { settings } = this;
+    try {
+      return await this.openIn(settings, credentials, call);
+    } catch (error) {
+      const region = isRejection(error) ? (error.facts.region ?? DEFAULT_REGION) : settings.region;
+      const other = region === settings.region ? undefined : settings.inRegion?.(region);
+      if (other === undefined) throw error;
+      const answer = await this.openIn(other, credentials, call).catch((again: unknown) => {
+        throw isRejection(again) ? error : again;
+      });
+      this.settings = other;
+      return answer;
+    }
+  }
+
+  private async openIn(
+    settings: Settings,
+    credentials: Credentials,
+    call: Call,
+  ): Promise<Answer<AsyncGenerator<Buffer>>> {
+    const response = await this.send(settings, credentials, call);
     const { statusCode: status = 0, headers } = response;
     const chunks = readChunks(response, this.settings.silenceMs);
     if (status < 300) return { status, headers, body: chunks };
@@ -82,11 +103,11 @@ export class S3Client {
     for (const secret of [credentials.sessionToken, credentials.secretAccessKey])
       if (secret) body = body.replace(/(?<=<Message>)[^<]*/, (text) => text.replaceAll(secret, '[secret]'));
     const isEncrypted = call.headers?.['x-amz-server-side-encryption'] !== undefined;
-    throw judgeRejection({ status, headers, body, isEncrypted }, this.settings);
+    throw judgeRejection({ status, headers, body, isEncrypted }, settings);
   }
 
-  private async send(credentials: Credentials, call: Call): Promise<IncomingMessage> {
-    const { url, headers } = await this.sign(credentials, call);
+  private async send(settings: Settings, credentials: Credentials, call: Call): Promise<IncomingMessage> {
+    const { url, headers } = await this.sign(settings, credentials, call);
     const { method, body = new Uint8Array() } = call;
     const { silenceMs } = this.settings;
     const silence = new AbortController();
@@ -117,8 +138,8 @@ export class S3Client {
     }
   }
 
-  private async sign(credentials: Credentials, { method, name, query = {}, headers, body }: Call) {
-    const { bucketUrl, prefix, region } = this.settings;
+  private async sign(settings: Settings, credentials: Credentials, { method, name, query = {}, headers, body }: Call) {
+    const { bucketUrl, prefix, region } = settings;
     const path = name === undefined ? '' : `/${(prefix + name).split('/').map(encodeURIComponent).join('/')}`;
     const search = Object.entries(query).map(([key, value]) => `${key}=${encodeURIComponent(value)}`);
     const url = `${bucketUrl}${path}${search.length === 0 ? '' : `?${search.join('&')}`}`;
@@ -135,6 +156,14 @@ export class S3Client {
     const signed = await new AwsV4Signer({ ...signing, ...request, service: 's3' }).sign();
     return { url, headers: Object.fromEntries(signed.headers) };
   }
+}
+
+function isRejection(error: unknown): error is Failure {
+  return (
+    error instanceof Failure &&
+    error.facts.isTransient !== true &&
+    [301, 400, 401, 403].includes(error.facts.status ?? 0)
+  );
 }
 
 /** Ends a body that is not needed. A generator cleans up only after it has started. */

@@ -13,6 +13,8 @@ export interface FailureFacts {
   /** The status and the error code of S3's answer. */
   readonly status?: number;
   readonly code?: string;
+  /** The region of the bucket, if the server has named another one than the request did. */
+  readonly region?: string;
 }
 
 /** One attempt has failed. `S3Store` turns the last failure of a call into an error of the tool. */
@@ -66,10 +68,13 @@ export function judgeRejection({ status, headers, body, isEncrypted }: Rejection
   const said =
     readElement(body, 'Message').slice(0, 300) || (code ? 'it reports an error' : 'it does not answer like S3');
   const isDenied = status === 401 || status === 403 || code === 'AccessDenied';
+  const region = String(headers['x-amz-bucket-region'] ?? readElement(body, 'Region'));
+  const isElsewhere = /^[\w-]{1,64}$/.test(region) && region !== settings.region;
   const fail = (hint: string, facts: FailureFacts = {}, problem = said): Failure =>
     new Failure(`${problem} (${code && `${code}, `}HTTP ${status})`, hint, {
       status,
       code,
+      ...(isElsewhere && { region }),
       ...facts,
       ...(isDenied && { kind: 'refused', isTransient: false }),
     });
@@ -96,8 +101,7 @@ export function judgeRejection({ status, headers, body, isEncrypted }: Rejection
   if (SERVER_CODES.has(code) || (status >= 500 && status !== 501) || status === 200)
     return fail('The server has a fault. Try again later, or raise AWS_MAX_ATTEMPTS', { isTransient: true });
   if (code === 'NoSuchBucket') return fail('Check the name of the bucket, or create it');
-  const region = String(headers['x-amz-bucket-region'] ?? readElement(body, 'Region'));
-  if (/^[\w-]{1,64}$/.test(region) && region !== settings.region)
+  if (isElsewhere)
     return fail(`Set AWS_REGION to ${region}`, {}, `the bucket is in the region ${region}, not in ${settings.region}`);
   if (code === 'TemporaryRedirect') return fail('A new bucket can redirect for a day. Check AWS_REGION, or wait');
   if (REGION_CODES.has(code)) return fail('Set AWS_REGION to the region of the bucket');

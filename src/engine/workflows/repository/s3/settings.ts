@@ -5,6 +5,7 @@ import { orElse } from '../../../system/or-else.ts';
 import { readPem } from '../../../system/pem-file.ts';
 import { type Profile, readProfile } from './profiles.ts';
 
+export const DEFAULT_REGION = 'us-east-1';
 const ATTEMPTS = 5;
 const SILENT_ATTEMPTS = 3;
 const SILENCE_MS = 15_000;
@@ -17,6 +18,8 @@ export interface Settings {
   /** Empty, or with a slash at its end. */
   readonly prefix: string;
   readonly region: string;
+  /** Set if only the default profile names the region, which may then be meant for another store. */
+  readonly inRegion?: (region: string) => Settings;
   /** Absent for AWS's own. */
   readonly stsEndpoint: string | undefined;
   /** The trusted authorities as PEM text, or null for those of Node. */
@@ -64,13 +67,15 @@ export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings
   const named = find('AWS_REGION', 'AWS_DEFAULT_REGION', 'region');
   // Other servers choose the names of their regions freely.
   const region =
-    check(named, endpoint ? /^[ -~]+$/ : /^[a-zA-Z0-9-]+$/, 'Write a region such as eu-west-1') ?? 'us-east-1';
+    check(named, endpoint ? /^[ -~]+$/ : /^[a-zA-Z0-9-]+$/, 'Write a region such as eu-west-1') ?? DEFAULT_REGION;
   const attempts = check(find('AWS_MAX_ATTEMPTS', 'max_attempts'), /^[1-9]\d*$/, 'Write a whole number, at least 1');
   const authority = find('AWS_CA_BUNDLE', 'ca_bundle');
+  const isGuess = named !== undefined && find('AWS_REGION', 'AWS_DEFAULT_REGION', 'AWS_PROFILE') === undefined;
   return {
     ...addressBucket(find, bucket, region, endpoint),
     prefix: parts.map((part) => `${part}/`).join(''),
     region,
+    ...(isGuess && { inRegion: (other: string) => readSettings(location, { ...env, AWS_REGION: other }) }),
     stsEndpoint: readEndpoint(find, 'sts'),
     ca: authority ? readPem(authority.value) : null,
     encryption: readEncryption(find),
