@@ -47,6 +47,8 @@ export interface HttpRequest {
 /** A request that is ended by a signal instead of a timeout. */
 type AbortableRequest = Omit<HttpRequest, 'timeoutMs'> & { readonly signal: AbortSignal };
 
+type RoutedOptions = Omit<https.RequestOptions, 'headers'> & { readonly headers?: Record<string, string> };
+
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
@@ -134,8 +136,8 @@ export class HttpClient {
   }
 
   /** Returns the options that send a request by the route, and still check the certificate of its real target. */
-  private async routed(url: string, signal: AbortSignal): Promise<https.RequestOptions> {
-    const { route, serverName, headers } = this.options;
+  private async routed(url: string, signal: AbortSignal): Promise<RoutedOptions> {
+    const { route, serverName } = this.options;
     if (route === undefined) return {};
     const address = addressOf(url);
     const dialled = await route.dial(address, signal).catch((cause: unknown) => {
@@ -146,7 +148,7 @@ export class HttpClient {
     return {
       hostname,
       port,
-      headers: { ...headers, host: address },
+      headers: { host: address },
       ...verifiedAs(name),
       allowPartialTrustChain: true,
     };
@@ -172,7 +174,7 @@ export class HttpClient {
   private send(
     url: string,
     { method = 'GET', body, headers: own, signal, isFrequent = false }: AbortableRequest,
-    routed: https.RequestOptions,
+    routed: RoutedOptions,
   ): Promise<http.IncomingMessage> {
     const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup, socketPath } = this.options;
     const isSecure = /^https:/i.test(url);
@@ -182,7 +184,15 @@ export class HttpClient {
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
       const agent = isFrequent && this.pool(isSecure);
-      const options = { method, headers: { ...headers, ...own }, agent, signal, lookup, socketPath, ...routed };
+      const options = {
+        method,
+        agent,
+        signal,
+        lookup,
+        socketPath,
+        ...routed,
+        headers: { ...headers, ...routed.headers, ...own },
+      };
       try {
         const request = isSecure
           ? https.request(url, {
@@ -232,7 +242,7 @@ function sharedContext(pem: Pem): { secureContext: tls.SecureContext } {
 }
 
 /** Checks the certificate against this name. An IP address may not be sent as the server name. */
-function verifiedAs(name: string): https.RequestOptions {
+function verifiedAs(name: string): RoutedOptions {
   return {
     servername: isIP(name) === 0 ? name : '',
     checkServerIdentity: (_dialled, certificate) => tls.checkServerIdentity(name, certificate),
