@@ -6,8 +6,8 @@ import { productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import { UsageError, UnreadableError, InspectorError } from '../../engine/errors.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { readTextFile } from '../../engine/system/text-file.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
+import { readCredentialFile } from '../../engine/system/text-file.ts';
 import { showWarning } from '../frame/output-options.ts';
 
 const MAX_BYTES = 1024 * 1024;
@@ -54,7 +54,7 @@ export function readToken(file: string | undefined, client: ClientEnvironment | 
 }
 
 function readTokenFile(file: string): string | null {
-  const token = readTextFile(file, MAX_BYTES).trim();
+  const token = readCredentialFile(file, MAX_BYTES).trim();
   if (/[^ -~]/.test(token)) throw new UnreadableError(file, 'has to hold the token and nothing else');
   return token || null;
 }
@@ -75,8 +75,7 @@ export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv)
       token = readBearerToken(file);
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
-      // After the first call, the last token is reused. A pipe can be read only once, and a file is empty while it is
-      // rewritten.
+      // After the first call, the last token is reused. A file is empty while it is rewritten.
       if (isFirst) showWarning(`no token is sent: ${error.message}`);
     }
     isFirst = false;
@@ -85,7 +84,7 @@ export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv)
 }
 
 function readBearerToken(file: string): string {
-  const token = /^(?:Bearer +)?([!-~]+)$/.exec(readTextFile(file, MAX_TOKEN_BYTES).trim())?.[1];
+  const token = /^(?:Bearer +)?([!-~]+)$/.exec(readCredentialFile(file, MAX_TOKEN_BYTES).trim())?.[1];
   if (token === undefined) throw new UnreadableError(file, 'has to hold the token and nothing else');
   return token;
 }

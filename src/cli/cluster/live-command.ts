@@ -19,7 +19,7 @@ import {
 import { withClusterNamed } from './name-cluster.ts';
 import { givenFlags, splitCommas, withJoinedLists } from '../flags/common.ts';
 import type { ConnectionFlags } from '../../engine/model/command.ts';
-import type { EndpointState, StatusReader } from '../../engine/live/endpoint-state.ts';
+import type { EndpointState } from '../../engine/live/endpoint-state.ts';
 import type { Profile } from '../../engine/workflows/connect/profile.ts';
 import type { FoundServers } from '../../engine/workflows/hosts/usable-servers.ts';
 import type { OpenedHosts } from '../flags/hosts.ts';
@@ -42,8 +42,8 @@ export interface OpenedCluster {
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
   /** Asks one of `endpoints` about itself. */
   readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
-  /** Like `ask`, for a command that asks again and again. */
-  readonly openStatusReader: () => Promise<StatusReader>;
+  /** The endpoints with their credentials, for a command that opens clients of its own. */
+  readonly reached: Connection;
   /** Set if `endpoints` cannot be connected to directly. */
   readonly route: Connection['route'];
   /** Null unless the cluster is reached through hosts. */
@@ -62,6 +62,8 @@ export interface OpenOptions {
   readonly showsHosts?: boolean;
   /** If no cluster is named, the member that is installed on this machine is opened as a host, even if it is stopped. */
   readonly examinesThisHost?: boolean;
+  /** See `TransportOptions`. */
+  readonly avoidsHelpers?: boolean;
   readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -74,7 +76,9 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
   const profile = await profileOf(flags, env);
   // A typed endpoint may be of another cluster than the hosts of the profile.
   const hasHosts = namesHosts(flags) || (namesHosts(profile) && flags.endpoint === undefined);
-  const opened = hasHosts ? await (await import('../flags/hosts.ts')).openHosts(flags, env) : null;
+  const opened = hasHosts
+    ? await (await import('../flags/hosts.ts')).openHosts(flags, env, options.avoidsHelpers)
+    : null;
   try {
     const hosts = await (opened === null ? findOnThisHost(flags, profile, options) : findOnHosts(opened, options));
     const [first] = hosts?.servers ?? [];
@@ -104,8 +108,7 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         const { askEndpoint } = await import('../../engine/workflows/connect/ask-endpoint.ts');
         return askEndpoint(product, connection, endpoint, timeoutMs);
       },
-      openStatusReader: async () =>
-        (await import('../../engine/workflows/connect/ask-endpoint.ts')).openStatusReader(product, connection),
+      reached: connection,
       close: () => cluster.close().finally(() => opened?.close()),
     };
   } catch (error) {

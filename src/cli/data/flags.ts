@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReadOptions } from '../../engine/model/reading.ts';
 import type { ReplayOptions } from '../../engine/workflows/replay/plan.ts';
-import { flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
+import { countFlag, durationFlag, flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
 import { encryptionFlags, keysFrom } from '../flags/encryption.ts';
 
 const repository = flagsIn('REPOSITORY');
@@ -32,6 +32,15 @@ export const repoWriteFlags = {
     '<dir>',
     'Where a snapshot is verified before it is stored (default: the temporary directory)',
   ),
+};
+
+export const retentionFlags = {
+  keep: countFlag(1, 'Number of intact snapshots to keep, newest first'),
+  'keep-within': durationFlag({ summary: 'Keep enough to restore to any point in this period, such as 7d' }),
+  'remove-unexplained': Flags.boolean({
+    summary:
+      'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',
+  }),
 };
 
 export const serverFlags = {

@@ -5,12 +5,14 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
 import { openRepository, readExistingCatalog } from '../../engine/workflows/repository/catalog.ts';
 import { type Catalog, isFuture } from '../../engine/workflows/repository/history/types.ts';
+import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
 import type { SnapshotRecord } from '../../engine/workflows/repository/record.ts';
 import { fetchBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
 import { type RepositoryVerification, verifyRepository } from '../../engine/workflows/repository/verify.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { findingLines, head, paragraphs, shortTable, table } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
+import { protectionLines } from './protection.ts';
 
 /** Every entry in it can be restored. A snapshot without a log is a range of one moment. */
 interface RestorableRange {
@@ -27,6 +29,7 @@ export interface RepositoryData {
   /** The newest first. */
   ranges: RestorableRange[];
   snapshots: SnapshotRecord[];
+  protection?: Protection;
   verified?: Omit<RepositoryVerification, 'findings'>;
 }
 
@@ -35,8 +38,9 @@ export async function fetchFrom(location: string, options: FetchOptions): Promis
 }
 
 export async function listRepository(repo: string): Promise<Answer<RepositoryData>> {
-  const catalog = await readExistingCatalog(await openRepository(repo));
-  const data = describeCatalog(repo, catalog);
+  const store = await openRepository(repo);
+  const catalog = await readExistingCatalog(store);
+  const data = { ...describeCatalog(repo, catalog), protection: await readProtection(store, catalog) };
   const { findings } = catalog;
   return {
     data,
@@ -102,7 +106,7 @@ function describeCatalog(repository: string, { timelines, backups }: Catalog): R
 }
 
 function* repositoryLines(verdict: string, data: RepositoryData, findings: readonly Finding[], style: Style): Lines {
-  const { repository, ranges, snapshots, verified } = data;
+  const { repository, ranges, snapshots, protection, verified } = data;
   const hasTimelines = new Set([...ranges, ...snapshots].map(({ timeline }) => timeline)).size > 1;
   yield* head(style, verdict, repository, `${snapshots[0]?.product}  ${counted(snapshots.length, 'snapshot')}`);
   yield* table(style, ranges, [
@@ -120,6 +124,7 @@ function* repositoryLines(verdict: string, data: RepositoryData, findings: reado
     { header: 'SIZE', cell: ({ bytes }) => showSize(bytes), align: 'right' },
     { header: 'OBJECT', cell: ({ object }) => object, drop: 1 },
   ]);
+  if (protection !== undefined) yield* ['', ...protectionLines(protection, style)];
   if (verified !== undefined)
     yield* paragraphs(style, [
       ['read', `${counted(verified.snapshots, 'snapshot')} and ${counted(verified.segments, 'log segment')}`],

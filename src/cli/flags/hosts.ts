@@ -30,6 +30,7 @@ export interface OpenedHosts {
 export async function openHosts(
   flags: LiveFlagValues,
   env: NodeJS.ProcessEnv = process.env,
+  avoidsHelpers?: boolean,
 ): Promise<OpenedHosts | null> {
   const profile = await profileOf(flags, env);
   const given = chooseNames(flags, profile);
@@ -38,7 +39,7 @@ export async function openHosts(
     import('../../engine/hosts/named-hosts.ts'),
     import('../../engine/workflows/hosts/access.ts'),
   ]);
-  const { hosts, names } = await openNamedHosts(given);
+  const { hosts, names } = await openNamedHosts(given, avoidsHelpers);
   const kind = flags['cluster-kind'] ?? profile?.['cluster-kind'];
   return {
     hosts,

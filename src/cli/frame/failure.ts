@@ -9,6 +9,7 @@ import {
   RefusedError,
   UnreadableError,
 } from '../../engine/errors.ts';
+import { isRecord } from '../../engine/model/is-record.ts';
 import { nearest } from './command-line.ts';
 import { type Command, type CommandId, formatCommand, helpCommand } from '../../engine/model/command.ts';
 import type { Finding } from '../../engine/model/finding.ts';
@@ -44,6 +45,11 @@ const PARTIAL_RESULTS = new WeakMap<Error, PartialResult>();
 export function withPartialResult<E extends Error>(error: E, answer: PartialResult): E {
   PARTIAL_RESULTS.set(error, answer);
   return error;
+}
+
+export function withMoreData(error: InspectorError, more: object): InspectorError {
+  const { data, next } = PARTIAL_RESULTS.get(error) ?? { data: null, next: error.next };
+  return withPartialResult(error, { data: { ...(isRecord(data) && data), ...more }, next });
 }
 
 /**

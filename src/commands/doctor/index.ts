@@ -1,3 +1,6 @@
+import type { Interfaces } from '@oclif/core';
+import { repoFlag } from '../../cli/data/flags.ts';
+import type { ProtectionReport } from '../../cli/data/protection.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
@@ -6,10 +9,11 @@ import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/li
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { diagnosisLines, logAnswer } from '../../cli/render/diagnosis.ts';
 import { doctorAnswer, hostSections } from '../../cli/render/doctor-hosts.ts';
-import { withPartialResult } from '../../cli/frame/failure.ts';
+import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
+import { unlessFailed } from '../../engine/live/failures.ts';
 import {
   applyCures,
   examine,
@@ -21,14 +25,16 @@ import {
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
-import { type InspectorError, UsageError } from '../../engine/errors.ts';
+import { type InspectorError, UnreachableError, UsageError } from '../../engine/errors.ts';
 import { command, type Command, type ConnectionFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
 
-export default class Doctor extends ChangeCommand<DoctorReport | LogReport> {
+type DoctorData = DoctorReport | LogReport | ProtectionReport;
+
+export default class Doctor extends ChangeCommand<DoctorData> {
   static override summary = 'Find out what is wrong with a cluster, and how to repair it';
   static override description = `Prints what is wrong, the evidence for it, and the command that repairs it, followed by
 the result of each check.
@@ -36,6 +42,9 @@ the result of each check.
 With --host, --statefulset or --container, it examines the cluster, each host, each disk and the end of each server's
 log. As root on a member's own machine, it does so without any flag. With --endpoint, it can only ask the servers. Give
 every endpoint, because each server is asked separately.
+
+With --repo, it says what a disaster would lose now, when a restore was last proven, and what a restore needs. It then
+examines a cluster only if a flag names one.
 
 An etcd database that is full rejects writes. With --execute, this command defragments one member at a time (the leader
 last) once 70% of the quota is used. If that is not enough, it compacts the history first. It then clears the NOSPACE
@@ -47,24 +56,42 @@ not be read. With --log, it exits 3 if it recognises a fault.`;
     '--host etcd-1,etcd-2,etcd-3',
     '--statefulset vault/vault',
     '--log etcd.log',
+    '--repo s3://backups/etcd',
     '--endpoint etcd-1:2379,etcd-2:2379,etcd-3:2379',
     '--host etcd-1,etcd-2,etcd-3 --execute # Free space in a full etcd database',
   ];
   static override commonFlags = ['host', 'statefulset', 'endpoint', 'container', 'token-file', 'log'];
   static override flags = {
     log: textFlag('<file>', "Explain a server's log without contacting its cluster; - reads stdin"),
+    repo: repoFlag,
     'step-timeout': durationFlag({ summary: 'Timeout for each step of --execute (default 5m)' }),
     ...changeFlags,
     ...liveFlags,
   };
 
-  protected async execute(): Promise<Answer<DoctorReport | LogReport>> {
+  protected async execute(): Promise<Answer<DoctorData>> {
     const { flags } = await this.parse(Doctor);
     if (flags.log !== undefined) {
       const [other] = Object.keys(givenFlags(Doctor.flags, { ...flags, log: undefined, 'cluster-kind': undefined }));
       if (other !== undefined) throw new UsageError(`--log and --${other} cannot be combined`, 'Give one of them');
       return logAnswer(...(await explainLog(flags.log, flags['cluster-kind'])));
     }
+    const { repo } = flags;
+    const namesCluster = flags.execute === true || Object.keys(givenFlags(liveFlags, flags)).length > 0;
+    if (repo === undefined) return (await this.examineCluster(flags)).answer;
+    const { examineRepository, withProtection } = await import('../../cli/data/protection.ts');
+    if (!namesCluster) return examineRepository(repo);
+    const { answer, ...cluster } = await this.examineCluster(flags).catch(async (error: unknown) => {
+      // What the backup holds matters most when no server answers.
+      const backups = await unlessFailed(examineRepository(repo));
+      if (backups === null || !(error instanceof UnreachableError)) throw error;
+      if (!this.globals.json && !this.globals.quiet) showOnStderr((style) => [...backups.screen(style), '']);
+      throw withMoreData(error, { repository: repo, protection: backups.data.protection });
+    });
+    return withProtection(answer, await examineRepository(repo, cluster));
+  }
+
+  private examineCluster(flags: Interfaces.InferredFlags<typeof Doctor.flags>) {
     const { verbose } = this.globals;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
@@ -73,7 +100,7 @@ not be read. With --log, it exits 3 if it recognises a fault.`;
       const preview = (style: Style): Lines => doctorLines(report, [], style);
       const request = { ...flags, clusterId: found.list.clusterId, isLab, severe: whySevere(found.cures), preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
-        return doctorAnswer(report, verdict.next, verbose);
+        return { kind: cluster.kind, list: found.list, answer: doctorAnswer(report, verdict.next, verbose) };
       this.changing(executeCommand(found, connection));
       await applyCures(cluster, found.cures, {
         timeoutMs: flags['step-timeout'] ?? STEP_MS,
@@ -82,7 +109,8 @@ not be read. With --log, it exits 3 if it recognises a fault.`;
       });
       const [after, left] = await this.look(opened, false);
       const done = buildReport(cluster.kind, { ...after, cures: found.cures }, left, true);
-      return doctorAnswer(done, left.diagnosis === null ? [] : left.next, verbose);
+      const answer = doctorAnswer(done, left.diagnosis === null ? [] : left.next, verbose);
+      return { kind: cluster.kind, list: after.list, answer };
     };
     return withCluster(flags, work, { looks: flags.execute !== true, showsHosts: true, examinesThisHost: true });
   }

@@ -1,24 +1,32 @@
 import { Args, Flags } from '@oclif/core';
-import { liveFlags, openCluster, type OpenedCluster } from '../../cli/cluster/live-command.ts';
-import { repoWriteFlags, requireRepo } from '../../cli/data/flags.ts';
-import { durationFlag, textFlag, type Values } from '../../cli/flags/common.ts';
+import { liveFlags } from '../../cli/cluster/live-command.ts';
+import { repoReadFlags, repoWriteFlags, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { loginFlags, openWatchedCluster } from '../../cli/data/watched-cluster.ts';
+import { durationFlag, flagsIn, givenFlags, textFlag, type Values } from '../../cli/flags/common.ts';
+import { encryptionFlags } from '../../cli/flags/encryption.ts';
+import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
 import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
+import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
+import { printable } from '../../engine/model/control-characters.ts';
 import { showSize, showTime } from '../../engine/model/measure-words.ts';
-import { DEFAULT_KIND } from '../../engine/products/index.ts';
+import { shellQuote } from '../../engine/model/shell-quote.ts';
+import { parseHostPath } from '../../engine/places/host-path.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { openRepository } from '../../engine/workflows/repository/catalog.ts';
 import { encryptTo } from '../../engine/workflows/repository/encryption.ts';
-import { Follower, type FollowEvent } from '../../engine/workflows/repository/follow.ts';
-import type { HistoryStart } from '../../engine/workflows/repository/shipper.ts';
+import { PinnedStore } from '../../engine/workflows/repository/pinned-store.ts';
 import {
-  type BackedUpCluster,
-  openMember,
-  type ShippedMember,
-  toBackedUpCluster,
-} from '../../engine/workflows/repository/source.ts';
+  type ProtectEvent,
+  type ProtectOptions,
+  Protector,
+} from '../../engine/workflows/repository/protection/protector.ts';
+import { ClusterLink } from '../../engine/workflows/repository/shipping/cluster-link.ts';
+import { openLocalMember } from '../../engine/workflows/repository/shipping/member.ts';
+import { RemoteMembers } from '../../engine/workflows/repository/shipping/remote-members.ts';
+import type { HistoryStart } from '../../engine/workflows/repository/shipping/states.ts';
 
-const SHORTEST_INTERVAL_MS = 50;
+const SHORTEST_MS = { interval: 50, 'snapshot-every': 1000, 'rehearse-every': 1000 } as const;
 
 const REASONS: Readonly<Record<HistoryStart, string>> = {
   first: 'there was no log to continue',
@@ -28,89 +36,142 @@ const REASONS: Readonly<Record<HistoryStart, string>> = {
   'new-keys': 'the encryption keys have changed',
 };
 
+/** These are passed on to `snapshot rehearse`. */
+const proofFlags = {
+  identity: repoReadFlags.identity,
+  binary: rehearsalFlags.binary,
+  'unseal-command': rehearsalFlags['unseal-command'],
+  'machine-module': rehearsalFlags['machine-module'],
+  ...encryptionFlags,
+};
+
+type FlagValues = Values<typeof SnapshotFollow.flags>;
+
 export default class SnapshotFollow extends StreamCommand<null> {
   static override summary = 'Back up a cluster continuously, to a directory or to S3';
   static override description = `Stores a snapshot in the repository, and then uploads each committed log entry until
-you stop it. Run it on the host of a member. It only reads the data directory.
+you stop it. If asked, it also takes periodic snapshots, prunes, and proves a restore on a real server.
 
-After a restart, even on another member, it continues where the repository ends. It takes a new snapshot if entries are
-missing or the cluster was restored. If the server or the repository does not answer, it keeps trying.
+With --host, --statefulset or --container, it reads the log from outside, and changes the member when one fails. Nothing
+is installed on the servers. Where no log can be read, as with only --endpoint, it stores snapshots alone.
 
-Name the endpoints of all members, so that it notices when its own member falls behind. Only one instance writes to a
-repository at a time. Run one on each member with --standby, and another takes over when a host is lost.
+With a directory, it reads the log of a member on this machine. Run one on each member with --standby, and name the
+endpoints of all members. Only one instance ships at a time, and another takes over when it fails.
+
+After a restart, it continues where the repository ends. It keeps trying if a server or the repository does not answer,
+and reads renewed credentials by itself.
 
 With --json, or when the output is a pipe, it prints one line of JSON for each event. --verbose adds each upload.`;
   static override examples = [
-    '/var/lib/etcd --repo /backups/etcd --endpoint etcd-1:2379,etcd-2:2379,etcd-3:2379 # Run this on the host of a member',
-    '/var/lib/etcd --repo s3://backups/etcd --recipient age1... --standby --profile prod',
+    '--host etcd-1,etcd-2,etcd-3 --repo s3://backups/etcd --snapshot-every 24h --keep-within 7d --rehearse-every 7d',
+    '--statefulset vault/vault --repo s3://backups/vault --recipient age1...',
+    '/var/lib/etcd --repo /backups/etcd --standby --profile prod # Run this on the host of a member',
   ];
-  static override usage = 'snapshot follow <dir> --repo <repository> [flags]';
-  static override commonFlags = ['repo', 'endpoint', 'recipient', 'standby', 'metrics'];
+  static override usage = 'snapshot follow [<dir>] --repo <repository> [flags]';
+  static override commonFlags = ['repo', 'host', 'statefulset', 'snapshot-every', 'keep-within', 'rehearse-every'];
   static override args = {
-    dir: Args.string({ required: true, description: 'Data directory of a member on this machine' }),
+    dir: Args.string({ description: 'Data directory of a member on this machine', parse: refuseRemoteDirectory }),
   };
   static override flags = {
+    'snapshot-every': durationFlag({ summary: 'Store a snapshot this often (default: 1h if no log can be read)' }),
+    ...retentionFlags,
+    'rehearse-every': durationFlag({ summary: 'Prove a restore on a real server this often' }),
     'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
     interval: durationFlag({ summary: 'Time between two uploads (default 1s)' }),
     standby: Flags.boolean({ summary: 'Wait while another instance is running, and take over when it fails' }),
     metrics: textFlag('<host:port>', 'Serve Prometheus metrics at this address'),
     ...repoWriteFlags,
+    ...proofFlags,
+    'rehearse-token-file': flagsIn('VAULT').text('<file>', 'Token for the restored copy (default: that of the backup)'),
+    ...loginFlags,
     ...liveFlags,
   };
 
   protected async execute(): Promise<Answer<null>> {
     const { args, flags } = await this.parse(SnapshotFollow);
-    const overrides = [...this.checkOverrides(OVERRIDES['snapshot follow'])];
-    const { interval: intervalMs, standby: isStandby, recipient: recipients, scratch, metrics } = flags;
-    if ((intervalMs ?? Infinity) < SHORTEST_INTERVAL_MS)
-      throw new UsageError('--interval is too short', `Give at least ${SHORTEST_INTERVAL_MS}ms`);
-    const store = await openRepository(requireRepo(flags));
+    checkFlags(flags, args.dir);
+    const options = this.readOptions(flags);
+    const store = new PinnedStore(await openRepository(requireRepo(flags)));
     const { stopped, globals } = this;
     this.stopAtTimeout();
 
-    async function* events(): AsyncGenerator<FollowEvent & { time: string }> {
-      const cleanups: (() => unknown)[] = [];
-      const member = await openMember(args.dir, flags['wal-dir']);
-      await encryptTo(recipients ?? []);
-      const connect = async (): Promise<BackedUpCluster> => {
-        const opened = await openClusterOf(member, flags);
-        const status = await opened.openStatusReader();
-        cleanups.push(opened.close, () => status.close());
-        return toBackedUpCluster({ ...opened, ask: status.ask }, { scratch });
-      };
-      const follower = new Follower(store, member, connect, { intervalMs, isStandby, recipients, overrides });
+    async function* events(): AsyncGenerator<ProtectEvent & { time: string }> {
+      const local = args.dir === undefined ? undefined : await openLocalMember(args.dir, flags['wal-dir']);
+      await encryptTo(options.recipients ?? []);
+      const link = new ClusterLink(() => openWatchedCluster(flags, local?.product));
+      const protector = new Protector(store, link, local ?? new RemoteMembers(), options);
+      const stopServing =
+        flags.metrics === undefined
+          ? undefined
+          : await (
+              await import('../../engine/workflows/repository/protection/metrics.ts')
+            ).serveMetrics(flags.metrics, protector);
       try {
-        if (metrics !== undefined) {
-          const { serveMetrics } = await import('../../engine/workflows/repository/metrics.ts');
-          cleanups.push(await serveMetrics(metrics, follower, store.location));
-        }
-        for await (const event of follower.run(stopped))
+        for await (const event of protector.run(stopped))
           if (globals.verbose || event.event !== 'shipped') yield { time: new Date().toISOString(), ...event };
       } finally {
-        for (const cleanUp of cleanups.toReversed()) await cleanUp();
+        stopServing?.();
+        await link.close();
       }
       // A script that limits the time must not take a run that stored nothing for a backup.
-      if (globals.timeout !== undefined && follower.startFailure !== null) throw follower.startFailure;
+      if (globals.timeout !== undefined && protector.startFailure !== null) throw protector.startFailure;
     }
     async function* frames(): AsyncGenerator<string[]> {
-      for await (const event of events()) yield [`${showTime(event.time)}  ${describeEvent(event)}`];
+      for await (const event of events()) yield [`${showTime(event.time)}  ${printable(describeEvent(event))}`];
     }
     return { data: null, screen: () => [], live: { mode: 'append', rows: events, frames } };
   }
+
+  private readOptions(flags: FlagValues): ProtectOptions {
+    const {
+      keep,
+      'keep-within': keepWithinMs,
+      'remove-unexplained': removesUnexplained = false,
+      'rehearse-every': everyMs,
+      scratch,
+    } = flags;
+    const passedOn = { ...givenFlags(proofFlags, flags), 'token-file': flags['rehearse-token-file'] };
+    return {
+      overrides: [...this.checkOverrides(OVERRIDES['snapshot follow'])],
+      intervalMs: flags.interval,
+      isStandby: flags.standby === true,
+      recipients: flags.recipient,
+      logsIn: flags['login-role'] !== undefined,
+      snapshotEveryMs: flags['snapshot-every'],
+      retention: (keep ?? keepWithinMs) === undefined ? undefined : { keep, keepWithinMs, removesUnexplained },
+      rehearsal:
+        everyMs === undefined
+          ? undefined
+          : { everyMs, program: toolProgram(this.config.root), scratch, flags: passedOn },
+    };
+  }
 }
 
-/** A server that is down cannot be detected, so the data directory then tells the product. */
-async function openClusterOf({ product }: ShippedMember, flags: Values<typeof liveFlags>): Promise<OpenedCluster> {
-  const opened = await openCluster(flags, { looks: true });
-  const isGuess = opened.cluster.kind === DEFAULT_KIND && (flags['cluster-kind'] ?? flags.lab) === undefined;
-  if (!isGuess || product.name === DEFAULT_KIND) return opened;
-  await opened.close();
-  return openCluster({ ...flags, 'cluster-kind': product.name }, { looks: true });
+async function refuseRemoteDirectory(word: string): Promise<string> {
+  if (parseHostPath(word) === null) return word;
+  throw new UsageError(
+    `${word} is on another host, and this command takes a path on this machine`,
+    `Leave it out, and name the cluster with --host, --statefulset or --container. If you mean a local path, write ${shellQuote(`./${word}`)}`,
+  );
 }
 
-function describeEvent(event: FollowEvent): string {
+function checkFlags(flags: FlagValues, directory: string | undefined): void {
+  for (const name of ['interval', 'snapshot-every', 'rehearse-every'] as const)
+    if ((flags[name] ?? Infinity) < SHORTEST_MS[name])
+      throw new UsageError(`--${name} is too short`, `Give at least ${SHORTEST_MS[name]}ms`);
+  if (directory === undefined && flags['wal-dir'] !== undefined)
+    throw new UsageError(
+      '--wal-dir belongs to a data directory on this machine',
+      "Leave it out. On a host, the server's settings name it",
+    );
+  if (flags['login-role'] === undefined && (flags['login-path'] ?? flags['login-token-file']) !== undefined)
+    throw new UsageError('no role to log in to was given', 'Add --login-role <role>');
+}
+
+function describeEvent(event: ProtectEvent): string {
   switch (event.event) {
     case 'snapshot':
+      if (event.reason === 'scheduled') return `Stored a snapshot at entry ${event.index}.`;
       return `Stored a snapshot at entry ${event.index}, because ${REASONS[event.reason]}. Shipping the log after it.`;
     case 'resumed':
       return `Continuing the log after entry ${event.index}.`;
@@ -120,6 +181,13 @@ function describeEvent(event: FollowEvent): string {
       return `The backup is up to date, at entry ${event.index}.`;
     case 'standby':
       return `Waiting, because ${event.message}.`;
+    case 'reading':
+      return `Reading the log of ${event.member}.`;
+    case 'pruned':
+      return `Pruned the repository, and ${event.message}.`;
+    case 'rehearsed':
+      return `Proved a restore: ${event.message}.`;
+    case 'snapshots-only':
     case 'problem':
       return `WARNING  ${event.message}. ${event.hint}.`;
   }

@@ -1,6 +1,4 @@
-import { Flags } from '@oclif/core';
-import { repoFlag, requireRepo } from '../../cli/data/flags.ts';
-import { countFlag, durationFlag } from '../../cli/flags/common.ts';
+import { repoFlag, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
 import { capitals, findingLines, head, table } from '../../cli/render/screen.ts';
@@ -38,12 +36,7 @@ Without --execute, this command only previews the change.`;
   static override commonFlags = ['repo', 'keep', 'keep-within', 'execute'];
   static override flags = {
     repo: repoFlag,
-    keep: countFlag(1, 'Number of intact snapshots to keep, newest first'),
-    'keep-within': durationFlag({ summary: 'Keep enough to restore to any point in this period, such as 7d' }),
-    'remove-unexplained': Flags.boolean({
-      summary:
-        'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',
-    }),
+    ...retentionFlags,
     execute: changeFlags.execute,
   };
 

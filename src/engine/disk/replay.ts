@@ -2,6 +2,7 @@ import type { Finding } from '../model/finding.ts';
 import type { ReadOptions, ReplicatedEntry } from '../model/reading.ts';
 import type { SnapshotFileReport } from '../model/snapshot-file.ts';
 import type { LogIndex, LogPosition } from '../raft/core/types.ts';
+import type { RemoteFiles } from './live-files.ts';
 import type { Sameness } from './snapshots/origin.ts';
 
 /** The entries that directly follow a snapshot, without a gap. */
@@ -27,10 +28,19 @@ export interface ReplayJob {
 export interface LogTail {
   /** Whether the store has no checksums, so that a read that overlaps a write can go unnoticed. */
   readonly isUnchecked: boolean;
-  /** Yields the entries from `from` on, committed or not, and ends at the first one that cannot be read. */
-  entries(from: LogIndex): Iterable<ReplicatedEntry>;
+  /**
+   * Yields the entries from `from` on, committed or not, and ends at the first one that cannot be read. It may also end
+   * after `to`. The data of an entry is valid only until the next one is asked for.
+   */
+  entries(from: LogIndex, to: LogIndex): Iterable<ReplicatedEntry> | AsyncIterable<ReplicatedEntry>;
   /** The last applied entry according to the files, for a server that does not report its term. */
-  readApplied?(): LogPosition | null;
+  readApplied?(): Promise<LogPosition | null>;
+}
+
+/** The directories of a member, as its settings name them. */
+export interface MemberPlace {
+  readonly dataDir: string;
+  readonly walDir: string | null;
 }
 
 /** How a product's log is applied to a snapshot, and how it is followed. */
@@ -55,6 +65,8 @@ export interface ReplayRules {
    */
   readonly apply: ((job: ReplayJob) => Promise<string>) | null;
   openTail(directory: string, options: ReadOptions): LogTail;
+  /** Follows the log of a member on another machine. Null if that cannot be done for this product. */
+  readonly openRemoteTail: ((files: RemoteFiles, place: MemberPlace) => LogTail) | null;
 }
 
 /** The leader's clock, for the stores that record it. */

@@ -133,3 +133,10 @@ export class HostError extends UnreachableError {
     return this.fault === 'unreachable' || this.fault === 'unknown-name';
   }
 }
+
+/** A host or an image lacks a program that scripts need. */
+export class MissingProgramError extends HostError {
+  constructor(host: string, program: string) {
+    super(host, 'refused', `${host} has no ${program}`, 'Use an image with a shell, dd and od, such as BusyBox has');
+  }
+}

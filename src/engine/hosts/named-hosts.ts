@@ -24,9 +24,9 @@ export interface NamedHosts {
  * Returns the hosts. Only a StatefulSet has to be asked for them.
  * @throws {UsageError} If a name is malformed, or a host is named twice.
  */
-export async function openNamedHosts(names: HostNames): Promise<NamedHosts> {
+export async function openNamedHosts(names: HostNames, avoidsHelpers?: boolean): Promise<NamedHosts> {
   const { host: given = [], container, statefulset, context, kubeconfig, 'helper-image': helperImage } = names;
-  const options = { context, kubeconfig, helperImage };
+  const options = { context, kubeconfig, helperImage, avoidsHelpers };
   if (statefulset !== undefined) {
     const found = await openStatefulSet(statefulset, options);
     return { hosts: found.hosts, names: { ...names, statefulset: found.statefulSet, context: found.context } };

@@ -32,6 +32,8 @@ export interface TransportOptions {
   readonly context?: string | undefined;
   readonly kubeconfig?: string | undefined;
   readonly helperImage?: string | undefined;
+  /** Runs scripts in a server's own container. A command that runs for months must not keep a helper on a volume. */
+  readonly avoidsHelpers?: boolean | undefined;
 }
 
 /** A few small files that are kept beside the servers. */

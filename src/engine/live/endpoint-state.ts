@@ -46,12 +46,6 @@ export type AskEndpoint = (
   learn: (facts: EndpointFacts) => void,
 ) => Promise<void>;
 
-/** Asks the same endpoints again and again. A server that does not answer is a result too. */
-export interface StatusReader {
-  readonly ask: (endpoint: string, timeoutMs: number) => Promise<EndpointState>;
-  close(): void;
-}
-
 export const CLOSED = { state: 'closed', problem: 'nothing listens there' } as const;
 export const SILENT = { state: 'silent', problem: 'it does not answer in time' } as const;
 export const NO_LEADER = { state: 'no-leader', problem: 'it knows no leader' } as const;

@@ -8,12 +8,12 @@ import type { HealthRules } from '../live/health-rules.ts';
 import type { JoinRules } from '../live/join-rules.ts';
 import type { MembershipRules } from '../live/membership-rules.ts';
 import type { DrillProfile, ServerDriver } from '../live/servers/driver.ts';
+import type { JwtLogin, StatusReader } from '../live/status-reader.ts';
 import type { UpgradeRules } from '../live/upgrade-rules.ts';
 import type { HostRules } from '../model/host-rules.ts';
 import type { StoreName } from '../model/member-report.ts';
 import type { KeyRules } from '../disk/keys.ts';
 import type { ReplayRules } from '../disk/replay.ts';
-import type { StatusReader } from '../live/endpoint-state.ts';
 
 // Every command loads these descriptions, so they hold only data and small functions, and import the rest when it is
 // first used. All fields are required, so that the compiler lists what a new product has to supply.
@@ -56,8 +56,10 @@ export interface ProductData {
   /** Null if the product has no plain keys. */
   readonly loadKeyRules: (() => Promise<KeyRules>) | null;
   loadReplayRules(): Promise<ReplayRules>;
-  /** Null if `client.loadAskEndpoint` is cheap enough to be used every second. */
-  readonly openStatusReader: ((connection: Connection) => Promise<StatusReader>) | null;
+  /** @param ask Asks over a new connection, for a product that has no cheaper way. */
+  openStatusReader(connection: Connection, ask: StatusReader['ask']): Promise<StatusReader>;
+  /** Returns a token. Null if the product has no such login. */
+  readonly logIn: ((connection: Connection, login: JwtLogin) => Promise<string>) | null;
 }
 
 /** The contents of one folder below `products`: products that share their stores and most of their code. */

@@ -105,6 +105,19 @@ export class FileSource {
   }
 }
 
+/** What a reader of records needs of a file. */
+export type ByteSource = Pick<FileSource, 'size' | 'partial' | 'read' | 'readInto' | 'readAhead'>;
+
+export function toByteSource(bytes: Buffer): ByteSource {
+  return {
+    size: bytes.length,
+    partial: null,
+    read: (offset, length) => bytes.subarray(offset, offset + length),
+    readInto: (into, offset) => bytes.subarray(offset).copy(into),
+    readAhead: (_offset, _needed, wished) => wished,
+  };
+}
+
 /** Identifies a file in the way that /proc/locks does. */
 export function toInode({ dev, ino }: Pick<fs.Stats, 'dev' | 'ino'>): FileSource['inode'] {
   return { major: (dev >> 8) & 0xfff, minor: (dev & 0xff) | ((dev >> 12) & 0xfff00), number: ino };

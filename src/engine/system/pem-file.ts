@@ -1,6 +1,6 @@
 import { UnreadableError } from '../errors.ts';
 import { shellQuote } from '../model/shell-quote.ts';
-import { NotTextError, readTextFile } from './text-file.ts';
+import { NotTextError, readCredentialFile } from './text-file.ts';
 
 const MAX_BYTES = 1024 * 1024;
 
@@ -21,7 +21,7 @@ export function readPem(file: string): string {
 
 function readText(file: string): string {
   try {
-    return readTextFile(file, MAX_BYTES);
+    return readCredentialFile(file, MAX_BYTES);
   } catch (cause) {
     if (!(cause instanceof NotTextError) || !cause.isDer) throw cause;
     throw new UnreadableError(

@@ -25,7 +25,16 @@ export function readTextFile(file: string, maxBytes: number, shown = file): stri
   return decodeText(readBounded(file, maxBytes, shown), shown);
 }
 
-/** The same, but a byte order mark is kept, for a file whose program does not skip it. */
+const piped = new Map<string, string>();
+
+/** For a token or a key, which is read again whenever it may have been renewed. A pipe gives its content only once. */
+export function readCredentialFile(file: string, maxBytes: number): string {
+  const text = piped.get(file) ?? readTextFile(file, maxBytes);
+  if (fs.statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) piped.set(file, text);
+  return text;
+}
+
+/** The same as `readTextFile`, but a byte order mark is kept, for a file whose program does not skip it. */
 export function readTextFileWithMark(file: string, maxBytes: number): string {
   const bytes = readBounded(file, maxBytes, file);
   return (bytes.toString('utf8', 0, 3) === '\ufeff' ? '\ufeff' : '') + decodeText(bytes, file);

@@ -47,6 +47,8 @@ class Judge {
   private isUnchecked = false;
   private isShipping = false;
   private hasWrongClock = false;
+  /** Set if a new cluster had the ids and exactly the position of the old one, which no snapshot can show. */
+  private hadTwin = false;
   private isEmptySuccessor = false;
   private isRefused = false;
   private mustNameReplacement = false;
@@ -88,6 +90,10 @@ class Judge {
         return (this.isShipping = false);
       case 'outage':
         return this.outage(step);
+      case 'cut-off':
+        return this.cutOff(step);
+      case 'unmount':
+        return this.unmount(step);
       case 'compact':
         return world.compact();
       case 'restore-and-continue':
@@ -146,6 +152,7 @@ class Judge {
     const index = await this.world.index();
     // A restored cluster that has overtaken the old one can look like its continuation.
     if (isOther && index < before.index && this.lost.size === 0) this.mustNameReplacement = true;
+    this.hadTwin ||= isOther && index === before.index && !this.isShipping;
     this.acknowledged = { keys: [...this.keys], index };
     [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
   }
@@ -188,7 +195,7 @@ class Judge {
     if (restored.keys === null) return this.count('times refused');
     this.assertOnceHeld(restored.keys);
     // A time is only as good as the clock that wrote it.
-    if (this.hasWrongClock) return;
+    if (this.hasWrongClock || this.hadTwin) return;
     if (hasRule(restored, 'time-imprecise')) return this.count('times with a warning');
     assert.deepEqual(restored.keys, moment.keys, 'the restore to a time gives another state, without a warning');
     this.count('times reached');
@@ -216,6 +223,31 @@ class Judge {
       await world.startShipper(0);
     });
     if (!this.hasWrongClock) assert.ok(claimedMs <= writtenAtMs, 'the metrics call a backup fresh that lacks writes');
+  }
+
+  private async cutOff({ count, hasStandby }: StepOf<'cut-off'>): Promise<void> {
+    const { world } = this;
+    if (!this.isShipping || this.isRefused || world.cutOffShippers === undefined) return;
+    const cutAtMs = world.nowMs();
+    const claimedMs = await world.cutOffShippers(
+      () => this.write(count),
+      async () => {
+        if (!hasStandby) return;
+        await world.startShipper(0);
+        await this.catchUp();
+        this.count('takeovers from a member that is cut off');
+      },
+    );
+    if (!this.hasWrongClock) assert.ok(claimedMs <= cutAtMs, 'a member that is cut off vouches for the backup');
+  }
+
+  private async unmount({ count }: StepOf<'unmount'>): Promise<void> {
+    const { world } = this;
+    if (!this.isShipping || world.unmount === undefined) return;
+    const goneAtMs = world.nowMs();
+    const { claimedMs, written } = await world.unmount(() => this.write(count));
+    assert.deepEqual(written, [], 'a shipper has begun another repository');
+    if (!this.hasWrongClock) assert.ok(claimedMs <= goneAtMs, 'a shipper vouches for a repository that is gone');
   }
 
   private async restoreAndContinue({ share, movesHost }: StepOf<'restore-and-continue'>): Promise<void> {

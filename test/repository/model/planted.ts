@@ -28,10 +28,10 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/retention.ts', 'isNewer(log.timeline, log.end.index) ? 0 : ', ''),
   ],
   'the shipper does not check that its snapshot still exists': [
-    edit('shipper.ts', '!(await this.isRestorable(this.history))', 'false'),
+    edit('shipping/shipper.ts', '!(await this.isRestorable(this.state.history))', 'false'),
   ],
   'a lag that is not known looks fresh': [
-    edit('follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
+    edit('shipping/follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
   ],
   'the guard against an empty cluster ignores the shipped log': [
     edit('history/placement.ts', 'mayBeRewound ? stored : logged', 'true ? stored : logged'),
@@ -44,11 +44,30 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
   ],
   'a time inside a hole restores an earlier state': [edit('history/target.ts', 'beforeMs <= lastMs + 1', 'true')],
   'a shipper that cannot work keeps the lease': [
-    edit('follow.ts', 'this.member.detect();', ''),
-    edit('follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
+    edit(
+      'shipping/follow.ts',
+      'const member = await this.members',
+      "await this.writeLease('take'); const member = await this.members",
+    ),
+    edit('shipping/follow.ts', '{ isReleased, isYielding, canProve }', '{ isReleased }'),
+    edit('shipping/follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
   ],
   'a follower that is behind vouches for the backup': [
-    edit('shipper.ts', 'const isBehind = this.history !== null &&', 'const isBehind = false &&'),
+    edit('shipping/states.ts', 'if (index >= history.cursor.index) return', 'if (true) return'),
+  ],
+  "a member's own index is taken for a proof": [
+    edit(
+      'shipping/follow.ts',
+      "{ type: 'confirmed', proof }",
+      "{ type: 'confirmed', proof: { ...state, at: performance.now(), atMs: Date.now() } }",
+    ),
+  ],
+  'a shipper without a proof does not let another take over': [edit('lease.ts', 'found.isYielding === true', 'false')],
+  'a repository that has vanished is begun again': [
+    edit('pinned-store.ts', 'CONTENT.length)) !== null) return;', 'CONTENT.length)) !== 0) return;'),
+  ],
+  'an idle shipper does not look whether its repository is still there': [
+    edit('shipping/follow.ts', 'this.lease.isUnchanged()', 'true'),
   ],
   'the snapshot with the latest time wins': [
     edit(

@@ -6,13 +6,15 @@ import { findEntriesBefore, type Mark } from '../../../src/engine/workflows/repl
 import { readExistingCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
 import { UNCHANGED } from '../../../src/engine/workflows/repository/encryption.ts';
 import { readStoredSnapshot, tryBackups } from '../../../src/engine/workflows/repository/fetch.ts';
-import { Follower } from '../../../src/engine/workflows/repository/follow.ts';
 import type { Retention } from '../../../src/engine/workflows/repository/history/retention.ts';
 import { chooseRestore, type Target } from '../../../src/engine/workflows/repository/history/target.ts';
+import { PinnedStore } from '../../../src/engine/workflows/repository/pinned-store.ts';
 import { prune } from '../../../src/engine/workflows/repository/prune.ts';
 import { readLog } from '../../../src/engine/workflows/repository/read-log.ts';
 import { saveToRepository } from '../../../src/engine/workflows/repository/save.ts';
 import { decodeEntries } from '../../../src/engine/workflows/repository/segment.ts';
+import { ClusterLink } from '../../../src/engine/workflows/repository/shipping/cluster-link.ts';
+import { Follower } from '../../../src/engine/workflows/repository/shipping/follow.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { Outcome, Restored, World } from './world.ts';
 
@@ -50,6 +52,8 @@ export class SimulatedWorld implements World {
   private log: { index: number; term: number; kind: string; data: Buffer }[] = [];
   /** The state of the member that answers while the others are gone. */
   private survivor: State | null = null;
+  /** The state of the member beside the first shipper while it is cut off. It still believes in its leader. */
+  private isolated: { state: State; shippers: readonly Shipper[] } | null = null;
   private restored: State | null = null;
   private shippers: Shipper[] = [];
 
@@ -93,8 +97,8 @@ export class SimulatedWorld implements World {
       kind,
       endpoints: ['m1'],
       readAddresses: async () => ['m1:2380'],
-      ask: async (endpoint: string) => {
-        const [own, hasLeader] = [this.survivor ?? this.state, this.survivor === null];
+      ask: async (endpoint: string, _timeoutMs: number, isolated?: State | null) => {
+        const [own, hasLeader] = [isolated ?? this.survivor ?? this.state, this.survivor === null];
         const ids = { endpoint, memberId: 'm1', clusterId: keepsId ? 'c' : `c${this.clusters}`, problem: null };
         const position = { index: own.index, term: own.term, revision: revision(own) };
         return {
@@ -143,19 +147,46 @@ export class SimulatedWorld implements World {
 
   async startShipper(clockErrorMs: number): Promise<void> {
     const { host } = this;
-    const member: any = {
-      directory: `host${host}`,
-      product: { name: this.style.kind },
-      rules: { needsSnapshot: () => false },
-      tail: { entries: (from: number) => (host === this.host ? this.log.filter(({ index }) => index >= from) : []) },
-      check: async () => member.detect(),
-      detect: () => {
-        if (host !== this.host) throw new UnknownStoreError(`host${host} holds no Raft data`, 'Check it');
-      },
+    const isolatedState = () => (this.isolated?.shippers.includes(shipper) ? this.isolated.state : null);
+    const check = async (): Promise<void> => {
+      if (host !== this.host) throw new UnknownStoreError(`host${host} holds no Raft data`, 'Check it');
     };
+    const entries = (from: number) =>
+      this.log.filter(
+        ({ index }) => host === this.host && from <= index && index <= (isolatedState() ?? this.state).index,
+      );
+    const member: any = { place: `host${host}`, rules: { needsSnapshot: () => false }, tail: { entries }, check };
+    const members = { findObstacle: async () => null, choose: () => check().then(() => member), avoid() {} };
+    const askCommit = async (endpoint: string) => {
+      const own = isolatedState();
+      const state = await this.source.ask(endpoint, 0, own);
+      return { state, proof: own === null && state.state === 'serving' ? { index: state.index, ageMs: 0 } : null };
+    };
+    const link = ClusterLink.fixed({ ...this.source, askCommit });
     const options = { recipients: undefined, overrides: [], isStandby: true, joinedSegments: JOINED_SEGMENTS };
-    const follower = new Follower(this.store, member, async () => this.source, options);
-    this.shippers.push({ follower, clockErrorMs, host });
+    const shipper = { follower: new Follower(new PinnedStore(this.store), link, members, options), clockErrorMs, host };
+    this.shippers.push(shipper);
+  }
+
+  async cutOffShippers(during: () => Promise<void>, afterwards: () => Promise<void>): Promise<number> {
+    this.isolated = { state: structuredClone(this.state), shippers: [...this.shippers] };
+    await during();
+    for (let round = 0; round < 4; round++) await this.runShippers(6000);
+    const claim = await this.readClaim();
+    await afterwards();
+    this.isolated = null;
+    return claim;
+  }
+
+  async unmount(during: () => Promise<void>): Promise<{ claimedMs: number; written: string[] }> {
+    const { objects } = this.store;
+    const volume = new Map(objects);
+    objects.clear();
+    await during();
+    for (let round = 0; round < 4; round++) await this.runShippers(6000);
+    const result = { claimedMs: await this.readClaim(), written: [...objects.keys()] };
+    for (const [name, content] of volume) objects.set(name, content);
+    return result;
   }
 
   async stopShipper(isKilled: boolean): Promise<void> {
@@ -172,7 +203,7 @@ export class SimulatedWorld implements World {
       const { follower, clockErrorMs, host } = shipper;
       if (follower.nextRoundAt > this.elapsedMs) continue;
       // An unchanged problem is reported only once.
-      Object.assign(follower, { reported: null });
+      Object.assign((follower as any).reported ?? {}, { message: '' });
       await this.withClock(clockErrorMs, async () => {
         try {
           for await (const event of follower.step())
@@ -183,7 +214,7 @@ export class SimulatedWorld implements World {
           isRefused ||= error instanceof RefusedError;
           await follower.release();
         }
-        await follower.joining;
+        await follower.joiner.work;
       });
     }
     return isRefused;

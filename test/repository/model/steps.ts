@@ -12,6 +12,9 @@ export type Step =
   | { kind: 'stop'; isKilled: boolean }
   /** The store does not answer while the cluster takes writes. */
   | { kind: 'outage'; count: number; restartsShipper: boolean; losesAnswers: boolean }
+  /** The member of the shipper gets no more entries, and looks idle. */
+  | { kind: 'cut-off'; count: number; hasStandby: boolean }
+  | { kind: 'unmount'; count: number }
   /** The members discard their log. */
   | { kind: 'compact' }
   | { kind: 'restore-and-continue'; share: number; movesHost: boolean }
@@ -35,6 +38,8 @@ export function drawSteps(seed: number): Step[] {
     [4, () => ({ kind: 'follow', clockErrorMs: clock(0.25) })],
     [2, () => ({ kind: 'stop', isKilled: often(0.5) })],
     [1.5, () => ({ kind: 'outage', count: 1 + below(5), restartsShipper: often(0.4), losesAnswers: often(0.5) })],
+    [1, () => ({ kind: 'cut-off', count: 1 + below(5), hasStandby: often(0.5) })],
+    [1, () => ({ kind: 'unmount', count: below(3) })],
     [0.7, () => ({ kind: 'compact' })],
     [1.5, () => ({ kind: 'restore-and-continue', share: random(), movesHost: often(0.3) })],
     [0.7, () => ({ kind: 'wipe', count: below(3) })],

@@ -32,6 +32,13 @@ export interface World {
   /** Returns the time up to which the metrics of the shipper claim that the backup is complete, at the end of it. */
   outage(losesAnswers: boolean, during: () => Promise<void>): Promise<number>;
   /**
+   * Cuts the members of the running shippers off, and returns what those claim after `during`. The real world leaves
+   * this and the next fault to the tests on hosts.
+   */
+  cutOffShippers?(during: () => Promise<void>, afterwards: () => Promise<void>): Promise<number>;
+  /** Puts an empty store in the place of the repository, and returns what was written into that. */
+  unmount?(during: () => Promise<void>): Promise<{ claimedMs: number; written: string[] }>;
+  /**
    * Replaces the cluster with the state that the last restore gave, or with an empty one.
    * @param movesHost The shipper that is running then loses its member, and another one has to take over.
    */

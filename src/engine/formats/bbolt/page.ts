@@ -300,6 +300,19 @@ export class PageReader {
   }
 }
 
+/** Takes a branch or a leaf that was read without its file. Returns null for anything else, or if it is incomplete. */
+export function decodeTreePage(file: string, bytes: Buffer, pageSize: number): Page | null {
+  if (bytes.length < pageSize) return null;
+  const id = u64(bytes, 0);
+  const flags = bytes.readUInt16LE(8);
+  const count = bytes.readUInt16LE(10);
+  const overflow = u32(bytes, 12);
+  const isWhole =
+    bytes.length === (1 + overflow) * pageSize && PAGE_HEADER_BYTES + count * ELEMENT_BYTES <= bytes.length;
+  if (!isWhole || (flags !== BRANCH_FLAG && flags !== LEAF_FLAG)) return null;
+  return { file, id, byteOffset: id * pageSize, kind: flags === LEAF_FLAG ? 'leaf' : 'branch', count, overflow, bytes };
+}
+
 function badElement(page: Page, index: number, why: string): CorruptDataError {
   const where = page.id === 0 ? 'an inline bucket' : `page ${page.id}`;
   return new CorruptDataError(page.file, page.byteOffset, `element ${index} of ${where} ${why}`);

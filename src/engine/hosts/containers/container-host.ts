@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
@@ -17,7 +18,9 @@ import {
 } from '../host.ts';
 import { DEFAULT_HELPER_IMAGE } from '../kubernetes/helper-spec.ts';
 import { lockLost } from '../script.ts';
-import type { Transport } from '../transport.ts';
+import { ServerShell } from '../server-shell.ts';
+import { tether } from '../tether.ts';
+import type { Transport, TransportOptions } from '../transport.ts';
 import { tryConnection } from '../try-connection.ts';
 import { type Engine, findEngineOf } from './engine.ts';
 import { Helper, insideNetworkOf } from './helper.ts';
@@ -48,17 +51,20 @@ export class ContainerHost implements Host, Container {
   /** The ways that `reach` has found open. `forward` follows it at once, and need not ask the engine again. */
   private readonly opened = new Map<string, Way>();
   private readonly image: string;
+  /** Set if scripts on this machine run in the server's own container. */
+  private readonly shell: ServerShell | null;
 
   /** @param remote The way to machines other than this one. */
   constructor(
     private readonly remote: Transport,
     readonly machine: Host,
     readonly containerName: string,
-    options: { readonly helperImage?: string | undefined; readonly engine?: Engine } = {},
+    options: TransportOptions & { readonly engine?: Engine } = {},
   ) {
     this.name = this.isLocal ? containerName : machine.name;
     this.target = containerTarget(this.isLocal ? null : machine.target, containerName);
     this.image = options.helperImage ?? DEFAULT_HELPER_IMAGE;
+    this.shell = options.avoidsHelpers === true ? new ServerShell(this.name) : null;
     if (options.engine !== undefined) this.found = Promise.resolve(options.engine);
   }
 
@@ -89,7 +95,11 @@ export class ContainerHost implements Host, Container {
   async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
     if (!this.isLocal) return this.machine.run(script, args, options);
     try {
-      return await (await this.openHelper()).run(script, args, options);
+      if (this.shell === null) return await (await this.openHelper()).run(script, args, options);
+      const { program } = await this.engine();
+      const exec = (command: readonly string[]) =>
+        tether(spawn(program, ['exec', '--interactive', this.containerName, ...command], { detached: true }));
+      return await this.shell.run(exec, script, args, options);
     } catch (error) {
       // Whoever reads the output must not wait for ever.
       if (options.output?.writableEnded === false) options.output.destroy();
@@ -129,6 +139,7 @@ export class ContainerHost implements Host, Container {
   }
 
   async close(): Promise<void> {
+    this.shell?.close();
     await Promise.all([this.removeHelper(), this.machine.close()]);
   }
 

@@ -12,10 +12,11 @@ const TARGET = new RegExp(`^docker://(?:([^/]+)/)?(${NAME})$`);
 /** Containers of Docker and Podman: `docker://name` on this machine, and `docker://[user@]host/name` over ssh. */
 export const containersOver = (remote: Transport): Transport => ({
   scheme: 'docker',
-  open(target, { helperImage } = {}) {
+  open(target, { helperImage, avoidsHelpers } = {}) {
     const { machine, container } = parseTarget(target);
     return new ContainerHost(remote, machine === null ? THIS_MACHINE : remote.open(machine), container, {
       helperImage,
+      avoidsHelpers,
     });
   },
   splitPlace: () => null,

@@ -2,6 +2,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { isLoopback } from '../../live/client-listener.ts';
+import { unlessRejected } from '../../live/failures.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { splitAddress } from '../../system/route.ts';
 import { isBelow } from '../../system/scope.ts';
@@ -13,14 +14,16 @@ import {
   HostError,
   type HostResult,
   type HostRunOptions,
+  MissingProgramError,
   type Reach,
   type ReachOptions,
 } from '../host.ts';
+import { ServerShell } from '../server-shell.ts';
 import type { Service } from '../service.ts';
 import { tryConnection } from '../try-connection.ts';
 import { lastingMounts } from './helper-spec.ts';
 import { Helper } from './helper.ts';
-import { formatKubectl } from './kubectl.ts';
+import { formatKubectl, spawnKubectl } from './kubectl.ts';
 import { addressesOf, type ContainerSpec, type Pod } from './objects.ts';
 import { isStopped, PodService, withoutStopMark } from './pod-service.ts';
 import type { PodSession } from './session.ts';
@@ -34,12 +37,15 @@ export class PodHost implements Host, Container {
   /** The container that runs the server. It is the first one until `serveFrom` says otherwise. */
   private containerName: string | null = null;
   private helper: Helper | null = null;
+  /** Set if scripts run in the server's own container. */
+  private readonly shell: ServerShell | null;
 
   constructor(
     readonly session: PodSession,
     readonly name: string,
   ) {
     this.target = `k8s://${session.namespace}/${name}`;
+    this.shell = session.options.avoidsHelpers === true ? new ServerShell(name) : null;
     session.hosts.add(this);
   }
 
@@ -70,6 +76,7 @@ export class PodHost implements Host, Container {
 
   async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
     try {
+      if (this.shell !== null) return await this.runInServer(this.shell, script, args, options);
       if (options.asLoginUser !== true) await (await this.session.workload()).confirmLease();
       return await (await this.openHelper()).run(script, args, options);
     } catch (error) {
@@ -96,6 +103,7 @@ export class PodHost implements Host, Container {
   }
 
   async close(): Promise<void> {
+    this.shell?.close();
     await this.helper?.remove().finally(() => (this.helper = null));
     await this.session.leave(this);
   }
@@ -128,7 +136,14 @@ export class PodHost implements Host, Container {
     const file = path.posix.resolve('/', given);
     const { pod, container } = await this.lookAtServer();
     const found = await (await this.session.content()).readFile(pod, container, file);
-    if (found.kind === 'file' || !(await this.isLasting(file))) return found;
+    if (found.kind === 'file') return found;
+    // The server's own container has its Secrets mounted.
+    const isInReach = (found.kind === 'denied' && this.shell !== null) || (await this.isLasting(file));
+    if (!isInReach) return found;
+    return (await unlessRejected(MissingProgramError, this.readWithScript(file))) ?? found;
+  }
+
+  private async readWithScript(file: string): Promise<ContainerFile> {
     const script = shellScript('hosts/shell/read-place.sh');
     const { stdout } = await this.run(script, [file, String(MAX_FILE_BYTES + 1)], { maxBytes: 2 * MAX_FILE_BYTES });
     const [kind, rest] = [stdout.slice(0, stdout.indexOf('\n')), stdout.slice(stdout.indexOf('\n') + 1)];
@@ -146,6 +161,19 @@ export class PodHost implements Host, Container {
     const container = this.containerName === null ? [] : ['-c', this.containerName];
     const rest = ['exec', '-it', this.name, ...container, '--', ...words].map(shellQuote).join(' ');
     return `${formatKubectl(this.session.options, this.session.namespace)} ${rest}`;
+  }
+
+  private async runInServer(shell: ServerShell, script: string, args: readonly string[], options: HostRunOptions) {
+    const { api } = await this.session.workload();
+    const container = this.containerName === null ? [] : [`--container=${this.containerName}`];
+    const words = ['exec', '--stdin', `--namespace=${api.namespace}`, ...container, this.name, '--'];
+    try {
+      return await shell.run((command) => spawnKubectl(api.context, [...words, ...command]), script, args, options);
+    } catch (error) {
+      if (!(error instanceof HostError) || (await api.may('create', 'pods/exec', this.name))) throw error;
+      const hint = `Ask for the right to create pods/exec in the namespace ${api.namespace}`;
+      throw new HostError(this.name, 'refused', `you may not run commands in the pod ${this.name}`, hint);
+    }
   }
 
   private async lookAtServer(): Promise<{ pod: Pod; container: ContainerSpec }> {

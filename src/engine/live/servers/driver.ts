@@ -38,6 +38,8 @@ export interface BenchCluster {
 export interface ServerDriver {
   /** The environment variable that names the server's program. Null if this tool is the server. */
   readonly binaryVariable: string | null;
+  /** @param binary The value of `--binary`. */
+  isInstalled(binary: string | undefined): Promise<boolean>;
   /** Whether a server serves only after the operator has given it keys. */
   readonly startsSealed?: boolean;
   /** Checks whether a server can be started on a recovered or restored copy. It starts nothing yet. */

@@ -81,6 +81,12 @@ export async function isolate(scratch: string, confinement?: Confinement): Promi
   };
 }
 
+/** Why a server could not get a network namespace on this machine, or null if it could. */
+export async function findIsolationObstacle(): Promise<string | null> {
+  const entry = await findEntry();
+  return typeof entry === 'string' ? entry : null;
+}
+
 /** @param reason Completes "because ". */
 export function withoutNamespace(reason: string): Isolator {
   return {

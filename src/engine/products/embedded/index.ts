@@ -88,6 +88,7 @@ const product: Product = {
   },
   server: {
     binaryVariable: null,
+    isInstalled: async () => true,
     prepareRehearsal: async (copy) => (await import('./server.ts')).prepareRehearsal(copy),
     loadBackupRules: async () => (await import('./backup.ts')).backupRules,
     // Drills run on the practice cluster, which can also inject faults into links, disks and clocks.
@@ -104,7 +105,9 @@ const product: Product = {
   data: {
     loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
     loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
-    openStatusReader: null,
+    openStatusReader: async (connection, ask) =>
+      (await import('./live/status-reader.ts')).openStatusReader(connection, ask),
+    logIn: null,
   },
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),
 };

@@ -90,6 +90,7 @@ const product: Product = {
   health,
   server: {
     binaryVariable: 'ETCD_BINARY',
+    isInstalled: async (binary) => (await (await import('./server.ts')).findEtcd(binary)) !== null,
     onHost: hostRehearsal,
     prepareRehearsal: async (copy) => (await import('./rehearsal.ts')).prepareRehearsal(copy),
     loadBackupRules: async () => (await import('./backup.ts')).backupRules,
@@ -106,7 +107,8 @@ const product: Product = {
   data: {
     loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
     loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
-    openStatusReader: async (connection) => (await import('./live/ask-endpoint.ts')).openStatusReader(connection),
+    openStatusReader: async (connection) => (await import('./live/status-reader.ts')).openStatusReader(connection),
+    logIn: null,
   },
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),
 };

@@ -35,7 +35,12 @@ function product(name: HashicorpKind, title: string): Product {
     data: {
       loadKeyRules: name === 'consul' ? async () => (await import('./data/keys.ts')).consulKeyRules : null,
       loadReplayRules: async () => (await import('./data/replay.ts')).replayRules(name),
-      openStatusReader: null,
+      openStatusReader: async (connection) =>
+        (await import('./live/status-reader.ts')).openStatusReader(name, connection),
+      logIn:
+        name === 'vault'
+          ? async (connection, login) => (await import('./live/vault-token.ts')).logIn(connection, login)
+          : null,
     },
     connect: async (connection) => (await import('./live/hashicorp-cluster.ts')).openHashicorpCluster(name, connection),
   };

@@ -6,10 +6,17 @@ const MODULES = {
   vault: { rehearsal: () => import('./rehearsal/vault.ts'), drill: () => import('./vault-drill.ts') },
 };
 
+const PROGRAMS = {
+  consul: async (binary?: string) => (await import('./consul-server.ts')).findConsul(binary),
+  nomad: async (binary?: string) => (await import('./nomad-server.ts')).findNomad(binary),
+  vault: async (binary?: string) => (await import('./vault-server.ts')).findVault(binary),
+};
+
 export function serverDriver(kind: keyof typeof MODULES): ServerDriver {
   const load = MODULES[kind];
   return {
     binaryVariable: { consul: 'CONSUL_BINARY', nomad: 'NOMAD_BINARY', vault: 'VAULT_BINARY' }[kind],
+    isInstalled: async (binary) => (await PROGRAMS[kind](binary)) !== null,
     startsSealed: kind === 'vault',
     prepareRehearsal: async (copy) => (await load.rehearsal()).prepareRehearsal(copy),
     loadBackupRules: async () => (await load.rehearsal()).backupRules,

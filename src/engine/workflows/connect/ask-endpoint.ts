@@ -1,13 +1,8 @@
+import { UsageError } from '../../errors.ts';
 import type { Connection } from '../../live/connection.ts';
-import {
-  CLOSED,
-  type EndpointFacts,
-  type EndpointState,
-  endpointState,
-  SILENT,
-  type StatusReader,
-} from '../../live/endpoint-state.ts';
+import { CLOSED, type EndpointFacts, endpointState, type EndpointState, SILENT } from '../../live/endpoint-state.ts';
 import { type PortState, probePort } from '../../live/probes.ts';
+import type { StatusReader } from '../../live/status-reader.ts';
 import type { Product } from '../../products/product.ts';
 import { addressOf } from '../../system/route.ts';
 import { sleep } from '../../system/wait.ts';
@@ -48,8 +43,11 @@ export async function askEndpoint(
   }
 }
 
-/** For a caller that asks the same endpoints every second. */
-export async function openStatusReader(product: Product, connection: Connection): Promise<StatusReader> {
-  const own = await product.data?.openStatusReader?.(connection);
-  return own ?? { ask: (endpoint, timeoutMs) => askEndpoint(product, connection, endpoint, timeoutMs), close() {} };
+/** For a caller that asks the same endpoints every second. @throws {UsageError} If the product cannot be backed up. */
+export function openStatusReader(product: Product, connection: Connection): Promise<StatusReader> {
+  if (product.data === null)
+    throw new UsageError(`${product.title} cannot be backed up continuously`, 'Use snapshot save');
+  return product.data.openStatusReader(connection, (endpoint, timeoutMs) =>
+    askEndpoint(product, connection, endpoint, timeoutMs),
+  );
 }

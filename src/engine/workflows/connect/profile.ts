@@ -4,6 +4,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
+import { orElse } from '../../system/or-else.ts';
 import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
@@ -43,7 +44,7 @@ export type Profile = z.output<typeof PROFILE> & {
 
 /** Returns `~/.config/raft-inspector/config.yaml`, unless XDG_CONFIG_HOME names another directory. */
 export function configFile(env: NodeJS.ProcessEnv): string {
-  const home = env['XDG_CONFIG_HOME'] || path.join(env['HOME'] || os.homedir(), '.config');
+  const home = env['XDG_CONFIG_HOME'] || path.join(env['HOME'] || orElse(os.homedir, '/'), '.config');
   return path.join(home, 'raft-inspector/config.yaml');
 }
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
 import type { ObjectStore } from './object-store.ts';
-import { readJson, type Shipped, SHIPPED, SKEW_MS } from './record.ts';
+import { FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotRecord } from './record.ts';
 
 const NAME = 'shipper.json';
 const LEASE_MS = 20_000;
@@ -18,6 +18,11 @@ const LEASE = z.object({
   pidSpace: z.string().nullable(),
   expiresAtMs: z.number(),
   isReleased: z.boolean().optional(),
+  /** Set if its holder cannot prove that the backup is complete. A shipper that can may then take it. */
+  isYielding: z.boolean().optional(),
+  /** The newest format that its holder reads. Versions up to 0.3.0 do not say that. */
+  format: z.int().optional(),
+  intervalMs: z.number().optional(),
   shipped: SHIPPED.nullable(),
 });
 
@@ -28,8 +33,25 @@ export function readLease(store: ObjectStore): Promise<LeaseRecord | null> {
 }
 
 export async function isShipping(store: ObjectStore): Promise<boolean> {
+  return (await readHeldLease(store)) !== null;
+}
+
+/** Names a running shipper that may know only format 1, in a repository that it can still read. */
+export async function findOlderShipper(store: ObjectStore, records: readonly SnapshotRecord[]): Promise<string | null> {
+  const lease = records.every(({ format }) => format === 1) ? await readHeldLease(store) : null;
+  return lease === null || lease.format !== undefined ? null : `process ${lease.pid} on ${lease.host}`;
+}
+
+export async function readHeldLease(store: ObjectStore): Promise<LeaseRecord | null> {
   const lease = await readLease(store);
-  return lease !== null && !hasEnded(lease) && Date.now() < lease.expiresAtMs;
+  return lease !== null && !hasEnded(lease) && Date.now() < lease.expiresAtMs ? lease : null;
+}
+
+interface LeaseOptions {
+  readonly isReleased?: boolean;
+  readonly isYielding?: boolean;
+  /** Asked if another shipper yields. */
+  readonly canProve?: (() => Promise<boolean>) | undefined;
 }
 
 function hasEnded({ isReleased, pid, pidSpace }: LeaseRecord): boolean {
@@ -55,16 +77,24 @@ export class Lease {
   /** The renewal that was seen last, and when it runs out by the monotonic clock of this process. */
   private seen: { readonly renewal: string; readonly endsAt: number } | null = null;
 
-  constructor(private readonly store: ObjectStore) {}
+  constructor(
+    private readonly store: ObjectStore,
+    private readonly intervalMs: number,
+  ) {}
 
   /**
    * Takes, renews or releases the lease. Returns whether this shipper has held it without a break.
    * @throws {RefusedError} `shipper-running`.
    */
-  async write(shipped: Shipped | null, { isReleased = false } = {}): Promise<boolean> {
+  async write(
+    shipped: Shipped | null,
+    { isReleased = false, isYielding = false, canProve }: LeaseOptions = {},
+  ): Promise<boolean> {
     const found = await readLease(this.store);
-    const [isOwn, isHeld] = [found?.id === this.id, found !== null && this.isHeld(found)];
-    if (found !== null && !isOwn && isHeld)
+    const isOwn = found?.id === this.id;
+    const isUnchanged = this.isLastWritten(found);
+    const isHeld = found !== null && this.isHeld(found);
+    if (found !== null && !isOwn && isHeld && !(found.isYielding === true && (await canProve?.())))
       throw new RefusedError(
         'shipper-running',
         `process ${found.pid} on ${found.host} is shipping to ${this.store.location}`,
@@ -77,12 +107,24 @@ export class Lease {
       pidSpace: readPidSpace(),
       expiresAtMs: Date.now() + (isReleased ? 0 : LEASE_MS),
       ...(isReleased && { isReleased }),
+      ...(isYielding && isUnchanged && { isYielding }),
+      format: FORMAT,
+      intervalMs: this.intervalMs,
       shipped: (isOwn ? shipped : null) ?? found?.shipped ?? null,
     };
     const endsAt = performance.now() + LEASE_MS;
     await this.store.put(NAME, [Buffer.from(`${JSON.stringify(lease)}\n`)]);
     this.seen = { renewal: identifyRenewal(lease), endsAt };
-    return isOwn && isHeld;
+    return isUnchanged && isHeld;
+  }
+
+  /** False if another shipper has taken over, or the repository is gone or was replaced by an older copy of itself. */
+  async isUnchanged(): Promise<boolean> {
+    return this.isLastWritten(await readLease(this.store));
+  }
+
+  private isLastWritten(found: LeaseRecord | null): boolean {
+    return found?.id === this.id && identifyRenewal(found) === this.seen?.renewal;
   }
 
   /** The holder's clock may be wrong, so it counts only at the first look. After that, a lease lasts while it changes. */

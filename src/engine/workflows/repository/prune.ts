@@ -7,7 +7,7 @@ import { isExpired } from './history/logs.ts';
 import { type KeepReason, planPrune, type Retention } from './history/retention.ts';
 import type { Catalog } from './history/types.ts';
 import { joinSegments } from './join.ts';
-import { isShipping } from './lease.ts';
+import { findOlderShipper, isShipping } from './lease.ts';
 import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
 import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix, writeJson } from './record.ts';
 import { listSegments } from './segment.ts';
@@ -64,8 +64,10 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     // Some findings were about what is gone now.
     if (catalog.findings.length > 0) findings = [...(await readExistingCatalog(store)).findings, ...damage];
     if (keepsVersions) findings.push(VERSIONS_KEPT);
+    // A version that knows only format 1 takes joined segments for missing ones.
+    const mayJoin = (await findOlderShipper(store, catalog.contents.records)) === null;
     for (const history of new Set(Array.from(plan.kept.keys(), (backup) => backup.history)))
-      if (history !== null) joined += (await unlessFailed(joinSegments(store, history))) ?? 0;
+      if (history !== null && mayJoin) joined += (await unlessFailed(joinSegments(store, history))) ?? 0;
   } else for await (const _ of counted(listGarbage(store, expired)));
 
   const snapshots = catalog.backups.map((backup) => {

@@ -18,6 +18,8 @@ export const SHIPPED = z.object({
   index: z.int(),
   completeAtMs: z.number(),
   revision: z.int().optional(),
+  /** Set while the shipper is behind or has no proof. Writes after this time may be missing, whatever the segments say. */
+  provenToMs: z.number().optional(),
 });
 export type Shipped = z.output<typeof SHIPPED>;
 
@@ -46,6 +48,10 @@ export const RECORD = z.object({
   unplacedAt: count.optional(),
   /** What the lease said about the history before the one that this snapshot begins. */
   previous: SHIPPED.optional(),
+  /** It holds every write that was acknowledged before this time. Null if no majority has confirmed it. */
+  completeAt: z.iso.datetime().nullable().optional(),
+  /** What a restore needs besides the snapshot. Each completes "It needs ". */
+  needs: z.array(z.string()).optional(),
 });
 
 /** Describes a stored snapshot. It is written after the snapshot and removed before it. */

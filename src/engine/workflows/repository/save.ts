@@ -19,7 +19,7 @@ import {
 } from './history/placement.ts';
 import { describePoint } from './history/target.ts';
 import type { Catalog } from './history/types.ts';
-import { isShipping } from './lease.ts';
+import { findOlderShipper, isShipping } from './lease.ts';
 import type { Chunks, ObjectStore } from './object-store.ts';
 import {
   FORMAT,
@@ -40,6 +40,8 @@ export interface SaveOptions {
   readonly recipients: readonly string[] | undefined;
   readonly overrides: readonly string[];
   readonly progress?: Progress;
+  /** Stores nothing that no majority has confirmed. A shipper never does. */
+  readonly mustBeConfirmed?: boolean;
   /**
    * Set by a shipper, whose snapshot then begins a history. It checks the snapshot against its member, and returns
    * whether that member has committed other entries than the repository holds.
@@ -70,9 +72,10 @@ export async function saveToRepository(
   const [addresses, earlier] = await Promise.all([source.readAddresses(), askAll()]);
   if (isGuarded) upholdRefusal(catalog, earlier);
 
+  const askedAt = new Date(Date.now()).toISOString();
   return source.withSnapshot(async (taken, read) => {
     const isShipper = options.compareWithMember !== undefined;
-    if (isShipper && !taken.isCurrent)
+    if ((isShipper || options.mustBeConfirmed === true) && !taken.isCurrent)
       throw new UnreachableError(`no majority has confirmed the snapshot of ${taken.memberName}`, SEE_MEMBERS);
     const states = await askAll();
     const { index, term, state, confState } = taken.report;
@@ -103,8 +106,11 @@ export async function saveToRepository(
     const name = nameByTime(taken.takenAtMs);
     const object = `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
     const clusterId = facts.clusterId ?? (relation === 'continues' ? (known?.clusterId ?? null) : null);
+    const older = isShipper ? null : await findOlderShipper(store, catalog.contents.records);
+    // Format 1 cannot say that a snapshot does not continue the others.
+    const keepsFormat = older !== null && (relation === 'first' || relation === 'continues');
     const record: SnapshotRecord = {
-      format: FORMAT,
+      format: keepsFormat ? 1 : FORMAT,
       object,
       ...(await upload(store, object, await encrypt(read()), (bytes) =>
         options.progress?.(bytes, taken.bytes, object),
@@ -114,7 +120,9 @@ export async function saveToRepository(
       ...facts,
       clusterId,
       history: isShipper ? nameHistory(name, place.timeline, tagCluster({ clusterId, recipients })) : null,
-      ...place,
+      ...(!keepsFormat && place),
+      completeAt: taken.isCurrent ? askedAt : null,
+      needs: (taken.report.needs ?? []).map(({ detail }) => detail),
       ...(isShipper && catalog.contents.shipped !== null && { previous: catalog.contents.shipped }),
     };
     await writeJson(store, recordName(record), record);
@@ -123,13 +131,17 @@ export async function saveToRepository(
       record,
       taken,
       relation,
-      findings: [...warnIfUnconfirmed(taken), ...explainPlacement(catalog, record, relation)],
+      findings: [
+        ...warnIfUnconfirmed(taken),
+        ...explainPlacement(catalog, record, relation),
+        ...(older === null || keepsFormat ? [] : [warnOfOlderShipper(older)]),
+      ],
     };
   });
 }
 
 /** The newest record that describes the cluster. */
-function findKnownRecord({ backups }: Catalog): SnapshotRecord | undefined {
+export function findKnownRecord({ backups }: Catalog): SnapshotRecord | undefined {
   return backups.find(({ defect }) => defect !== 'no-record')?.record;
 }
 
@@ -181,6 +193,13 @@ function explainPlacement({ timelines: [newest] }: Catalog, record: SnapshotReco
   const fix =
     'That is expected after a restore or a forced recovery. Otherwise, find out why the cluster has lost writes';
   return [finding('history-replaced', 'warn', message, { fix })];
+}
+
+function warnOfOlderShipper(shipper: string): Finding {
+  const message = `this snapshot needs format ${FORMAT}, and the shipper (${shipper}) stops at its next snapshot if it knows only format 1`;
+  return finding('shipper-outdated', 'warn', message, {
+    fix: 'Upgrade the tool on that host, and restart the shipper',
+  });
 }
 
 function refuseStranger({ location }: ObjectStore, known: SnapshotRecord): RefusedError {

@@ -1,14 +1,15 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { SEE_MEMBERS } from '../../live/failures.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
 import { SnapshotFinder } from './find.ts';
 import { ENCRYPTED_CHECK, isWholeCopy } from '../../disk/snapshots/check-list.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
-import { CorruptDataError } from '../../errors.ts';
+import { CorruptDataError, UnreachableError } from '../../errors.ts';
 import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import { showSize } from '../../model/measure-words.ts';
+import { showDuration, showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { verifySnapshotPath } from './index.ts';
@@ -81,6 +82,8 @@ interface DownloadOptions {
   readonly progress?: Progress;
   /** Also decodes every record, as a restore would. */
   readonly isThorough?: boolean;
+  /** Gives up if the cluster sends nothing for this long. The caller then has to close the connection. */
+  readonly silenceMs?: number;
   /** The name for messages, if `file` is a temporary one. */
   readonly shown?: string;
 }
@@ -91,14 +94,14 @@ export async function downloadSnapshot(
   file: string,
   options: DownloadOptions,
 ): Promise<DownloadedSnapshot> {
-  const { timeoutMs = TIMEOUT_MS, progress, isThorough = false, shown = file } = options;
-  const offer = await cluster.takeSnapshot({ timeoutMs });
+  const { timeoutMs = TIMEOUT_MS, progress, isThorough = false, shown = file, silenceMs } = options;
+  const offer = await unlessSilent(cluster.takeSnapshot({ timeoutMs }), silenceMs);
   const { id, member, memberName = member } = offer;
   let verified!: Pick<DownloadedSnapshot, 'report' | 'origin'>;
   let takenAtMs = 0;
   const saved = await saveStream(
     file,
-    await withTime(offer.chunks(), new Date()),
+    await withTime(silenceMs === undefined ? offer.chunks() : readUnlessSilent(offer.chunks(), silenceMs), new Date()),
     async (aside) => {
       verified = await checkDownload(aside, shown, offer, isThorough);
     },
@@ -108,6 +111,30 @@ export async function downloadSnapshot(
     },
   );
   return { ...saved, ...verified, id, member, memberName, takenAtMs, isCurrent: offer.isCurrent };
+}
+
+function unlessSilent<T>(answer: Promise<T>, silenceMs: number | undefined): Promise<T> {
+  if (silenceMs === undefined) return answer;
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void =>
+      reject(new UnreachableError(`take a snapshot: nothing has arrived for ${showDuration(silenceMs)}`, SEE_MEMBERS));
+    const timer = setTimeout(giveUp, silenceMs);
+    void answer.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+async function* readUnlessSilent(chunks: AsyncIterable<Uint8Array>, silenceMs: number): AsyncGenerator<Uint8Array> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  try {
+    for (;;) {
+      const next = await unlessSilent(iterator.next(), silenceMs);
+      if (next.done === true) return;
+      yield next.value;
+    }
+  } finally {
+    // A stream that is silent would not answer this either.
+    iterator.return?.().catch(() => undefined);
+  }
 }
 
 export function warnIfUnconfirmed({ isCurrent, member, memberName = member }: DownloadedSnapshot): Finding[] {

@@ -26,6 +26,7 @@ export const replayRules: ReplayRules = {
   compareWithLog: null,
   review: async () => [],
   apply: null,
+  openRemoteTail: null,
   // Entries that are encrypted at rest stay encrypted.
   openTail: (place) => ({
     isUnchecked: false,

@@ -11,7 +11,7 @@ import { compareWithLog } from './log-proof.ts';
 import { readRenewTime } from './objects.ts';
 import { decodeRequests } from './requests.ts';
 import { applyInScratch } from './scratch-server.ts';
-import { WalTail } from './tail.ts';
+import { openRemoteTail, openTail } from './tail.ts';
 
 /** A new cluster has this version until its members have agreed on theirs. */
 const FIRST_VERSION = '3.0';
@@ -23,7 +23,8 @@ export const replayRules: ReplayRules = {
   readTime: readRenewTime,
   needsSnapshot: (entry) => readVersion(entry) !== null || isForcedRemoval(entry),
   compareWithLog,
-  openTail: (directory, { walDir }) => new WalTail(directory, walDir),
+  openTail,
+  openRemoteTail,
 
   async review(job, overrides) {
     const { version, forcedAt, v2Writes } = surveyLog(job);

@@ -1,78 +1,124 @@
-import type { LogTail } from '../../../disk/replay.ts';
-import type { ReplicatedEntry } from '../../../model/reading.ts';
+import path from 'node:path';
+import { Bookmarks, type Window, WindowReader } from '../../../disk/appended-log.ts';
+import { type LiveFiles, LOCAL_FILES } from '../../../disk/live-files.ts';
+import type { LogTail, MemberPlace } from '../../../disk/replay.ts';
+import type { ReadOptions, ReplicatedEntry } from '../../../model/reading.ts';
 import type { LogIndex } from '../../../raft/core/types.ts';
 import { crc32c } from '../../../raft/native/crc32c.ts';
-import { FileSource } from '../../../system/file-source.ts';
+import { toByteSource } from '../../../system/file-source.ts';
 import { findDataDir } from '../disk/data-dir.ts';
 import { decodeHardState } from '../disk/raft-messages.ts';
-import { EntryHeader, RECORD, WalFrameReader } from '../disk/wal-frame.ts';
-import type { WalSegment } from '../disk/wal-segments.ts';
+import { EntryHeader, MAX_RECORD_BYTES, RECORD, WalFrameReader } from '../disk/wal-frame.ts';
+import { parseSegmentName, type WalSegment } from '../disk/wal-segments.ts';
 
-/** The start of a record, and the running checksum before it. */
-interface Bookmark {
-  readonly seq: number;
-  readonly offset: number;
-  readonly crc: number;
+type Segment = Pick<WalSegment, 'path' | 'seq' | 'firstIndex'>;
+
+/** The start of a record, and the running checksum before it. That is null at the start of the first segment. */
+interface Place {
+  seq: number;
+  offset: number;
+  crc: number | null;
 }
 
-type MarkedEntry = ReplicatedEntry & Bookmark;
+type MarkedEntry = ReplicatedEntry & Readonly<Place>;
+type WalRecord = MarkedEntry | { readonly commit: LogIndex };
 
-/** Follows the log of a running member. Each read continues from a committed entry that an earlier one has found. */
-export class WalTail implements LogTail {
+export function openTail(directory: string, { walDir }: ReadOptions): LogTail {
+  return new WalTail(LOCAL_FILES, async () => findDataDir(directory, walDir)?.segments ?? []);
+}
+
+export function openRemoteTail(files: LiveFiles, { dataDir, walDir }: MemberPlace): LogTail {
+  const directory = walDir ?? path.posix.join(dataDir, 'member/wal');
+  return new WalTail(files, async () =>
+    (await files.list(directory)).flatMap((name) => {
+      const parsed = parseSegmentName(name);
+      return parsed === null ? [] : [{ ...parsed, path: path.posix.join(directory, name) }];
+    }),
+  );
+}
+
+/** Follows the log of a running member. Each read continues from an entry that an earlier one has found. */
+class WalTail implements LogTail {
   readonly isUnchecked = false;
-  private bookmark: MarkedEntry | null = null;
+  private readonly marks = new Bookmarks<MarkedEntry>();
+  private readonly windows: WindowReader;
 
   constructor(
-    private readonly directory: string,
-    private readonly walDir: string | undefined,
-  ) {}
+    files: LiveFiles,
+    private readonly listSegments: () => Promise<readonly Segment[]>,
+  ) {
+    this.windows = new WindowReader(files);
+  }
 
-  *entries(from: LogIndex): Generator<ReplicatedEntry> {
-    const segments = findDataDir(this.directory, this.walDir)?.segments ?? [];
+  async *entries(from: LogIndex): AsyncGenerator<ReplicatedEntry> {
     // A later record can replace an entry until a hard state shows that it is committed.
     const pending: MarkedEntry[] = [];
-    for (const record of readRecords(segments, this.findStart(segments, from))) {
+    for await (const record of this.readFrom(from)) {
       if ('index' in record) {
         while ((pending.at(-1)?.index ?? 0) >= record.index) pending.pop();
         pending.push(record);
         continue;
       }
-      for (const entry of pending.splice(0, pending.findLastIndex(({ index }) => index <= record.commit) + 1)) {
-        if (entry.index <= from) this.bookmark = entry;
-        if (entry.index >= from) yield entry;
-      }
+      const committed = pending.splice(0, pending.findLastIndex(({ index }) => index <= record.commit) + 1);
+      for (const entry of this.noteAndSelect(committed, from)) yield entry;
     }
-    yield* pending.filter(({ index }) => index >= from);
+    for (const entry of this.noteAndSelect(pending, from)) yield entry;
   }
 
-  private findStart(segments: readonly WalSegment[], from: LogIndex): Bookmark {
-    const { bookmark } = this;
-    if (bookmark !== null && bookmark.index <= from) {
-      // The segment may have been purged, or the whole directory replaced.
-      const [found] = readRecords(segments, bookmark);
-      if (found !== undefined && 'index' in found && found.index === bookmark.index) return bookmark;
+  private *noteAndSelect(entries: readonly MarkedEntry[], from: LogIndex): Generator<MarkedEntry> {
+    for (const entry of entries) {
+      this.marks.note(entry, from);
+      if (entry.index >= from) yield entry;
     }
-    const first = segments.findLast(({ firstIndex }) => firstIndex <= from) ?? segments[0];
-    return { seq: first?.seq ?? 0, offset: 0, crc: 0 };
+  }
+
+  private async *readFrom(from: LogIndex): AsyncGenerator<WalRecord> {
+    const segments = await this.listSegments();
+    const { seq = 0 } = segments.findLast(({ firstIndex }) => firstIndex <= from) ?? segments[0] ?? {};
+    const mark = this.marks.find(from);
+    if (mark !== null && mark.seq >= seq) {
+      const records = this.readRecords(segments, mark);
+      const first = await records.next();
+      if (first.done !== true && 'index' in first.value && first.value.index === mark.index) {
+        yield first.value;
+        return yield* records;
+      }
+      // The whole directory has been replaced.
+      this.marks.clear();
+    }
+    yield* this.readRecords(segments, { seq, offset: 0, crc: null });
+  }
+
+  /** The checksums run on through the segments, so no record that was missed at the end of one goes unnoticed. */
+  private async *readRecords(segments: readonly Segment[], { seq, offset, crc }: Place): AsyncGenerator<WalRecord> {
+    const place = { seq, offset, crc };
+    for (const segment of segments.filter((each) => each.seq >= seq)) {
+      if (segment.seq !== place.seq) return;
+      for await (const window of this.windows.read(segment.path, place.offset))
+        for (const record of decodeRecords(window, place)) yield record;
+      place.seq += 1;
+      place.offset = 0;
+    }
   }
 }
 
 /** Ends at the first record that is incomplete or fails its checksum, because the server may be writing it. */
-function* readRecords(segments: readonly WalSegment[], start: Bookmark): Generator<MarkedEntry | { commit: LogIndex }> {
+function* decodeRecords(window: Window, place: Place): Generator<WalRecord> {
   const header = new EntryHeader();
-  let { seq, offset, crc } = start;
-  for (const segment of segments.filter((each) => each.seq >= start.seq)) {
-    if (segment.seq !== seq) return;
-    using source = FileSource.open(segment.path, segment.path);
-    const frame = new WalFrameReader(source);
-    for (; frame.at(offset) === 'record'; offset = frame.nextOffset, crc = frame.storedCrc) {
-      if (frame.type === RECORD.crc && seq === start.seq && offset === 0) continue;
-      if (crc32c(frame.data, crc) !== frame.storedCrc) return;
-      if (frame.type === RECORD.state) yield decodeHardState(frame.data);
-      if (!header.read(frame)) continue;
-      const data = Buffer.from(frame.buffer.subarray(header.dataFrom, header.dataTo));
-      yield { index: header.index, term: header.term, kind: header.kind, data, seq, offset, crc };
-    }
-    [seq, offset] = [seq + 1, 0];
+  const frame = new WalFrameReader(toByteSource(window.bytes));
+  let status = frame.at(0);
+  for (; status === 'record'; status = frame.at(window.usedBytes)) {
+    const { seq } = place;
+    const crc = place.crc ?? (frame.type === RECORD.crc ? frame.storedCrc : 0);
+    if (crc32c(frame.data, crc) !== frame.storedCrc) return;
+    place.crc = frame.storedCrc;
+    window.usedBytes = frame.nextOffset;
+    if (frame.type === RECORD.state) yield decodeHardState(frame.data);
+    if (!header.read(frame)) continue;
+    const { index, term, kind } = header;
+    const data = Buffer.from(frame.buffer.subarray(header.dataFrom, header.dataTo));
+    yield { index, term, kind, data, seq, offset: window.offset + frame.offset, crc };
   }
+  const isPartlyRead = status === 'short' || (status === 'oversized' && frame.claimedBytes <= MAX_RECORD_BYTES);
+  window.isCut = isPartlyRead || window.usedBytes === window.bytes.length;
 }

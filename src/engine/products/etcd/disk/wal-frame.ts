@@ -1,4 +1,4 @@
-import type { FileSource } from '../../../system/file-source.ts';
+import type { ByteSource } from '../../../system/file-source.ts';
 
 /**
  * What is at a position in a WAL segment. `end` is a zero length field or the exact end of the file, and `short` is
@@ -51,7 +51,7 @@ export class WalFrameReader {
   private cursor = 0;
 
   constructor(
-    private readonly source: FileSource,
+    private readonly source: ByteSource,
     /** Where to stop reading. A second walk passes the end that the first one saw. */
     limit = source.size,
   ) {
@@ -188,7 +188,7 @@ const FRAMES_TO_PROBE = 8;
 const RECORD_TAG = 0x08;
 
 /** Whether the first record whose size is not a multiple of 8 is directly followed by the next one. */
-function isUnpadded(source: FileSource, size: number): boolean {
+function isUnpadded(source: ByteSource, size: number): boolean {
   for (let at = 0, frame = 0; frame < FRAMES_TO_PROBE && at + HEADER_BYTES <= size; frame++) {
     const field = source.read(at, HEADER_BYTES);
     if (field.length < HEADER_BYTES || field[7] !== 0) return false;

@@ -1,11 +1,5 @@
 import type { Connection } from '../../../live/connection.ts';
-import {
-  type AskEndpoint,
-  type EndpointFacts,
-  endpointState,
-  NO_LEADER,
-  type StatusReader,
-} from '../../../live/endpoint-state.ts';
+import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { probeHttp } from '../../../live/probes.ts';
 import { EtcdCallError, EtcdClient, toUrl } from './etcd-client.ts';
 import { denialCause } from './etcd-failures.ts';
@@ -42,7 +36,7 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
   }
 };
 
-async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: number): Promise<EndpointFacts> {
+export async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: number): Promise<EndpointFacts> {
   const status = toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint);
   const { memberId, clusterId, version, revision, leader } = status;
   return {
@@ -55,22 +49,6 @@ async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: numbe
     isLeader: leader === memberId,
     index: status.appliedIndex ?? status.commitIndex,
     dataBytes: status.dbBytes,
-  };
-}
-
-/** Keeps its connections open, because each login costs the server a password hash and a log entry. */
-export function openStatusReader(connection: Connection): StatusReader {
-  const client = new EtcdClient(connection);
-  return {
-    async ask(endpoint, timeoutMs) {
-      try {
-        return endpointState(endpoint, await readStatus(client, endpoint, timeoutMs));
-      } catch (error) {
-        if (!(error instanceof EtcdCallError)) throw error;
-        return endpointState(endpoint, { problem: error.trouble ? `it ${error.trouble.says}` : error.message });
-      }
-    },
-    close: () => client.close(),
   };
 }
 

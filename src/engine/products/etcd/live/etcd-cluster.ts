@@ -46,7 +46,7 @@ import {
   refuseOldVersions,
   staleLearnerFlag,
 } from './membership.ts';
-import { type EtcdMethod, METHODS, toDecimalId, toHexId } from './methods.ts';
+import { type EtcdMethod, METHODS, PROBE, toDecimalId, toHexId } from './methods.ts';
 import { commandText, placeholder, helpText } from '../../../model/command.ts';
 import { addressOf } from '../../../system/route.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
@@ -61,17 +61,6 @@ const ELECTION_MS = 3000;
 const ELECTION_POLL_MS = 50;
 const READ_IT_BACK = `See what is stored now: ${commandText('kv get', [placeholder('key')])}`;
 const ALARMS = ['an alarm', 'no space left', 'corrupt data'];
-
-/** A linearizable read whose result does not matter. */
-const PROBE = {
-  key: Buffer.from('raft-inspector/probe') as Uint8Array,
-  rangeEnd: new Uint8Array(),
-  limit: 1,
-  revision: 0,
-  serializable: false,
-  keysOnly: true,
-  countOnly: false,
-};
 
 /** The member list, and the status of each member that answered. */
 interface ClusterState {

@@ -54,3 +54,14 @@ export function toDecimalId(hex: string): string {
   if (!/^[0-9a-f]{1,16}$/i.test(hex)) throw new RangeError(`${hex} is not an etcd member id`);
   return BigInt(`0x${hex}`).toString();
 }
+
+/** A linearizable read whose result does not matter. */
+export const PROBE = {
+  key: Buffer.from('raft-inspector/probe') as Uint8Array,
+  rangeEnd: new Uint8Array(),
+  limit: 1,
+  revision: 0,
+  serializable: false,
+  keysOnly: true,
+  countOnly: false,
+};

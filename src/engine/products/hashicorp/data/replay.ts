@@ -1,14 +1,11 @@
-import { type LogTail, readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
+import { readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
 import { RefusedError } from '../../../errors.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
-import { findLayout } from '../disk/layout.ts';
-import { BoltLog } from '../disk/raft-boltdb/reader.ts';
-import { openWalFrom } from '../disk/raft-wal/reader.ts';
 import { UNSEAL_KEYS } from '../disk/vault-file.ts';
 import { decodeVaultWrites } from '../disk/vault-operations.ts';
-import { readVaultState } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
 import { toRestoredCommand } from '../recover/vault-leader.ts';
+import { openRemoteTail, openTail } from './tail.ts';
 
 export function replayRules(kind: HashicorpKind): ReplayRules {
   return {
@@ -32,32 +29,10 @@ export function replayRules(kind: HashicorpKind): ReplayRules {
     },
     apply: null,
     openTail,
+    openRemoteTail: (files, { dataDir }) => openRemoteTail(kind, files, dataDir),
   };
 }
 
 function changesUnsealKeys({ kind, data }: ReplicatedEntry): boolean {
   return kind === 'command' && (decodeVaultWrites(data) ?? []).some(({ key }) => UNSEAL_KEYS.includes(key));
-}
-
-/** The files are found and opened again for each read, because the server may have replaced them. */
-function openTail(directory: string): LogTail {
-  return {
-    get isUnchecked() {
-      return findLayout(directory)?.store !== 'raft-wal';
-    },
-    *entries(from) {
-      const layout = findLayout(directory);
-      if (layout === null) return;
-      const { store, root, log, program } = layout;
-      const opened = store === 'raft-wal' ? openWalFrom(layout, from) : new BoltLog(root, log, program);
-      for (const record of opened.records({ from }, true)) {
-        if (record.type === 'damage') return;
-        yield record;
-      }
-    },
-    readApplied() {
-      const layout = findLayout(directory);
-      return layout?.vault == null ? null : readVaultState(layout.root, layout.vault);
-    },
-  };
 }

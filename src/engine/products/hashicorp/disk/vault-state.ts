@@ -17,9 +17,8 @@ import type { BoltPair } from '../../../formats/bbolt/write/fresh-file.ts';
  */
 export function decodeVaultState(source: FileSource, bolt: BoltFile): FileSnapshot | null {
   const bucket = bolt.bucket('config');
-  const position = numbers(bucket?.get('latest_indexes') ?? Buffer.alloc(0));
+  const { term, index } = decodeVaultPosition(bucket?.get('latest_indexes') ?? Buffer.alloc(0));
   const config = configuration(bucket?.get('latest_config') ?? Buffer.alloc(0));
-  const [term, index] = [position.get(1) ?? 0, position.get(2) ?? 0];
   if (index === 0) return null;
   return {
     id: source.name,
@@ -43,6 +42,12 @@ export function readVaultState(root: string, file: string): FileSnapshot | null 
     if (error instanceof InspectorError || error instanceof ProtobufError) return null;
     throw error;
   }
+}
+
+/** @throws {ProtobufError} */
+export function decodeVaultPosition(message: Uint8Array): LogPosition {
+  const fields = numbers(message);
+  return { term: fields.get(1) ?? 0, index: fields.get(2) ?? 0 };
 }
 
 function counter(reader: ProtobufReader): number {

@@ -66,6 +66,7 @@ const VAULT_SEAL = z.object({ recoveryseal: z.boolean(), t: z.number() });
 const VAULT_EDITION = z.object({ enterprise: z.boolean().optional(), version: z.string() });
 
 function consulRight({ path, method = 'GET' }: Call): string {
+  if (path === '/v1/agent/self') return 'a token with agent_prefix "" { policy = "read" }';
   if (path.startsWith('/v1/snapshot')) return 'a token with acl = "write", such as a management token';
   if (path.startsWith('/v1/kv/')) return 'a token with policy = "read" for the key';
   if (path.startsWith('/v1/txn')) return 'a token with policy = "write" for the key';
@@ -73,6 +74,7 @@ function consulRight({ path, method = 'GET' }: Call): string {
 }
 
 function nomadRight({ path }: Call): string {
+  if (path === '/v1/agent/self') return 'a token with agent { policy = "read" }';
   if (path.startsWith(`${operator}/snapshot`))
     return 'a management token or, in newer releases, one with operator { capabilities = ["snapshot-save"] }';
   return path.startsWith(`${operator}/autopilot/`) ? 'a token with operator { policy = "read" }' : 'a management token';

@@ -8,7 +8,7 @@ import { isLeaderless } from './failures.ts';
 import { hasLostMajority } from './lost-majority.ts';
 
 /** Returns null if no answer came. */
-type Get = (path: string) => Promise<HttpAnswer | null>;
+export type Get = (path: string) => Promise<HttpAnswer | null>;
 type Learn = (facts: EndpointFacts) => void;
 
 export async function askHashicorpEndpoint(
@@ -54,7 +54,7 @@ const SELF = z.object({
 });
 
 /** With `stale`, a server answers from what it knows itself. The calls below `status` need no token. */
-async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<void> {
+export async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<void> {
   const [leader, peers, own] = await Promise.all(
     ['/v1/status/leader?stale', '/v1/status/peers?stale', '/v1/agent/self'].map(get),
   );
@@ -104,7 +104,7 @@ const VAULT_HEALTH = z.object({
 const VAULT_LEADER = z.object({ raftappliedindex: count });
 const VAULT_SEAL = z.object({ initialized: z.boolean() });
 
-async function askVault(get: Get, learn: Learn): Promise<void> {
+export async function askVault(get: Get, learn: Learn): Promise<void> {
   const answer = await get('/v1/sys/health');
   if (answer === null) return;
   const health = parseAs(VAULT_HEALTH, answer);

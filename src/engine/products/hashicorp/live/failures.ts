@@ -121,7 +121,7 @@ export function mostUsefulFailure<Failure>(failures: readonly Failure[]): Failur
 }
 
 /** The beginning of a plain-text body, or of the list that Vault returns under `errors`. */
-function errorText(body: string): string {
+export function errorText(body: string): string {
   const parsed = tryParseJson(body); // Consul and Nomad answer in plain text
   const errors = isRecord(parsed) && Array.isArray(parsed['errors']) ? (parsed['errors'] as unknown[]) : null;
   const text = errors?.filter((error) => typeof error === 'string').join('; ') ?? body;

@@ -9,9 +9,12 @@ import { describeRange, planReplay } from '../../replay/plan.ts';
 import { openRepository } from '../../repository/catalog.ts';
 import { DirectoryStore } from '../../repository/directory-store.ts';
 import { fetchBackup } from '../../repository/fetch.ts';
-import { Follower } from '../../repository/follow.ts';
+import { PinnedStore } from '../../repository/pinned-store.ts';
+import { ClusterLink } from '../../repository/shipping/cluster-link.ts';
+import { Follower } from '../../repository/shipping/follow.ts';
 import { nameByTime } from '../../repository/record.ts';
-import { openMember, toBackedUpCluster } from '../../repository/source.ts';
+import { openLocalMember } from '../../repository/shipping/member.ts';
+import { toBackedUpCluster } from '../../repository/source.ts';
 import { DrillRepository } from '../drill-repository.ts';
 import { audit } from '../finish.ts';
 import { regrow, targetSize } from '../rescue.ts';
@@ -138,13 +141,14 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
     return await stage.recorder.step(commandText('snapshot follow', [member], flags), () =>
       stage.live(async (cluster) => {
         const source = toBackedUpCluster({ cluster, endpoints: connection.endpoints, ask: status.ask }, { scratch });
-        const shipped = await openMember(stage.dataDir(member), undefined);
-        const follower = new Follower(repository, shipped, async () => source, { recipients, overrides: [] });
+        const link = ClusterLink.fixed({ ...source, askCommit: status.askCommit });
+        const shipped = await openLocalMember(stage.dataDir(member), undefined);
+        const follower = new Follower(new PinnedStore(repository), link, shipped, { recipients, overrides: [] });
         let [shippedTo, problem] = [0, 'it made too few uploads'];
         for await (const event of follower.run(AbortSignal.any([signal, tooLate.signal]))) {
           if (repository.isCutOff) return shippedTo;
           if ('index' in event) shippedTo = event.index;
-          else problem = event.message;
+          else if ('message' in event) problem = event.message;
         }
         throw new CouldNotRunError(`the shipper did not keep working: ${problem}`);
       }),
@@ -154,7 +158,7 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
     throw new CouldNotRunError(`the shipper did not start: ${error.message}`, { cause: error });
   } finally {
     clearTimeout(timer);
-    status.close();
+    await status.close();
   }
 }
 

@@ -38,6 +38,7 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   refusePodAddress(await readAt(TRACER));
   // Another pod may have this address tomorrow. Servers that find each other anew are known by their names alone.
   const server = await readAt(learnsNewAddresses ? ANY_ADDRESS : (pod.status?.podIP ?? ANY_ADDRESS));
+  if (host.session.options.avoidsHelpers === true) return server;
   const { dataDir, walDir } = server.data;
   for (const directory of [dataDir, walDir ?? dataDir])
     if (!(await host.isLasting(directory))) return withoutVolume(server, directory);

@@ -142,14 +142,14 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
     lastIndex,
     shippedTo: Math.max(index, log?.spans.at(-1)?.tip.index ?? 0, shipped?.index ?? 0),
     fromMs,
-    lastMs: Math.max(fromMs, reached?.atMs ?? 0, completeAtMs ?? 0),
+    lastMs: Math.max(fromMs, Math.min(reached?.atMs ?? 0, shipped?.provenToMs ?? Infinity), completeAtMs ?? 0),
     defect: isRebuilt ? 'no-record' : size === undefined ? 'no-object' : size === record.bytes ? null : 'wrong-size',
     isUnplaced,
   };
 }
 
 /** The last report on a history. The next history overwrites the lease, so its record keeps that report. */
-function findShipped({ shipped, records }: Contents, history: string | undefined): Shipped | null {
+export function findShipped({ shipped, records }: Contents, history: string | undefined): Shipped | null {
   const reports = [shipped, ...records.map(({ previous }) => previous)].flatMap((report) =>
     report != null && report.history === history ? [report] : [],
   );

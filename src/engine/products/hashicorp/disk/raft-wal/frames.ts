@@ -1,4 +1,4 @@
-import type { FileSource } from '../../../../system/file-source.ts';
+import type { ByteSource } from '../../../../system/file-source.ts';
 import type { RaftLog } from '../raft-log.ts';
 
 /**
@@ -51,7 +51,7 @@ export class FrameWalker {
   private readonly frame: Frame;
 
   constructor(
-    private readonly source: FileSource,
+    private readonly source: ByteSource,
     /** Start of the frame read next. */
     public offset = FILE_HEADER_BYTES,
     private readonly windowBytes = WINDOW_BYTES,
@@ -110,7 +110,7 @@ export interface SegmentHeader {
 }
 
 /** Returns the file header, or why it is invalid. */
-export function readSegmentHeader(source: FileSource): SegmentHeader | string {
+export function readSegmentHeader(source: ByteSource): SegmentHeader | string {
   const bytes = source.read(0, FILE_HEADER_BYTES);
   if (bytes.length < FILE_HEADER_BYTES) return 'it is shorter than its header';
   if (bytes.readUInt32LE(0) !== SEGMENT_MAGIC || bytes.readUInt32LE(4) !== 0)

@@ -3,7 +3,7 @@ import { InspectorError, CorruptDataError, UnreadableError } from '../../../../e
 import { finding } from '../../../../model/finding.ts';
 import { FileSource, listDirectory } from '../../../../system/file-source.ts';
 import { openCheckedBolt } from '../bolt-findings.ts';
-import { type StoreRead, describeFailure, noteOpening, type LogStore, unreadParts } from '../log-store.ts';
+import { describeFailure, type LogStore, noteOpening, type StoreRead } from '../log-store.ts';
 import { lostStableState, readStableState } from '../stable-store.ts';
 import {
   guessSegmentList,
@@ -217,16 +217,6 @@ function readParts(read: StoreRead): void {
   for (const segment of segments) checkSegment(segment, segment === segments.at(-1) && !segment.info.sealed, read);
   parts.log = new WalLog(layout.root, segments);
   if (parts.refusal !== null) noteOpening(parts, { starts: false, says: null });
-}
-
-/** Opens only the segments that hold entries from `index` on. */
-export function openWalFrom(layout: StoreRead['layout'], index: number): LogStore {
-  const read: StoreRead = { layout, parts: unreadParts(), findings: [], options: {} };
-  const needed = (readWalMeta(read) ?? []).filter(({ sealed, MaxIndex }) => !sealed || MaxIndex >= index);
-  return new WalLog(
-    layout.root,
-    needed.map((info) => survey(info, read)),
-  );
 }
 
 /** Reads the segment list, the term and the vote. Returns null if the list is lost and has to be guessed. */

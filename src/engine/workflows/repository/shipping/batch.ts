@@ -1,7 +1,7 @@
-import type { LogTail, ReplayRules } from '../../disk/replay.ts';
-import type { ReplicatedEntry } from '../../model/reading.ts';
-import type { LogIndex, LogPosition, Term } from '../../raft/core/types.ts';
-import { decodeEntries, encodeEntry, SEGMENT_BYTES, type Tip, toTip } from './segment.ts';
+import { type LogTail, readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
+import type { ReplicatedEntry } from '../../../model/reading.ts';
+import type { LogIndex, LogPosition, Term } from '../../../raft/core/types.ts';
+import { decodeEntries, encodeEntry, SEGMENT_BYTES, type Tip, toTip } from '../segment.ts';
 
 /** The end of what a repository holds. A snapshot may have no term, and has a digest only if a log showed its entry. */
 export interface Cursor {
@@ -16,6 +16,8 @@ export interface Batch {
   readonly tip: Tip;
   /** Whether its last entry ends the history. */
   readonly needsSnapshot: boolean;
+  /** When the leader appended its last entry, if the log shows that. */
+  readonly appendedAtMs: number | null;
 }
 
 /**
@@ -31,19 +33,29 @@ export type NoBatch = 'waiting' | 'gap' | 'diverged';
  * before the log. An entry of that term up to that index is committed, and so is everything before it in the same log.
  * An entry of an earlier term may be one that this member has yet to replace.
  */
-export function readBatch(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: ReplayRules): Batch | NoBatch {
-  const batch = readOnce(tail, cursor, commit, rules);
+export async function readBatch(
+  tail: LogTail,
+  cursor: Cursor,
+  commit: LogPosition,
+  rules: ReplayRules,
+): Promise<Batch | NoBatch> {
+  const batch = await readOnce(tail, cursor, commit, rules);
   if (typeof batch === 'string' || !tail.isUnchecked) return batch;
-  const again = readOnce(tail, cursor, commit, rules);
+  const again = await readOnce(tail, cursor, commit, rules);
   return typeof again !== 'string' && again.content.subarray(0, batch.content.length).equals(batch.content)
     ? batch
     : 'waiting';
 }
 
-function readOnce(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: ReplayRules): Batch | NoBatch {
+async function readOnce(
+  tail: LogTail,
+  cursor: Cursor,
+  commit: LogPosition,
+  rules: ReplayRules,
+): Promise<Batch | NoBatch> {
   const encoded: Buffer[] = [];
   let [bytes, next, isProven, isDiverged, needsSnapshot] = [0, cursor.index, false, false, false];
-  for (const entry of tail.entries(cursor.index)) {
+  for await (const entry of tail.entries(cursor.index, commit.index)) {
     // A log may begin directly after a snapshot.
     if (next === cursor.index && cursor.isSnapshot === true && entry.index === next + 1) next++;
     if (entry.index !== next && (!isProven || encoded.length === 0)) return 'gap';
@@ -61,7 +73,7 @@ function readOnce(tail: LogTail, cursor: Cursor, commit: LogPosition, rules: Rep
   if (isProven && isDiverged) return 'diverged';
   const [last] = decodeEntries(encoded.at(-1) ?? Buffer.alloc(0));
   return isProven && last !== undefined
-    ? { content: Buffer.concat(encoded), tip: toTip(last), needsSnapshot }
+    ? { content: Buffer.concat(encoded), tip: toTip(last), needsSnapshot, appendedAtMs: readAppendTime(last) }
     : 'waiting';
 }
 

@@ -1,0 +1,87 @@
+// What `doctor --repo` and `snapshot list --repo` say about the protection of a cluster.
+import type { MemberList } from '../../engine/live/member-list.ts';
+import { command } from '../../engine/model/command.ts';
+import { checkStatus, type DoctorCheck, overallState, warning, wrong } from '../../engine/model/doctor-check.ts';
+import { openRepository, readCatalog } from '../../engine/workflows/repository/catalog.ts';
+import { isStranger } from '../../engine/workflows/repository/history/placement.ts';
+import type { Catalog } from '../../engine/workflows/repository/history/types.ts';
+import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
+import { findKnownRecord } from '../../engine/workflows/repository/save.ts';
+import type { Answer } from '../frame/base-command.ts';
+import { checkedAnswer, checkRows } from '../render/doctor.ts';
+import { hang, head } from '../render/screen.ts';
+import type { Lines, Style } from '../render/style.ts';
+
+export interface ProtectionReport {
+  state: ReturnType<typeof overallState>;
+  repository: string;
+  protection: Protection;
+}
+
+interface ExaminedCluster {
+  readonly kind: string;
+  readonly list: MemberList;
+}
+
+/** @param cluster If it is given, the backups have to be its own. */
+export async function examineRepository(repo: string, cluster?: ExaminedCluster): Promise<Answer<ProtectionReport>> {
+  const store = await openRepository(repo);
+  const catalog = await readCatalog(store);
+  const found = await readProtection(store, catalog);
+  const damage = catalog.findings
+    .filter(({ severity }) => severity !== 'info')
+    .map(({ severity, file, message, fix }) =>
+      (severity === 'error' ? wrong : warning)('repository', file === null ? message : `${file}: ${message}`, fix),
+    );
+  const checks = [...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks, ...damage];
+  const { data: protection, findings } = checkedAnswer({ ...found, checks });
+  const state = overallState(checks);
+  const verdict =
+    state === 'ill'
+      ? 'UNPROTECTED'
+      : checks.some((check) => checkStatus(check) === 'warning')
+        ? 'WARNING'
+        : 'PROTECTED';
+  return {
+    data: { state, repository: repo, protection },
+    findings,
+    next: catalog.backups.length === 0 ? [] : [command('snapshot list', [], { repo })],
+    screen: (style) => [
+      ...head(style, verdict, repo, findKnownRecord(catalog)?.product),
+      ...protectionLines(protection, style),
+    ],
+  };
+}
+
+/** Adds the verdict on the backups to that on their cluster. */
+export function withProtection<Data extends { state: string }>(
+  own: Answer<Data>,
+  backups: Answer<ProtectionReport>,
+): Answer<Data & Omit<ProtectionReport, 'state'>> {
+  const { state, ...data } = backups.data;
+  return {
+    ...own,
+    data: { ...own.data, ...data, ...(state === 'ill' && { state }) },
+    findings: [...(own.findings ?? []), ...(backups.findings ?? [])],
+    screen: (style) => [...own.screen(style), '', ...backups.screen(style)],
+  };
+}
+
+export function* protectionLines({ checks, needs }: Protection, style: Style): Lines {
+  yield* checkRows(checks, style);
+  if (needs.length > 0) yield '  Besides the repository, a restore needs:';
+  for (const need of needs) yield* hang(style, '  - ', need);
+}
+
+function checkOwner(catalog: Catalog, { kind, list }: ExaminedCluster): DoctorCheck[] {
+  const known = findKnownRecord(catalog);
+  const members = list.members.map(({ id }) => id);
+  const own = {
+    product: kind,
+    clusterId: list.clusterId,
+    members,
+    addresses: list.members.flatMap(({ addresses }) => addresses),
+  };
+  if (known === undefined || !isStranger(own, known)) return [];
+  return [wrong('repository', `it holds the backups of another cluster, of ${known.product}`, 'Check --repo')];
+}

@@ -1,0 +1,90 @@
+// Opens the cluster for `snapshot follow`. Each call reads all credentials again.
+import { UnreachableError, UsageError } from '../../engine/errors.ts';
+import type { Connection } from '../../engine/live/connection.ts';
+import { DEFAULT_KIND, productNamed } from '../../engine/products/index.ts';
+import type { Product } from '../../engine/products/product.ts';
+import { orElse } from '../../engine/system/or-else.ts';
+import { readCredentialFile } from '../../engine/system/text-file.ts';
+import { openStatusReader } from '../../engine/workflows/connect/ask-endpoint.ts';
+import type { WatchedCluster } from '../../engine/workflows/repository/shipping/cluster-link.ts';
+import { STATUS_MS, toBackedUpCluster } from '../../engine/workflows/repository/source.ts';
+import { type LiveFlagValues, openCluster, type OpenedCluster } from '../cluster/live-command.ts';
+import { operatorCredentials, profileOf } from '../cluster/live-flags.ts';
+import { flagsIn, type Values } from '../flags/common.ts';
+
+const SERVICE_ACCOUNT_TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
+const MAX_JWT_BYTES = 64 << 10;
+/** A large snapshot takes hours on a slow link, so only silence ends a download early. */
+const DOWNLOAD = { timeoutMs: 12 * 3_600_000, silenceMs: 5 * 60_000 };
+const OPENING = { looks: true, showsHosts: true, avoidsHelpers: true };
+
+const vault = flagsIn('VAULT');
+
+export const loginFlags = {
+  'login-role': vault.text('<role>', 'Log in to this role with the service account, instead of using a token'),
+  'login-path': vault.text('<mount>', 'Where the auth method is mounted (default: kubernetes)'),
+  'login-token-file': vault.text('<file>', "JWT to log in with (default: that of the pod's service account)"),
+};
+
+type Flags = LiveFlagValues & Values<typeof loginFlags> & { readonly scratch?: string | undefined };
+
+/** @param expected The product of the data directory, if one was given. */
+export async function openWatchedCluster(flags: Flags, expected: Product | undefined): Promise<WatchedCluster> {
+  const opened = await openDetected(flags, expected);
+  try {
+    const product = productNamed(opened.cluster.kind);
+    const credentials = operatorCredentials(flags, await profileOf(flags, process.env), process.env);
+    // A file is missing or half written while it is being renewed.
+    const readCredentials = (): string | null => orElse(() => JSON.stringify(credentials(product)), null);
+    const used = readCredentials();
+    const connection = await logIn(product, opened.reached, flags);
+    const cluster = await product.connect(connection);
+    const status = await openStatusReader(product, connection);
+    const { hosts, endpoints } = opened;
+    return {
+      ...status,
+      ...toBackedUpCluster({ cluster, endpoints, ask: status.ask }, { ...DOWNLOAD, scratch: flags.scratch }),
+      servers: hosts?.servers.map((server) => ({ endpoint: hosts.access.endpoint(server), data: server.data })) ?? [],
+      unusable: hosts?.unusable.map(({ error }) => error) ?? [],
+      token: connection.token ?? null,
+      hasNewCredentials: () => (readCredentials() ?? used) !== used,
+      async close() {
+        await Promise.allSettled([status.close(), cluster.close()]);
+        await opened.close();
+      },
+    };
+  } catch (error) {
+    await opened.close();
+    throw error;
+  }
+}
+
+/** A server that is down cannot be detected. The data directory then tells the product, or it has to be waited for. */
+async function openDetected(flags: Flags, expected: Product | undefined): Promise<OpenedCluster> {
+  const opened = await openCluster(flags, OPENING);
+  const isGuess = opened.cluster.kind === DEFAULT_KIND && (flags['cluster-kind'] ?? flags.lab) === undefined;
+  if (!isGuess || expected?.name === DEFAULT_KIND) return opened;
+  if (expected !== undefined) {
+    await opened.close();
+    return openCluster({ ...flags, 'cluster-kind': expected.name }, OPENING);
+  }
+  const states = await Promise.all(opened.endpoints.map((endpoint) => opened.ask(endpoint, STATUS_MS)));
+  if (states.some(({ memberId }) => memberId !== null)) return opened;
+  await opened.close();
+  throw new UnreachableError(
+    states.map(({ endpoint, problem }) => `${endpoint}: ${problem}`).join('; '),
+    'If the servers are running, check their endpoints and the certificates',
+  );
+}
+
+async function logIn({ title, data }: Product, connection: Connection, flags: Flags): Promise<Connection> {
+  const {
+    'login-role': role,
+    'login-path': path = 'kubernetes',
+    'login-token-file': file = SERVICE_ACCOUNT_TOKEN,
+  } = flags;
+  if (role === undefined) return connection;
+  if (data?.logIn == null) throw new UsageError(`--login-role cannot be used with ${title}`, 'Leave it out');
+  const jwt = readCredentialFile(file, MAX_JWT_BYTES).trim();
+  return { ...connection, token: await data.logIn(connection, { path, role, jwt }) };
+}

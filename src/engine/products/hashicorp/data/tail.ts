@@ -1,0 +1,47 @@
+import path from 'node:path';
+import { LOCAL_FILES, type RemoteFiles } from '../../../disk/live-files.ts';
+import type { LogTail } from '../../../disk/replay.ts';
+import { findLayout } from '../disk/layout.ts';
+import { BoltLog } from '../disk/raft-boltdb/reader.ts';
+import { readVaultState } from '../disk/vault-state.ts';
+import type { HashicorpKind } from '../live/api.ts';
+import { readBoltTail, readVaultApplied } from './bolt-tail.ts';
+import { RaftWalTail } from './wal-tail.ts';
+
+/** The files are found and opened again for each read, because the server may have replaced them. */
+export function openTail(directory: string): LogTail {
+  const wal = new RaftWalTail(LOCAL_FILES);
+  return {
+    get isUnchecked() {
+      return findLayout(directory)?.store !== 'raft-wal';
+    },
+    async *entries(from) {
+      const layout = findLayout(directory);
+      if (layout === null) return;
+      const { store, root, log, program } = layout;
+      if (store === 'raft-wal') return yield* wal.entries(path.join(root, log), from);
+      for (const record of new BoltLog(root, log, program).records({ from }, true)) {
+        if (record.type === 'damage') return;
+        yield record;
+      }
+    },
+    async readApplied() {
+      const layout = findLayout(directory);
+      return layout?.vault == null ? null : readVaultState(layout.root, layout.vault);
+    },
+  };
+}
+
+export function openRemoteTail(kind: HashicorpKind, files: RemoteFiles, dataDir: string): LogTail {
+  const wal = new RaftWalTail(files);
+  const raft = path.posix.join(dataDir, kind === 'nomad' ? 'server/raft' : 'raft');
+  return {
+    isUnchecked: false,
+    async *entries(from, to) {
+      // A server that has both stores uses raft.db.
+      if ((await files.list(raft)).includes('raft.db')) yield* readBoltTail(files, `${raft}/raft.db`, from, to);
+      else yield* wal.entries(`${raft}/wal`, from);
+    },
+    readApplied: async () => (kind === 'vault' ? readVaultApplied(files, path.posix.join(dataDir, 'vault.db')) : null),
+  };
+}

@@ -1,0 +1,81 @@
+import crypto from 'node:crypto';
+import { UnreachableError, UsageError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { type Chunks, type ListedObject, type ObjectStore, readObject, type Removal } from './object-store.ts';
+import { SNAPSHOTS } from './record.ts';
+
+const IDENTITY = 'identity';
+const CONTENT = Buffer.from('A running backup recognises its repository by the name of this file.\n');
+/** A lifecycle rule of a bucket removes objects by their age. */
+const REWRITE_MS = 6 * 3_600_000;
+
+/**
+ * A repository for a process that keeps running. Once it has seen or created one, it writes to no other in the same
+ * place, such as the empty mount point of a volume, and it stores nothing in plain form after anything encrypted.
+ */
+export class PinnedStore implements ObjectStore {
+  readonly location: string;
+  private identity: string | null = null;
+  private writtenAt = -Infinity;
+  private isEncrypted = false;
+
+  constructor(private readonly store: ObjectStore) {
+    this.location = store.location;
+  }
+
+  get exists(): boolean {
+    return this.identity !== null;
+  }
+
+  async *list(folder: string, after?: string): AsyncGenerator<ListedObject> {
+    await this.check();
+    yield* this.store.list(folder, after);
+  }
+
+  get(name: string): Promise<AsyncIterable<Uint8Array> | null> {
+    return this.store.get(name);
+  }
+
+  async put(name: string, content: Chunks): Promise<void> {
+    await this.check();
+    if (this.isEncrypted && /\.(?:snap|gz)$/.test(name))
+      throw new UsageError(
+        `${this.location} was encrypted, and no record names its keys any more`,
+        'Name them with --recipient',
+      );
+    this.isEncrypted ||= name.endsWith('.age');
+    if (performance.now() - this.writtenAt > REWRITE_MS) await this.writeIdentity();
+    await this.store.put(name, content);
+  }
+
+  remove(names: readonly string[]): Promise<Removal> {
+    return this.store.remove(names);
+  }
+
+  /** @throws {UnreachableError} If the repository is not the one that was there before. */
+  async check(): Promise<void> {
+    if (this.identity === null) return this.pin();
+    if ((await readObject(this.store, this.identity, CONTENT.length)) !== null) return;
+    throw new UnreachableError(
+      `the repository ${this.location} has vanished, or was replaced by another`,
+      'Mount it or put it back, and the backup continues by itself. To begin a new repository there, restart this command',
+    );
+  }
+
+  private async pin(): Promise<void> {
+    let newest: string | null = null;
+    for await (const { name } of this.store.list(SNAPSHOTS)) if (/\.snap(?:\.age)?$/.test(name)) newest = name;
+    this.isEncrypted ||= newest?.endsWith('.age') === true;
+    for await (const { name } of this.store.list(IDENTITY)) this.identity ??= name;
+    // A repository that is full takes no identity, and can still be pruned.
+    if (this.identity === null && newest !== null) await unlessFailed(this.writeIdentity());
+  }
+
+  /** Two processes that begin at once each write their own, so neither overwrites that of the other. */
+  private async writeIdentity(): Promise<void> {
+    const name = this.identity ?? `${IDENTITY}/${crypto.randomUUID()}`;
+    await this.store.put(name, [CONTENT]);
+    this.identity = name;
+    this.writtenAt = performance.now();
+  }
+}

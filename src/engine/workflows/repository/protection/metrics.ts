@@ -1,0 +1,75 @@
+import { once } from 'node:events';
+import http from 'node:http';
+import { Counter, Gauge, Registry } from 'prom-client';
+import { UsageError } from '../../../errors.ts';
+import { splitAddress } from '../../../system/route.ts';
+import type { Protector } from './protector.ts';
+import type { TaskStatus } from './scheduler.ts';
+import { lastSuccessMs } from './tasks.ts';
+
+/** Serves the metrics of a shipper at /metrics, and at /ready whether it has worked. Returns the function that stops it. */
+export async function serveMetrics(address: string, protector: Protector): Promise<() => void> {
+  const { follower, scheduler, tokens, store } = protector;
+  const registry = new Registry();
+  registry.setDefaultLabels({ repository: store.location });
+  const describe = (name: string, help: string) => ({ name: `raft_backup_${name}`, help, registers: [registry] });
+  const secondsSince = (atMs: number): number => Math.max(0, Date.now() - atMs) / 1000;
+  const gauge = (name: string, help: string, read: () => number) => [new Gauge(describe(name, help)), read] as const;
+  const gauges = [
+    gauge(
+      'complete_timestamp_seconds',
+      'Unix time up to which every committed write can be restored, or 0 if that is not known',
+      () => protector.progress.completeAtMs / 1000,
+    ),
+    gauge('lag_seconds', 'Time since the repository last held every committed entry', () =>
+      secondsSince(protector.progress.completeAtMs),
+    ),
+    gauge(
+      'newest_entry_timestamp_seconds',
+      'Unix time of the newest write that can be restored, or 0 if that is not known',
+      () => protector.progress.newestEntryAtMs / 1000,
+    ),
+    gauge('newest_entry_age_seconds', 'Age of the newest shipped entry', () =>
+      secondsSince(protector.progress.newestEntryAtMs),
+    ),
+    gauge('shipped_index', 'Index of the newest shipped entry', () => protector.progress.index),
+    gauge('active', '1 if this shipper has the repository', () => Number(follower.isActive)),
+    gauge('snapshots_only', '1 if no log can be read, so that only snapshots are stored', () =>
+      Number(protector.isSnapshotsOnly),
+    ),
+    gauge('token_in_danger', '1 if the token has ended, or will soon and cannot be renewed', () =>
+      Number(tokens.isInDanger),
+    ),
+  ];
+  const taskGauge = (name: string, help: string, read: (status: TaskStatus) => number) =>
+    [new Gauge({ ...describe(`task_${name}`, help), labelNames: ['task'] }), read] as const;
+  const taskGauges = [
+    taskGauge('period_seconds', 'How often the task is to run', ({ everyMs }) => everyMs / 1000),
+    taskGauge(
+      'success_timestamp_seconds',
+      'Unix time at which it last succeeded, or 0',
+      ({ record }) => lastSuccessMs(record, Date.now()) / 1000,
+    ),
+    taskGauge('failed', '1 if its last run failed or was incomplete', ({ record }) =>
+      Number(record !== null && record.outcome !== 'done'),
+    ),
+  ];
+  const failures = new Counter(describe('failures_total', 'Rounds that have failed'));
+  const server = http.createServer((request, response) => {
+    if (request.url === '/ready') return void response.writeHead(protector.hasWorked ? 200 : 503).end();
+    if (request.url?.split('?')[0] !== '/metrics') return void response.writeHead(404).end();
+    for (const [each, read] of gauges) each.set(read());
+    for (const [task, status] of scheduler.statuses)
+      for (const [each, read] of taskGauges) each.set({ task }, read(status));
+    failures.reset();
+    failures.inc(follower.failures);
+    void registry.metrics().then((text) => response.writeHead(200, { 'content-type': registry.contentType }).end(text));
+  });
+  try {
+    await once(server.listen(splitAddress(address)), 'listening');
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new UsageError(`--metrics cannot listen on ${address} (${code})`, 'Give a free host:port', { cause });
+  }
+  return () => void server.close().closeAllConnections();
+}

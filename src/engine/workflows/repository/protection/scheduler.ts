@@ -1,0 +1,102 @@
+import { InspectorError } from '../../../errors.ts';
+import { resultOrError, unlessFailed } from '../../../live/failures.ts';
+import type { PinnedStore } from '../pinned-store.ts';
+import { lastSuccessMs, readTask, type TaskName, type TaskRecord, type TaskResult, writeTask } from './tasks.ts';
+
+/** The results are read again this often, because another process may have done a task. */
+const LOOK_MS = 60_000;
+const MAX_RETRY_MS = 6 * 3_600_000;
+/** A standby leaves a task to the active shipper for this long. */
+const STANDBY_MS = 30 * 60_000;
+
+export interface Task {
+  readonly name: TaskName;
+  readonly everyMs: number;
+  /** The pause after a first failure. It doubles with each further one. */
+  readonly retryMs: number;
+  readonly isOnlyBackup?: boolean;
+  /** When its work was last done, if the repository shows that better than its record does. */
+  readonly findLastMs?: () => Promise<number>;
+  run(): Promise<TaskResult>;
+}
+
+export interface TaskStatus {
+  readonly everyMs: number;
+  record: TaskRecord | null;
+  /** The failures in a row in this process. */
+  failures: number;
+  /** By the monotonic clock. */
+  lookAt: number;
+}
+
+/** Runs tasks when the repository says that they are due, so that a restart neither repeats nor skips one. */
+export class Scheduler {
+  readonly statuses = new Map<TaskName, TaskStatus>();
+
+  constructor(private readonly store: PinnedStore) {}
+
+  /** Makes a task appear in the metrics. */
+  announce({ name, everyMs }: Task): TaskStatus {
+    const status = this.statuses.get(name) ?? { everyMs, record: null, failures: 0, lookAt: 0 };
+    this.statuses.set(name, status);
+    return status;
+  }
+
+  /** Returns null if the task was not due. @throws {InspectorError} If the repository cannot be used. */
+  async runIfDue(task: Task, isStandby: boolean, stopped: AbortSignal): Promise<TaskResult | InspectorError | null> {
+    const status = this.announce(task);
+    if (performance.now() < status.lookAt) return null;
+    status.lookAt = performance.now() + Math.min(LOOK_MS, task.everyMs, task.retryMs);
+    if (!(await this.isDue(task, status, isStandby))) return null;
+    const beganAt = new Date().toISOString();
+    const ending = await resultOrError(task.run());
+    // Being stopped says nothing about the backup.
+    if (stopped.aborted) return null;
+    const result: TaskResult =
+      ending instanceof InspectorError ? { outcome: 'failed', detail: ending.message } : ending;
+    status.lookAt = performance.now() + Math.min(task.everyMs, MAX_RETRY_MS, task.retryMs * 2 ** status.failures);
+    status.failures += 1;
+    if (result.outcome !== 'done') {
+      await unlessFailed(this.keep(task, status, result, status.record?.succeededAt ?? null));
+      return ending;
+    }
+    await this.keep(task, status, result, beganAt);
+    status.failures = 0;
+    status.lookAt = 0;
+    return result;
+  }
+
+  private async isDue(task: Task, status: TaskStatus, isStandby: boolean): Promise<boolean> {
+    await this.store.check();
+    const record = await readTask(this.store, task.name);
+    status.record = record;
+    const recordedMs = lastSuccessMs(record, Date.now());
+    const lastMs = (await task.findLastMs?.()) ?? recordedMs;
+    const leftMs = lastMs + task.everyMs - Date.now();
+    const graceMs = isStandby ? Math.min(STANDBY_MS, task.everyMs) : 0;
+    if (leftMs + graceMs <= 0 && performance.now() >= graceMs) return true;
+    status.lookAt = performance.now() + Math.min(LOOK_MS, leftMs > 0 ? leftMs : graceMs);
+    if (isStandby) return false;
+    if (record === null || lastMs > Date.parse(record.endedAt) || lastMs - recordedMs > task.everyMs)
+      await this.keep(
+        task,
+        status,
+        { outcome: 'done', detail: 'a recent one was already there' },
+        new Date(lastMs).toISOString(),
+      );
+    else if (record.everyMs !== task.everyMs || record.isOnlyBackup !== task.isOnlyBackup)
+      await this.keep(task, status, record, record.succeededAt);
+    return false;
+  }
+
+  private async keep(
+    { name, everyMs, isOnlyBackup }: Task,
+    status: TaskStatus,
+    result: TaskResult,
+    succeededAt: string | null,
+  ): Promise<void> {
+    status.record = { endedAt: new Date().toISOString(), ...result, everyMs, succeededAt, isOnlyBackup };
+    // A first start that fails must not leave a repository behind.
+    if (this.store.exists) await writeTask(this.store, name, status.record);
+  }
+}

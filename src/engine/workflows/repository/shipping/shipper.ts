@@ -1,0 +1,226 @@
+// Gathers the facts for the states in states.ts, and does what each state calls for.
+import zlib from 'node:zlib';
+import { CorruptDataError, UnreadableError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import type { ReplicatedEntry } from '../../../model/reading.ts';
+import { countsRevisions } from '../../../products/index.ts';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
+import type { DownloadedSnapshot } from '../../snapshot/save.ts';
+import { readCatalog } from '../catalog.ts';
+import { encryptTo, transformBytes } from '../encryption.ts';
+import type { Catalog } from '../history/types.ts';
+import type { ObjectStore } from '../object-store.ts';
+import { SNAPSHOTS } from '../record.ts';
+import { chooseRecipients, type SaveOptions, saveToRepository } from '../save.ts';
+import { nameSegment, toTip } from '../segment.ts';
+import type { BackedUpCluster } from '../source.ts';
+import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
+import { type CommitState, contradicts, findBreak, findStoredEnd, type OwnEntry } from './continuity.ts';
+import type { ShippedMember } from './member.ts';
+import {
+  type HistoryStart,
+  isFollowing,
+  mayProbe,
+  type OpenHistory,
+  RESUMING,
+  type ShipperInput,
+  type ShipperState,
+  transition,
+} from './states.ts';
+
+/** The names of the snapshots are checked this often, and the whole catalog whenever they change or after the second time. */
+const CHECK_SNAPSHOTS_MS = 15_000;
+const CHECK_LOG_MS = 300_000;
+
+export type ShipperOptions = Pick<SaveOptions, 'recipients' | 'overrides'>;
+
+export type ShipperEvent =
+  | { readonly event: 'snapshot'; readonly reason: HistoryStart; readonly object: string; readonly index: LogIndex }
+  | { readonly event: 'resumed'; readonly history: string; readonly index: LogIndex }
+  | { readonly event: 'shipped'; readonly from: LogIndex; readonly index: LogIndex; readonly bytes: number };
+
+/** What one round works with. The connection and the member may be others in the next. */
+export interface Round {
+  readonly source: BackedUpCluster;
+  readonly member: ShippedMember;
+  readonly state: CommitState;
+}
+
+/** Copies committed entries into a repository. */
+export class Shipper {
+  state: ShipperState = RESUMING;
+  private options: ShipperOptions;
+  private checked = { snapshots: '', snapshotsAt: 0, logAt: 0 };
+
+  constructor(
+    private readonly store: ObjectStore,
+    options: ShipperOptions,
+  ) {
+    this.options = options;
+  }
+
+  get history(): OpenHistory | null {
+    return this.state.name === 'resuming' ? null : this.state.history;
+  }
+
+  get needsSnapshot(): boolean {
+    return this.state.name === 'needs-snapshot';
+  }
+
+  apply(input: ShipperInput): void {
+    this.state = transition(this.state, input);
+  }
+
+  /** Ships what the member has of the entries that the endpoint has applied. */
+  async *advance(round: Round): AsyncGenerator<ShipperEvent> {
+    const commit = await readCommit(round);
+    const atMs = Date.now();
+    if (this.state.name === 'resuming') yield* this.resume(round);
+    else if (isFollowing(this.state) && !(await this.isRestorable(this.state.history)))
+      this.apply({ type: 'no-history', reason: 'gap' });
+    this.apply({ type: 'asked', index: round.state.index, at: performance.now() });
+    while (isFollowing(this.state)) {
+      const { history } = this.state;
+      const batch = isContradicted(history, round) ? 'diverged' : await read(round.member, history.cursor, commit);
+      if (typeof batch === 'string') this.apply({ type: 'read', outcome: batch });
+      else yield await this.upload(history, batch, atMs);
+      if (typeof batch === 'string' || batch.tip.index >= (commit?.index ?? 0)) break;
+    }
+    if (this.state.name === 'needs-snapshot') yield await this.begin(this.state.reason, round, commit);
+    // An override counts for the cluster that the operator saw, and not for one that replaces it months later.
+    if (this.state.name === 'shipping') this.options = { ...this.options, overrides: [] };
+  }
+
+  /** Whether `advance` would reach this entry, or have anything to do. */
+  async canAdvance(round: Round, wanted: LogIndex): Promise<boolean> {
+    const { history } = this;
+    if (history === null || isContradicted(history, round)) return true;
+    if (round.state.index < history.cursor.index) return mayProbe(history, performance.now());
+    if (wanted <= history.cursor.index) return true;
+    return (await read(round.member, history.cursor, await readCommit(round))) !== 'waiting';
+  }
+
+  /** Whether a restore would still reach what has been shipped. Objects can be lost, or be removed by a lifecycle rule. */
+  private async isRestorable({ name, cursor }: OpenHistory): Promise<boolean> {
+    const { checked } = this;
+    const now = performance.now();
+    if (now - checked.snapshotsAt < CHECK_SNAPSHOTS_MS) return true;
+    let snapshots = '';
+    for await (const { name: object, bytes } of this.store.list(SNAPSHOTS)) snapshots += `${object} ${bytes}\n`;
+    if (snapshots === checked.snapshots && now - checked.logAt < CHECK_LOG_MS) {
+      this.checked = { ...checked, snapshotsAt: now };
+      return true;
+    }
+    const [newest] = (await readCatalog(this.store)).timelines;
+    this.checked = { snapshots, snapshotsAt: now, logAt: now };
+    return (newest?.backups ?? []).some(
+      ({ history, defect, lastIndex }) => history === name && defect === null && lastIndex >= cursor.index,
+    );
+  }
+
+  private async *resume({ source, member, state }: Round): AsyncGenerator<ShipperEvent> {
+    const catalog = await readCatalog(this.store);
+    const end = findStoredEnd(catalog);
+    if (end === null) return this.apply({ type: 'no-history', reason: 'first' });
+    const own: OwnEntry[] = [];
+    for (const tip of end.tips) {
+      const entry = await readEntry(member, tip.index);
+      if (entry !== null) own.push({ isSame: isAtCursor(entry, tip), endsHistory: member.rules.needsSnapshot(entry) });
+    }
+    const recipients = chooseRecipients(catalog, this.options.recipients);
+    const reason = findBreak(end, { state, own, recipients, hasRevisions: countsRevisions(source.kind) });
+    if (reason !== null) return this.apply({ type: 'no-history', reason });
+    const { history } = end;
+    this.adopt({ type: 'resumed', history });
+    yield { event: 'resumed', history: history.name, index: history.cursor.index };
+  }
+
+  private async begin(
+    reason: HistoryStart,
+    { source, member }: Round,
+    commit: LogPosition | null,
+  ): Promise<ShipperEvent> {
+    await member.check();
+    const asked = { at: performance.now(), atMs: Date.now() };
+    const compareWithMember = async (snapshot: DownloadedSnapshot, { timelines: [newest] }: Catalog) => {
+      await member.check(snapshot);
+      if (await wasRestoredAfter(member, this.history?.cursor.index)) return true;
+      for (const tip of newest?.histories.find((log) => log.tips.length > 0)?.tips ?? [])
+        if ((await read(member, tip, commit)) === 'diverged') return true;
+      return false;
+    };
+    const { record: base, relation } = await saveToRepository(this.store, source, {
+      ...this.options,
+      compareWithMember,
+    });
+    const { index, term, object, revision } = base;
+    // The digest shows a cluster that is replaced before its first entry has been shipped.
+    const entry = await unlessFailed(readEntry(member, index));
+    const history: OpenHistory = {
+      name: base.history ?? '',
+      base,
+      cursor: { index, term, digest: entry?.term === term ? toTip(entry).digest : null, isSnapshot: true },
+      atMs: Date.parse(base.takenAt),
+      appendedAtMs: null,
+      complete: { ...asked, index, revision },
+      probedAt: null,
+    };
+    this.adopt({ type: 'snapshot-stored', history, continues: relation === 'continues', at: performance.now() });
+    return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
+  }
+
+  private adopt(input: ShipperInput): void {
+    this.apply(input);
+    this.checked = { snapshots: '', snapshotsAt: performance.now(), logAt: performance.now() };
+  }
+
+  private async upload(
+    { name: history, base, cursor }: OpenHistory,
+    batch: Batch,
+    atMs: number,
+  ): Promise<ShipperEvent> {
+    const packed = zlib.gzipSync(batch.content, { level: zlib.constants.Z_BEST_SPEED });
+    const stored = await transformBytes(await encryptTo(base.recipients), packed);
+    const first = cursor.index + 1;
+    const name = nameSegment({ history, first, tip: batch.tip, atMs }, stored);
+    await this.store.put(`${name}.gz${base.recipients.length === 0 ? '' : '.age'}`, [stored]);
+    this.apply({ type: 'uploaded', batch, atMs });
+    return { event: 'shipped', from: first, index: batch.tip.index, bytes: stored.length };
+  }
+}
+
+function isContradicted(history: OpenHistory, { state, source }: Round): boolean {
+  return contradicts(state, history, countsRevisions(source.kind));
+}
+
+/** If a server reports no term, its state file has that of the last applied entry. */
+async function readCommit({ member, state: { term, index } }: Round): Promise<LogPosition | null> {
+  return term == null ? ((await member.tail.readApplied?.()) ?? null) : { term, index };
+}
+
+async function read(
+  { tail, rules }: ShippedMember,
+  cursor: Cursor,
+  commit: LogPosition | null,
+): Promise<Batch | NoBatch> {
+  try {
+    return commit === null ? 'waiting' : await readBatch(tail, cursor, commit, rules);
+  } catch (error) {
+    // The server was rewriting or purging the file. If that is not all, the backup is reported as falling behind.
+    if (error instanceof CorruptDataError || error instanceof UnreadableError) return 'waiting';
+    throw error;
+  }
+}
+
+export async function readEntry({ tail }: ShippedMember, index: LogIndex): Promise<ReplicatedEntry | null> {
+  for await (const entry of tail.entries(index, index)) return entry.index === index ? entry : null;
+  return null;
+}
+
+/** A member that was sent a snapshot has a gap in its log too, but a wider one. */
+async function wasRestoredAfter({ tail, rules }: ShippedMember, index: LogIndex | undefined): Promise<boolean> {
+  if (index === undefined || !rules.skipsIndexAtRestore) return false;
+  const found: LogIndex[] = [];
+  for await (const entry of tail.entries(index, index + 2)) if (found.push(entry.index) === 2) break;
+  return found[0] === index && found[1] === index + 2;
+}
