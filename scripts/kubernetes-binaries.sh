@@ -1,6 +1,6 @@
 #!/bin/sh
 # Fetches the programs for the tests under Kubernetes into a directory of their own, and prints where they are. Nothing
-# is installed. Kubernetes and CoreDNS come from conda-forge, through micromamba. containerd, runc, the network plugins
+# is installed. Kubernetes, Helm and CoreDNS come from conda-forge, through micromamba. containerd, runc, the network plugins
 # and the shells of the test images come from Debian. Without them the tests are skipped, and say so.
 set -eu
 
@@ -22,6 +22,7 @@ if ! [ -x "$target/bin/kubeadm" ] || ! [ -x "$target/bin/kubectl" ]; then
   from_conda "$target" 'kubernetes-server=1.34' 'kubernetes-client=1.34'
 fi
 [ -x "$target/dns/bin/coredns" ] || from_conda "$target/dns" coredns
+[ -x "$target/helm/bin/helm" ] || from_conda "$target/helm" 'kubernetes-helm=3'
 [ -x "$target/runtime/usr/sbin/runc" ] || from_debian "$target/runtime" containerd runc
 [ -x "$target/pods/bin/bash-static" ] ||
   from_debian "$target/pods" containernetworking-plugins busybox-static bash-static

@@ -54,12 +54,12 @@ describe('a backup repository', () => {
       assert.equal(verify().ranges[0].slice(3), expected.ranges[0]!.slice(3));
     });
 
-  function assertFiring(series: Record<string, string>, firing: string[]): void {
+  function assertFiring(series: Record<string, string>, firing: string[], time = '5m'): void {
     const expr = 'count by (alertname, repository) (max_over_time(ALERTS{alertstate="firing"}[5m]))';
     const test = {
       interval: '1m',
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-      promql_expr_test: [{ expr, eval_time: '5m', exp_samples: firing.map((labels) => ({ labels, value: 1 })) }],
+      promql_expr_test: [{ expr, eval_time: time, exp_samples: firing.map((labels) => ({ labels, value: 1 })) }],
     };
     const rules = path.join(ROOT, 'deploy/prometheus/backup-alerts.yml');
     fs.writeFileSync(path.join(cwd, 'test.yml'), JSON.stringify({ rule_files: [rules], tests: [test] }));
@@ -84,5 +84,30 @@ describe('a backup repository', () => {
       '{alertname="RaftBackupShipperMissing",repository="gone"}',
     ]);
     assertFiring({ up: '0x10' }, ['{alertname="RaftBackupNeverSeen"}']);
+  });
+
+  it('raises an alert for a failed or overdue task, and not for the age of snapshots that are on time', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const snapshotsOnly = (repository: string, period: number) => ({
+      [`raft_backup_lag_seconds{repository="${repository}"}`]: '0+60x120',
+      [`raft_backup_snapshots_only{repository="${repository}"}`]: '1x120',
+      [`raft_backup_task_period_seconds{repository="${repository}",task="snapshot"}`]: `${period}x120`,
+      [`raft_backup_task_success_timestamp_seconds{repository="${repository}",task="snapshot"}`]: '0x120',
+    });
+    const series = {
+      ...snapshotsOnly('daily', 86_400),
+      ...snapshotsOnly('stopped', 600),
+      'raft_backup_active{repository="daily"}': '1x120',
+      'raft_backup_task_failed{repository="daily",task="prune"}': '0x115 1 1 0 0 0',
+      'raft_backup_task_failed{repository="unproven",task="rehearsal"}': '1x120',
+      'raft_backup_token_in_danger{repository="expiring"}': '1x120',
+    };
+    const firing = [
+      '{alertname="RaftBackupSnapshotsStopped",repository="stopped"}',
+      '{alertname="RaftBackupTaskOverdue",repository="stopped"}',
+      '{alertname="RaftBackupTaskFailed",repository="unproven"}',
+      '{alertname="RaftBackupTokenInDanger",repository="expiring"}',
+    ];
+    assertFiring(series, firing, '2h');
   });
 });

@@ -1,0 +1,51 @@
+# The image that you have built from deploy/Dockerfile.
+image: ''
+imagePullSecrets: []
+
+# Name either a StatefulSet, as [namespace/]name, or endpoints. Through endpoints, only snapshots are stored.
+statefulset: ''
+endpoints: []
+# The Role allows the pods of the StatefulSet whose numbers are below this.
+maxReplicas: 9
+
+# s3://bucket/prefix, or a path below /backups if `claim` names a PersistentVolumeClaim.
+repo: ''
+claim: ''
+# The public age key. Without it, the backups are not encrypted.
+recipient: ''
+
+# Where no log can be read, this is how much a disaster can lose.
+snapshotEvery: 24h
+keepWithin: 7d
+# A rehearsal needs the server's program in the image, and the private age key in identitySecret.
+rehearseEvery: ''
+
+# Vault: the role to log in to with the pod's service account, and where its auth method is mounted.
+loginRole: ''
+loginPath: kubernetes
+
+# Secrets in the namespace of this release. The pod reads a mounted one again when it changes.
+# Variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL or ETCDCTL_USER.
+envSecret: ''
+# It has the key `token`.
+tokenSecret: ''
+# It has the keys `ca.crt`, `tls.crt` and `tls.key`.
+tlsSecret: ''
+# It has the key `key.txt`.
+identitySecret: ''
+
+extraArgs: []
+# For example the role of the bucket, on EKS.
+serviceAccountAnnotations: {}
+podAnnotations:
+  prometheus.io/scrape: 'true'
+  prometheus.io/port: '9479'
+# Any ids work. On OpenShift, which chooses them itself, set this to null.
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+resources:
+  requests: { cpu: 100m, memory: 256Mi }
+nodeSelector: {}
+tolerations: []
