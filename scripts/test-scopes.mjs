@@ -63,7 +63,7 @@ export const SLOW = [
 /** Files that take minutes. They start first, so that no worker is still busy with one when the others are done. */
 export const LONGEST = [
   /^test\/(accidents|kubernetes)\//,
-  /^test\/hosts\/(commands|guide|kubeadm|recover-products|recover-run)\./,
+  /^test\/hosts\/(commands|guide|kubeadm|protect|recover-products|recover-run)\./,
   /^test\/golden\/screens\./,
   /^test\/scenarios\//,
   /^test\/live\/(hashicorp-upgrade|snapshot-rehearse|data\/products)\./,

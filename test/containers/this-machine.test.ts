@@ -55,6 +55,24 @@ for (const engine of ['docker', 'podman'] as const)
       assert.deepEqual(await listContainers(), containers);
     });
 
+    it('follows the log of Vault through its own containers, also after one is lost', async function () {
+      const program = hashicorpBinary('vault');
+      skipWithout(this, 'missing' in program ? program.missing : null);
+      cluster = await new VaultContainers(bed(), await onOneMachine(machine(), 'followed', 8200)).start();
+      const containers = await listContainers();
+      const words = ['--container', cluster.names, '--token-file', bed().file('token'), '--repo', bed().file('repo')];
+      const shipper = cli('snapshot', 'follow', ...words, '--verbose');
+      try {
+        await shipper.waitForOutput(/"reason":"first"/);
+        await cluster.lose(cluster.members.find(({ container }) => shipper.stdout.includes(container))!);
+        await shipper.waitForOutput(/"reading"[^]*"reading"[^]*"shipped"/);
+        assert.deepEqual(await listContainers(), containers);
+      } finally {
+        await shipper.kill('SIGTERM');
+      }
+      assertExit(await cli('snapshot', 'verify', '--repo', bed().file('repo')).ended, 0);
+    });
+
     it('keeps a second operator out, and finishes a run that was killed', async () => {
       const etcd = await startEtcd('killed');
       const containers = await listContainers();

@@ -48,6 +48,8 @@ export interface ServerOptions {
   readonly certificates?: ClusterCertificates;
   /** Failures are noticed and servers are trusted within seconds, and autopilot removes no server. */
   readonly isQuick?: boolean;
+  /** More lines for the storage block of Vault. */
+  readonly storage?: string;
 }
 
 /** The last two settings keep a server healthy on a busy machine, and leave a dead one to the operator. */
@@ -324,7 +326,7 @@ export class HashicorpServers {
       .filter((_, other) => other !== at)
       .map((url) => `  retry_join {\n    leader_api_addr = "${url}"\n${asClient}  }`);
     return [
-      `storage "raft" {\n  path = "${data}"\n  node_id = "s${at + 1}"\n${this.options.isQuick ? QUICK_VAULT : ''}${join.join('\n')}\n}`,
+      `storage "raft" {\n  path = "${data}"\n  node_id = "s${at + 1}"\n${this.options.isQuick ? QUICK_VAULT : ''}${this.options.storage ?? ''}\n${join.join('\n')}\n}`,
       `listener "tcp" {\n  address = "127.0.0.1:${http}"\n  cluster_address = "127.0.0.1:${server}"\n  ${asServer || 'tls_disable = true'}\n}`,
       `api_addr = "${this.endpoints[at] ?? ''}"`,
       `cluster_addr = "https://127.0.0.1:${server}"`,

@@ -141,3 +141,9 @@ export class ControlPlane {
     return path.join(this.etcd.root, name);
   }
 }
+
+export const HELM = path.join(KUBERNETES_CACHE, 'helm/bin/helm');
+
+export function helmMissing(): string | null {
+  return fs.existsSync(HELM) ? null : 'Helm is not installed (scripts/kubernetes-binaries.sh)';
+}

@@ -70,17 +70,47 @@ describe('the guide, on three hosts with etcd', function () {
 
   it('ships the log from a host', async () => {
     const shell = (script: string): Promise<Result> => bed().tryRoot(1, script);
-    const shipper = bed().spawn(1, 'root', ['sh', '-c', `exec ${findCommand(GUIDE.backUp, /snapshot follow/).line}`]);
+    const shipper = bed().spawn(1, 'root', [
+      'sh',
+      '-c',
+      `exec ${findCommand(GUIDE.backUp, /snapshot follow \/var/).line}`,
+    ]);
     try {
       await waitFor('a segment of the log', async () => {
         assert.ok(!shipper.hasEnded, shipper.stdout + shipper.stderr);
         await remove('/absent/'); // adds an entry to the log
         return (await shell('find /mnt/backups/etcd -type f -path "*/log/*"')).stdout !== '';
       });
-      await reader.type(GUIDE.backUp, /snapshot list --repo/, { shell });
     } finally {
       await shipper.killGroup('SIGTERM');
     }
+  });
+
+  // A member stands in for the backup host, and the directory of the test before for the bucket.
+  it('protects the cluster with the systemd unit, also after a restart of it', async () => {
+    const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${ROOT}; ${script}`);
+    const keys = (await onLaptop('tar -c .ssh | base64')).stdout;
+    await bed().root(1, `mkdir -p ~root && echo '${keys}' | base64 -d | tar -x --no-same-owner -C ~root`);
+    const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen/, { shell }))!;
+    const [, settings = ''] = /```ini\n([^`]*)/.exec(readPage(GUIDE.backUp))!;
+    const own = settings.replace('age1...', recipient).replace('s3://', '/mnt/');
+    await bed().root(1, `printf %s '${own}' > /etc/raft-inspector/etcd.env`);
+    const ask = (): Promise<Result> => shell('raft-inspector doctor --repo /mnt/backups/etcd');
+    const isProtected = async (): Promise<boolean> => {
+      const { stdout } = await ask();
+      assert.match(stdout, /^PROTECTED/, stdout + (await shell('journalctl -u raft-protect@etcd')).stdout);
+      return true;
+    };
+    try {
+      await reader.type(GUIDE.backUp, /systemctl enable/, { shell });
+      await waitFor('a proven restore', isProtected, 120_000, 2000);
+      await bed().root(1, 'systemctl restart raft-protect@etcd');
+      await waitFor('the restarted shipper', isProtected, 120_000, 2000);
+      await reader.type(GUIDE.backUp, /doctor --repo/, { shell });
+    } finally {
+      await shell('systemctl disable --now raft-protect@etcd');
+    }
+    assert.match((await ask()).stdout, /^UNPROTECTED[^]*no\s+shipper\s+is\s+running/);
   });
 
   it('puts deleted keys back', async () => {

@@ -121,6 +121,19 @@ export class Cluster {
     return new Running(['-t', String(this.pid), '-n', ...words], input).ended;
   }
 
+  /** Gives the node the images in an archive of `docker save`. */
+  async importImages(archive: string): Promise<void> {
+    const words = [
+      path.join(KUBERNETES_CACHE, 'runtime/usr/bin/ctr'),
+      '--namespace',
+      'k8s.io',
+      'images',
+      'import',
+      archive,
+    ];
+    outputOf('ctr', await new Running(['-t', String(this.pidOf('node')), '-m', '-p', ...words]).ended);
+  }
+
   /** Adds empty volumes that belong to root, as a new disk does. Any claim can take them. */
   async addVolumes(count: number): Promise<void> {
     const onNode = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['node'] }] };
@@ -242,7 +255,7 @@ export class Cluster {
     return directory;
   }
 
-  private pidOf(part: '.' | 'laptop'): number {
+  private pidOf(part: '.' | 'laptop' | 'node'): number {
     const pid = initOf(path.join(this.directory, part));
     if (pid === null) throw new Error(`No cluster runs in ${this.directory}.`);
     return pid;

@@ -91,17 +91,23 @@ export class Workload {
     return Object.assign(new Workload(cluster, namespace), { options });
   }
 
-  async install(): Promise<void> {
-    const { podSecurity = 'restricted', orderedReady = false, customize } = this.options;
+  /** Makes the namespace and the objects, and does not initialise the servers. */
+  async create() {
+    const { podSecurity = 'restricted', customize } = this.options;
     const labels = { 'pod-security.kubernetes.io/enforce': podSecurity };
     const objects = await this.product.manifests(this);
     customize?.(objects);
     await this.cluster.addVolumes(ORDINALS.length);
     await this.cluster.create([{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: this.namespace, labels } }]);
     await this.cluster.create(objects, this.namespace);
+    return objects;
+  }
+
+  async install(): Promise<void> {
+    const objects = await this.create();
     await this.explained(async () => this.product.initialize?.(this));
     await this.waitHealthy();
-    if (!orderedReady) return;
+    if (this.options.orderedReady !== true) return;
 
     // No pod is ready without a quorum, so the pods could not have been started one after the other.
     const set = objects.find(({ kind }) => kind === 'StatefulSet')!;

@@ -1,0 +1,3 @@
+import { describeProtection } from './protect-product.ts';
+
+describeProtection('etcd');
