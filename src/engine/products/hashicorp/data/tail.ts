@@ -35,12 +35,20 @@ export function openTail(directory: string): LogTail {
 export function openRemoteTail(kind: HashicorpKind, files: RemoteFiles, dataDir: string): LogTail {
   const wal = new RaftWalTail(files);
   const raft = path.posix.join(dataDir, kind === 'nomad' ? 'server/raft' : 'raft');
+  // The directory is listed again only after a read has fallen short, which saves a round trip.
+  let working: 'bolt' | 'wal' | null = null;
   return {
     isUnchecked: false,
     async *entries(from, to) {
       // A server that has both stores uses raft.db.
-      if ((await files.list(raft)).includes('raft.db')) yield* readBoltTail(files, `${raft}/raft.db`, from, to);
-      else yield* wal.entries(`${raft}/wal`, from);
+      const store = working ?? ((await files.list(raft)).includes('raft.db') ? 'bolt' : 'wal');
+      working = null;
+      const entries =
+        store === 'bolt' ? readBoltTail(files, `${raft}/raft.db`, from, to) : wal.entries(`${raft}/wal`, from);
+      for await (const entry of entries) {
+        if (entry.index >= to) working = store;
+        yield entry;
+      }
     },
     readApplied: async () => (kind === 'vault' ? readVaultApplied(files, path.posix.join(dataDir, 'vault.db')) : null),
   };
