@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { ROOT } from '../helpers/cli.ts';
 import { pause } from '../helpers/pause.ts';
-import { METRICS, readCompleteMs, readEvents, readLedger, startClient, type Writing } from '../hosts/backup-helpers.ts';
+import { METRICS, readCompleteMs, readLedger, startClient, type Writing } from '../hosts/backup-helpers.ts';
 import { LAPTOP, type ProductName, type Running, startBed, waitFor } from '../hosts/bed/bed.ts';
 import { installTool } from '../hosts/bed/system.ts';
 
@@ -69,7 +69,8 @@ async function measureShare(shipper: Running): Promise<number> {
   const beside = await write({ seconds: BURST_SECONDS });
   process.kill(shipper.pid!, 'SIGSTOP');
   const alone = await write({ seconds: BURST_SECONDS });
-  process.kill(shipper.pid!, 'SIGCONT');
+  // Its nsenter has stopped with it, and passes this on.
+  shipper.child.kill('SIGCONT');
   await catchUp(shipper);
   return Math.round((100 * beside) / alone) / 100;
 }
@@ -77,16 +78,18 @@ async function measureShare(shipper: Running): Promise<number> {
 async function measure(megabytes: number): Promise<object> {
   const words = ['--repo', `repo-${megabytes}`, '--recipient', recipient, '--metrics', METRICS];
   const shipper = bed.spawnCli(['snapshot', 'follow', ...bed.hostFlags(), ...words]);
+  shipper.child.stdout.pipe(process.stderr);
   const readPeak = (): number =>
     Math.round(Number(/VmHWM:\s*(\d+)/.exec(fs.readFileSync(`/proc/${shipper.pid}/status`, 'utf8'))![1]) * 0.001024);
   await catchUp(shipper);
   await catchUp(shipper);
   const peakMbOfFirstSnapshot = readPeak();
-  const idleKbPerSecond = await measureTraffic(pause(IDLE_MS));
   const sampler = bed.spawnOnLaptop(['node', '-e', SAMPLER]);
   const writing = write({ perSecond: Number(options.rate), seconds: Number(options.seconds) });
   const busyKbPerSecond = await measureTraffic(writing);
   const lags = (await sampler.kill()).stdout.trim().split('\n').map(Number);
+  await catchUp(shipper);
+  const idleKbPerSecond = await measureTraffic(pause(IDLE_MS));
   const peakMb = readPeak();
   const shares: number[] = [];
   while (shares.length < Number(options.pairs)) shares.push(await measureShare(shipper));
@@ -100,7 +103,6 @@ async function measure(megabytes: number): Promise<object> {
     peakMbOfFirstSnapshot,
     peakMb,
     shareOfWriteRate: { median: quantile(shares, 0.5), all: shares },
-    events: readEvents(shipper).map(({ event, reason, message }) => message ?? reason ?? event),
   };
 }
 
