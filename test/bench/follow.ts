@@ -1,5 +1,5 @@
 // `snapshot follow --host` on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:follow -- [--product etcd] [--megabytes 100,1000] [--rate 1000] [--seconds 60] [--pairs 5]
+// Usage: npm run bench:follow -- [--product etcd] [--megabytes 100,1000] [--rate 1000] [--seconds 60] [--pairs 7]
 //   [--round-trip-ms 80]
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
@@ -27,7 +27,7 @@ const { values: options } = parseArgs({
     megabytes: number('100'),
     rate: number('1000'),
     seconds: number('60'),
-    pairs: number('5'),
+    pairs: number('7'),
     'round-trip-ms': number('0'),
   },
 });
@@ -64,14 +64,32 @@ async function catchUp(shipper: Running): Promise<void> {
   assert.ok(!shipper.hasEnded, shipper.stdout + shipper.stderr);
 }
 
-/** The share of the highest rate of writes that is left beside the shipper. For the comparison, it is suspended. */
-async function measureShare(shipper: Running): Promise<number> {
-  const beside = await write({ seconds: BURST_SECONDS });
+/** The processor time of a process in seconds. Linux counts it in hundredths. */
+function readProcessorTime(pid: number): number {
+  const fields = fs.readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
+  return (Number(fields[11]) + Number(fields[12])) / 100;
+}
+
+async function writeWithout(shipper: Running): Promise<number> {
   process.kill(shipper.pid!, 'SIGSTOP');
-  const alone = await write({ seconds: BURST_SECONDS });
+  const count = await write({ seconds: BURST_SECONDS });
   // Its nsenter has stopped with it, and passes this on.
   shipper.child.kill('SIGCONT');
   await catchUp(shipper);
+  return count;
+}
+
+async function writeBeside(shipper: Running): Promise<number> {
+  const count = await write({ seconds: BURST_SECONDS });
+  await catchUp(shipper);
+  return count;
+}
+
+/** The share of the highest rate of writes that is left beside the shipper. The order changes from pair to pair. */
+async function measureShare(shipper: Running, pair: number): Promise<number> {
+  const earlier = pair % 2 === 0 ? null : await writeWithout(shipper);
+  const beside = await writeBeside(shipper);
+  const alone = earlier ?? (await writeWithout(shipper));
   return Math.round((100 * beside) / alone) / 100;
 }
 
@@ -85,14 +103,16 @@ async function measure(megabytes: number): Promise<object> {
   await catchUp(shipper);
   const peakMbOfFirstSnapshot = readPeak();
   const sampler = bed.spawnOnLaptop(['node', '-e', SAMPLER]);
+  const processorTimeBefore = readProcessorTime(shipper.pid!);
   const writing = write({ perSecond: Number(options.rate), seconds: Number(options.seconds) });
   const busyKbPerSecond = await measureTraffic(writing);
+  const cores = (readProcessorTime(shipper.pid!) - processorTimeBefore) / Number(options.seconds);
   const lags = (await sampler.kill()).stdout.trim().split('\n').map(Number);
   await catchUp(shipper);
   const idleKbPerSecond = await measureTraffic(pause(IDLE_MS));
   const peakMb = readPeak();
   const shares: number[] = [];
-  while (shares.length < Number(options.pairs)) shares.push(await measureShare(shipper));
+  while (shares.length < Number(options.pairs)) shares.push(await measureShare(shipper, shares.length));
   await shipper.kill('SIGTERM');
   return {
     megabytes,
@@ -100,6 +120,7 @@ async function measure(megabytes: number): Promise<object> {
     lagSeconds: { median: quantile(lags, 0.5), p99: quantile(lags, 0.99) },
     idleKbPerSecond,
     busyKbPerSecond,
+    cores: Number(cores.toFixed(2)),
     peakMbOfFirstSnapshot,
     peakMb,
     shareOfWriteRate: { median: quantile(shares, 0.5), all: shares },
