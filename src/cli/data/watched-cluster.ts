@@ -39,8 +39,9 @@ export async function openWatchedCluster(flags: Flags, expected: Product | undef
     const used = readCredentials();
     const connection = await logIn(product, opened.reached, flags);
     const cluster = await product.connect(connection);
-    const status = await openStatusReader(product, connection);
     const { hosts, endpoints } = opened;
+    const absentMembers = hosts === null ? 0 : hosts.hosts.length - endpoints.length;
+    const status = await openStatusReader(product, { ...connection, absentMembers });
     return {
       ...status,
       ...toBackedUpCluster({ cluster, endpoints, ask: status.ask }, { ...DOWNLOAD, scratch: flags.scratch }),

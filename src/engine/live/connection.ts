@@ -26,6 +26,8 @@ export interface Connection {
   readonly requiresTls?: boolean;
   /** Set if the operator named the endpoints. The member list then reports those that could not be read. */
   readonly isNamed?: boolean;
+  /** The number of named hosts that have no endpoint here, because they could not be used. */
+  readonly absentMembers?: number;
   /** The time that one member gets to answer before the list goes on without it. */
   readonly memberMs?: number;
   readonly scope?: Scope;

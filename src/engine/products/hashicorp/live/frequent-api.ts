@@ -28,6 +28,11 @@ export class FrequentApi {
     return this.connection.endpoints;
   }
 
+  /** A host that could not be reached counts, because it may be on the other side of a partition. */
+  get namedMembers(): number {
+    return this.endpoints.length + (this.connection.absentMembers ?? 0);
+  }
+
   /** Returns null if no answer came. An address that the operator has not named gets no credentials. */
   async get(endpoint: string, path: string, timeoutMs: number): Promise<HttpAnswer | null> {
     const named = this.urls[this.endpoints.indexOf(endpoint)];
@@ -66,7 +71,7 @@ export class FrequentApi {
    */
   isBorneOut(leader: string, agrees: (endpoint: string) => Promise<boolean | null>): Promise<boolean> {
     const others = this.endpoints.filter((endpoint) => endpoint !== leader);
-    let missing = Math.floor(this.endpoints.length / 2);
+    let missing = Math.floor(this.namedMembers / 2);
     return new Promise((resolve, reject) => {
       const opinions = others.map(async (endpoint) => {
         const opinion = await agrees(endpoint);
@@ -74,7 +79,7 @@ export class FrequentApi {
         return opinion;
       });
       // One other endpoint may be the one member that is down.
-      Promise.all(opinions).then((all) => resolve(others.length < 2 && !all.includes(false)), reject);
+      Promise.all(opinions).then((all) => resolve(this.namedMembers < 3 && !all.includes(false)), reject);
     });
   }
 

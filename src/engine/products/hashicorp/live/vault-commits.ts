@@ -13,7 +13,7 @@ const LEADER = z.object({
   raftappliedindex: z.number(),
 });
 const ORIGIN = z.url({ protocol: /^https?$/ }).transform((url) => new URL(url).origin);
-/** From this number of endpoints on, they show whether the active node has a majority. */
+/** From this number of members on, they show whether the active node has a majority. */
 const WITNESSES = 3;
 
 type LeaderAnswer = z.output<typeof LEADER>;
@@ -23,7 +23,7 @@ export class VaultCommits {
 
   /** The calls that need a token would fill the audit log, so they are made only if nothing else can tell. */
   examine(endpoint: string, timeoutMs: number) {
-    const hasWitnesses = this.api.endpoints.length >= WITNESSES;
+    const hasWitnesses = this.api.namedMembers >= WITNESSES;
     return this.api.examine(endpoint, timeoutMs, async (get, learn) => {
       const quietly: Get = async (path) => (path === APIS.vault.configuration ? null : get(path));
       await askVault(hasWitnesses ? quietly : get, (facts) =>
