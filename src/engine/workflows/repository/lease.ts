@@ -2,8 +2,8 @@ import crypto from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
-import { readProcFile, tryReadLink } from '../../system/proc.ts';
 import type { ObjectStore } from './object-store.ts';
+import { isGone, markThisProcess, PROCESS_MARK } from './process-mark.ts';
 import { FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotRecord } from './record.ts';
 
 const NAME = 'shipper.json';
@@ -13,9 +13,7 @@ export const RENEW_MS = 5000;
 const LEASE = z.object({
   id: z.string(),
   host: z.string(),
-  pid: z.int(),
-  /** Identifies the boot and the container in which `pid` is valid. */
-  pidSpace: z.string().nullable(),
+  ...PROCESS_MARK.shape,
   expiresAtMs: z.number(),
   isReleased: z.boolean().optional(),
   /** Set if its holder cannot prove that the backup is complete. A shipper that can may then take it. */
@@ -54,18 +52,8 @@ interface LeaseOptions {
   readonly canProve?: (() => Promise<boolean>) | undefined;
 }
 
-function hasEnded({ isReleased, pid, pidSpace }: LeaseRecord): boolean {
-  if (isReleased === true) return true;
-  if (pidSpace === null || pidSpace !== readPidSpace() || pid === process.pid) return false;
-  return !readProcFile('/proc', String(pid), 'cmdline');
-}
-
-let ownPidSpace: string | null | undefined;
-
-function readPidSpace(): string | null {
-  if (ownPidSpace !== undefined) return ownPidSpace;
-  const [boot, namespace] = [readProcFile('/proc/sys/kernel/random/boot_id'), tryReadLink('/proc/self/ns/pid')];
-  return (ownPidSpace = boot === null || namespace === null ? null : `${boot.trim()} ${namespace}`);
+function hasEnded(lease: LeaseRecord): boolean {
+  return lease.isReleased === true || isGone(lease);
 }
 
 /**
@@ -103,8 +91,7 @@ export class Lease {
     const lease: LeaseRecord = {
       id: this.id,
       host: os.hostname(),
-      pid: process.pid,
-      pidSpace: readPidSpace(),
+      ...markThisProcess(),
       expiresAtMs: Date.now() + (isReleased ? 0 : LEASE_MS),
       ...(isReleased && { isReleased }),
       ...(isYielding && isUnchanged && { isYielding }),

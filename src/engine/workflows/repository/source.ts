@@ -1,14 +1,13 @@
 // The running cluster that is backed up.
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { unlessFailed } from '../../live/failures.ts';
-import { withScratch } from '../../live/servers/child-server.ts';
 import type { StatusReader } from '../../live/status-reader.ts';
 import type { Progress } from '../../model/reading.ts';
 import { type DownloadedSnapshot, downloadSnapshot } from '../snapshot/save.ts';
 import type { Chunks } from './object-store.ts';
+import { withBackupScratch } from './scratch.ts';
 
 export const STATUS_MS = 3000;
 
@@ -34,7 +33,7 @@ export function toBackedUpCluster(
       return list?.members.flatMap(({ addresses }) => addresses) ?? [];
     },
     withSnapshot: (work) =>
-      withScratch(options.scratch ?? os.tmpdir(), 'snapshot', async (scratch) => {
+      withBackupScratch(options.scratch, 'snapshot', async (scratch) => {
         const file = path.join(scratch, 'snapshot');
         const taken = await downloadSnapshot(cluster, file, { ...options, isThorough: true });
         return work(taken, () => fs.createReadStream(file));

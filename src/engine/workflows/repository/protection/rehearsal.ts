@@ -1,17 +1,16 @@
 // Proves a restore in a process of its own, which can take hours and much memory without holding up the shipping.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import os from 'node:os';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { InspectorError } from '../../../errors.ts';
 import { tether } from '../../../hosts/tether.ts';
 import { resultOrError } from '../../../live/failures.ts';
-import { withScratch } from '../../../live/servers/child-server.ts';
 import { findIsolationObstacle } from '../../../live/servers/isolation.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import type { Product } from '../../../products/product.ts';
 import { decryptWith, encryptTo, transformBytes } from '../encryption.ts';
+import { withBackupScratch } from '../scratch.ts';
 import type { TaskResult } from './tasks.ts';
 
 const TIME_LIMIT = '6h';
@@ -80,7 +79,7 @@ export function rehearse(
   env: NodeJS.ProcessEnv,
   stopped: AbortSignal,
 ): Promise<TaskResult> {
-  return withScratch(plan.scratch ?? os.tmpdir(), 'proof', async (scratch) => {
+  return withBackupScratch(plan.scratch, 'proof', async (scratch) => {
     const flags = { ...plan.flags, repo, scratch, history: scratch, timeout: TIME_LIMIT };
     const words = Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
     const [file, script] = plan.program;
