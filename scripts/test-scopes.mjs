@@ -43,7 +43,7 @@ export const SLOW = [
   ...named('engine/workflows/', 'hosts/change-settings', 'hosts/find-server', 'runbook/run-runbook'),
   // Campaigns of drawn or very large inputs.
   ...named('', 'sim/determinism', 'fuzz/campaign', 'engine/workflows/snapshot/hostile-archives'),
-  ...named('repository/', 'model'),
+  ...named('repository/', 'model', 'protector'),
   ...named('sim/', 'planted-bugs', 'guests', 'histories', 'second-life'),
   ...named('engine/raft/', 'runtime/snapshots', 'runtime/snapshot-transfer', 'native/pages/lmdb-file'),
   // Many runs on copies of whole data directories.

@@ -1,6 +1,6 @@
 // The whole of `snapshot follow`: a shipper, the periodic tasks beside it, and the care of its token.
 import { Readable } from 'node:stream';
-import { InspectorError } from '../../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import { counted, showDuration, showSize } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
@@ -11,10 +11,11 @@ import type { Catalog } from '../history/types.ts';
 import type { PinnedStore } from '../pinned-store.ts';
 import { prune } from '../prune.ts';
 import { SNAPSHOTS } from '../record.ts';
-import { chooseRecipients, saveToRepository } from '../save.ts';
+import { chooseRecipients, findKnownRecord, saveToRepository } from '../save.ts';
 import type { ClusterLink } from '../shipping/cluster-link.ts';
 import { Follower, type FollowEvent, type FollowOptions, isMistake } from '../shipping/follow.ts';
 import type { MemberChoice } from '../shipping/member.ts';
+import { isOwnBackup } from './owner.ts';
 import { findLacks, type RehearsalPlan, rehearse } from './rehearsal.ts';
 import { Scheduler, type Task } from './scheduler.ts';
 import { findNewestSnapshot } from './status.ts';
@@ -22,6 +23,8 @@ import type { TaskResult } from './tasks.ts';
 import { TokenKeeper } from './token-keeper.ts';
 
 const TICK_MS = 1000;
+/** The pause between two questions about the owner of the repository doubles from a tick up to this. */
+const ASK_OWNER_MS = 60_000;
 const SNAPSHOTS_ALONE_MS = 3_600_000;
 const PRUNE_MS = 86_400_000;
 const RETRY_MS = { snapshot: 5000, prune: 60_000, rehearsal: 15 * 60_000 } as const;
@@ -56,6 +59,11 @@ export class Protector {
   private hasStored = false;
   private snapshotFailure: InspectorError | null = null;
   private hasLookedForLacks = false;
+  /** Until the backups are known to be of this cluster, they do not count, and nothing is pruned or recorded. */
+  private isOwner = false;
+  private ownerQuestion = { at: 0, pauseMs: TICK_MS };
+  private rehearsing: Promise<void> | null = null;
+  private readonly failures: unknown[] = [];
 
   constructor(
     readonly store: PinnedStore,
@@ -64,7 +72,7 @@ export class Protector {
     private readonly options: ProtectOptions,
   ) {
     this.follower = new Follower(store, link, members, options);
-    this.scheduler = new Scheduler(store);
+    this.scheduler = new Scheduler(store, () => this.isOwner);
     this.tokens = new TokenKeeper(link, options.logsIn);
     this.overrides = options.overrides;
   }
@@ -75,28 +83,26 @@ export class Protector {
 
   get progress(): Follower['progress'] {
     if (!this.isSnapshotsOnly) return this.follower.progress;
-    const { index = 0, atMs = 0 } = (this.seen && findNewestSnapshot(this.seen.catalog)) ?? {};
+    const { index = 0, atMs = 0 } = (this.isOwner && this.seen && findNewestSnapshot(this.seen.catalog)) || {};
     return { index, newestEntryAtMs: atMs, completeAtMs: atMs };
   }
 
   get hasWorked(): boolean {
-    return this.isSnapshotsOnly ? this.progress.completeAtMs > 0 : this.follower.hasWorked;
+    return this.isSnapshotsOnly ? this.progress.completeAtMs > 0 : this.isOwner && this.follower.hasWorked;
   }
 
   /** Why it has not worked yet, or null once it has. */
   get startFailure(): InspectorError | null {
-    return this.follower.startFailure ?? (this.isSnapshotsOnly && !this.hasStored ? this.snapshotFailure : null);
+    if (!this.isSnapshotsOnly || this.hasStored) return this.follower.startFailure;
+    if (this.snapshotFailure !== null || this.hasWorked) return this.snapshotFailure;
+    return new UnreachableError('no snapshot was stored before the command ended', 'Give it more time with --timeout');
   }
 
   async *run(stopped: AbortSignal): AsyncGenerator<ProtectEvent> {
-    const { ending, events } = this;
+    const { ending, events, failures } = this;
     stopped.addEventListener('abort', () => ending.abort());
     if (stopped.aborted) ending.abort();
-    const failures: unknown[] = [];
-    const fail = (error: unknown): void => {
-      failures.push(error);
-      ending.abort();
-    };
+    const fail = (error: unknown): void => this.fail(error);
     const beside = [this.repeat(() => this.runTasks()), this.repeat(() => this.watchCredentials())].map((loop) =>
       loop.catch(fail),
     );
@@ -108,13 +114,21 @@ export class Protector {
     } finally {
       ending.abort();
       await shipping;
-      await Promise.race([Promise.all(beside), sleep(END_MS)]);
+      await Promise.race([Promise.all([...beside, this.rehearsing]), sleep(END_MS)]);
     }
     if (failures.length > 0) throw failures[0];
   }
 
+  private fail(error: unknown): void {
+    this.failures.push(error);
+    this.ending.abort();
+  }
+
   private async ship(): Promise<void> {
-    for await (const event of this.follower.run(this.ending.signal)) this.events.push(event);
+    for await (const event of this.follower.run(this.ending.signal)) {
+      if (event.event === 'snapshot' || event.event === 'shipped') this.isOwner = true;
+      this.events.push(event);
+    }
   }
 
   private async repeat(work: () => Promise<void>): Promise<void> {
@@ -135,21 +149,49 @@ export class Protector {
   }
 
   private async runTasks(): Promise<void> {
-    const { follower, scheduler } = this;
-    const { signal } = this.ending;
     const tasks = this.listTasks();
-    for (const task of tasks) scheduler.announce(task);
+    for (const task of tasks) this.scheduler.announce(task);
     this.announceSnapshotsOnly();
+    this.announceEndlessLog();
     // The shipper reports a repository that cannot be read.
     if (!this.hasLookedForLacks) await unlessFailed(this.announceLacks());
+    if (!this.follower.hasWorked) return;
+    if (!this.isOwner) await unlessFailed(this.askForOwner());
     for (const task of tasks) {
-      // The shipper takes the first snapshot, and the other tasks need one.
-      const mayStart =
-        task.name === 'snapshot' ? follower.hasWorked && !follower.shipper.needsSnapshot : this.hasWorked;
-      if (!mayStart || signal.aborted) continue;
-      const result = await resultOrError(scheduler.runIfDue(task, follower.isWaiting, signal));
-      if (result !== null) this.reportTask(task, result);
+      if (!this.mayStart(task) || this.ending.signal.aborted) continue;
+      const work = this.runTask(task);
+      // A rehearsal can take hours, and the snapshots may be the only backup.
+      if (task.name !== 'rehearsal') await work;
+      else this.rehearsing = work.catch((error: unknown) => this.fail(error)).finally(() => (this.rehearsing = null));
     }
+  }
+
+  /** The shipper takes the first snapshot, which the other tasks need. A prune may remove what a rehearsal reads. */
+  private mayStart({ name }: Task): boolean {
+    if (name !== 'snapshot') return this.hasWorked && this.rehearsing === null;
+    return this.isSnapshotsOnly || (this.hasWorked && !this.follower.shipper.needsSnapshot);
+  }
+
+  private async runTask(task: Task): Promise<void> {
+    const result = await resultOrError(this.scheduler.runIfDue(task, this.follower.isWaiting, this.ending.signal));
+    if (result !== null) this.reportTask(task, result);
+  }
+
+  /** A process that stores something is refused by a foreign repository. One that has nothing to store has to ask. */
+  private async askForOwner(): Promise<void> {
+    const { at, pauseMs } = this.ownerQuestion;
+    if (performance.now() < at) return;
+    this.ownerQuestion = { at: performance.now() + pauseMs, pauseMs: Math.min(ASK_OWNER_MS, 2 * pauseMs) };
+    const known = findKnownRecord(await this.readSnapshots());
+    if (known === undefined) return;
+    using borrowed = await this.link.borrow();
+    const isOwn = await isOwnBackup(borrowed.cluster, known);
+    this.isOwner ||= isOwn === true;
+    if (isOwn !== false || !this.follower.isWaiting) return;
+    this.report('owner', {
+      message: `${this.store.location} holds the backups of another cluster, so this one is not backed up`,
+      hint: 'Give each cluster its own repository. After a restore, this ends with the next snapshot',
+    });
   }
 
   private listTasks(): Task[] {
@@ -159,7 +201,7 @@ export class Protector {
     const add = (name: Task['name'], everyMs: number, rest: Omit<Task, 'name' | 'everyMs' | 'retryMs'>): void =>
       void tasks.push({ name, everyMs, retryMs: RETRY_MS[name], ...rest });
     if (snapshotEveryMs !== undefined) {
-      const findLastMs = async () => findNewestSnapshot(await this.readSnapshots())?.atMs ?? 0;
+      const findLastMs = async () => (this.isOwner ? (findNewestSnapshot(await this.readSnapshots())?.atMs ?? 0) : 0);
       add('snapshot', snapshotEveryMs, {
         isOnlyBackup: this.isSnapshotsOnly,
         findLastMs,
@@ -192,6 +234,7 @@ export class Protector {
     const { object, index } = record;
     this.overrides = [];
     this.hasStored = true;
+    this.isOwner = true;
     this.emit({ event: 'snapshot', reason: 'scheduled', object, index });
     for (const { message, fix } of findings) this.emit({ event: 'problem', message, hint: fix });
     await this.readSnapshots();
@@ -201,11 +244,21 @@ export class Protector {
   }
 
   private async prune(retention: Retention): Promise<TaskResult> {
-    const { removed, findings } = await prune(this.store, { ...retention, act: true });
-    const damage = findings.find(({ severity }) => severity === 'error');
-    if (damage !== undefined)
-      return { outcome: 'failed', detail: `${damage.file ?? 'the repository'}: ${damage.message}` };
-    return { outcome: 'done', detail: `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}` };
+    const report = await resultOrError(prune(this.store, { ...retention, act: true }));
+    if (report instanceof RefusedError && report.rule === 'no-good-backup')
+      return { outcome: 'failed', detail: report.reason, foundDamage: true };
+    if (report instanceof InspectorError) throw report;
+    const { removed, findings } = report;
+    const errors = findings.filter(({ severity }) => severity === 'error');
+    const [first] = errors;
+    if (first === undefined)
+      return { outcome: 'done', detail: `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}` };
+    // Every listing shows the other errors, and also when they have been repaired.
+    const listed = new Set((await readCatalog(this.store)).findings.map(({ file }) => file));
+    const hidden = errors.find(({ file }) => !listed.has(file));
+    const { file, message } = hidden ?? first;
+    const detail = `${file ?? 'the repository'}: ${message}`;
+    return { outcome: 'failed', detail, ...(hidden !== undefined && { foundDamage: true }) };
   }
 
   private async rehearse(plan: RehearsalPlan): Promise<TaskResult> {
@@ -247,6 +300,14 @@ export class Protector {
     const hint =
       'To lose less, shorten --snapshot-every, or give it a way to the log, such as --host or a data directory';
     this.emit({ event: 'snapshots-only', message, hint });
+  }
+
+  private announceEndlessLog(): void {
+    if (this.options.retention === undefined || this.snapshotEveryMs !== undefined || !this.follower.hasWorked) return;
+    this.report('retention', {
+      message: 'the log is pruned only up to a later snapshot, and none is scheduled here',
+      hint: 'Add --snapshot-every 24h, unless another process stores snapshots in this repository',
+    });
   }
 
   private async announceLacks(): Promise<void> {

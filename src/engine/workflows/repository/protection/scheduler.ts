@@ -1,5 +1,5 @@
 import { InspectorError } from '../../../errors.ts';
-import { resultOrError, unlessFailed } from '../../../live/failures.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { PinnedStore } from '../pinned-store.ts';
 import { lastSuccessMs, readTask, type TaskName, type TaskRecord, type TaskResult, writeTask } from './tasks.ts';
 
@@ -33,7 +33,11 @@ export interface TaskStatus {
 export class Scheduler {
   readonly statuses = new Map<TaskName, TaskStatus>();
 
-  constructor(private readonly store: PinnedStore) {}
+  /** @param mayRecord Whether the results belong in this repository. */
+  constructor(
+    private readonly store: PinnedStore,
+    private readonly mayRecord: () => boolean,
+  ) {}
 
   /** Makes a task appear in the metrics. */
   announce({ name, everyMs }: Task): TaskStatus {
@@ -49,7 +53,7 @@ export class Scheduler {
     status.lookAt = performance.now() + Math.min(LOOK_MS, task.everyMs, task.retryMs);
     if (!(await this.isDue(task, status, isStandby))) return null;
     const beganAt = new Date().toISOString();
-    const ending = await resultOrError(task.run());
+    const ending = await task.run().catch(toEnding);
     // Being stopped says nothing about the backup.
     if (stopped.aborted) return null;
     const result: TaskResult =
@@ -97,6 +101,12 @@ export class Scheduler {
   ): Promise<void> {
     status.record = { endedAt: new Date().toISOString(), ...result, everyMs, succeededAt, isOnlyBackup };
     // A first start that fails must not leave a repository behind.
-    if (this.store.exists) await writeTask(this.store, name, status.record);
+    if (this.store.exists && this.mayRecord()) await writeTask(this.store, name, status.record);
   }
+}
+
+/** Whatever goes wrong in a task must not end the shipping, which would end again after each restart. */
+function toEnding(error: unknown): TaskResult | InspectorError {
+  if (error instanceof InspectorError) return error;
+  return { outcome: 'failed', detail: `unexpected failure: ${error instanceof Error ? error.message : String(error)}` };
 }

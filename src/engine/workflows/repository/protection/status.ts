@@ -30,7 +30,12 @@ export interface Protection {
 
 export interface ProtectionFacts {
   readonly catalog: Catalog;
-  readonly shipper: { readonly host: string; readonly intervalMs?: number | undefined } | null;
+  /** One without a `format` is of a version that takes the word of its own member for a proof. */
+  readonly shipper: {
+    readonly host: string;
+    readonly intervalMs?: number | undefined;
+    readonly format?: number | undefined;
+  } | null;
   readonly tasks: TaskRecords;
   /** The title of the product, if a restore runs its program to apply the log. */
   readonly replayingProgram: string | null;
@@ -54,10 +59,9 @@ export async function readProtection(store: ObjectStore, catalog: Catalog): Prom
 export function judgeProtection(facts: ProtectionFacts): Protection {
   const { catalog, shipper, tasks } = facts;
   const newest = findNewest(listRestorable(catalog));
-  const completeMs = Math.max(
-    findNewestSnapshot(catalog)?.atMs ?? 0,
-    ...newest.map((backup) => findShippedMs(catalog, backup)),
-  );
+  const shippedMs = Math.max(0, ...newest.map((backup) => findShippedMs(catalog, backup)));
+  const isProven = shipper === null || shipper.format !== undefined;
+  const completeMs = Math.max(findNewestSnapshot(catalog)?.atMs ?? 0, isProven ? shippedMs : 0);
   const provenMs = lastSuccessMs(tasks.rehearsal, catalog.nowMs);
   return {
     completeAt: completeMs === 0 ? null : new Date(completeMs).toISOString(),
@@ -67,7 +71,7 @@ export function judgeProtection(facts: ProtectionFacts): Protection {
     needs: newest[0] === undefined ? [] : listNeeds(newest[0], facts),
     tasks,
     checks: [
-      checkLoss(facts, newest, completeMs),
+      checkLoss(facts, newest, { completeMs, shippedMs }),
       checkProof(tasks.rehearsal, catalog.nowMs),
       ...checkTask('snapshots', tasks.snapshot, catalog.nowMs),
       ...checkTask('pruning', tasks.prune, catalog.nowMs),
@@ -102,25 +106,31 @@ function findShippedMs({ contents, nowMs }: Catalog, { history, lastIndex }: Bac
 function checkLoss(
   { catalog: { nowMs }, shipper, tasks }: ProtectionFacts,
   newest: readonly Backup[],
-  completeMs: number,
+  { completeMs, shippedMs }: { completeMs: number; shippedMs: number },
 ): DoctorCheck {
   const start = 'Start snapshot follow';
   if (newest.length === 0) return wrong('backup', 'no backup of the present cluster can be restored', start);
   if (completeMs === 0)
     return wrong('backup', 'nothing proves up to which time the backup is complete', `Check the clocks. ${start}`);
   const loss = `a disaster now would lose the writes since ${describeTime(completeMs, nowMs)}`;
-  if (shipper !== null)
-    return nowMs - completeMs <= BEHIND_MS + (shipper.intervalMs ?? 0)
-      ? good('backup', `${loss}, at most`)
-      : wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
+  if (shipper !== null) {
+    if (nowMs - Math.max(completeMs, shippedMs) > BEHIND_MS + (shipper.intervalMs ?? 0))
+      return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
+    if (shipper.format !== undefined) return good('backup', `${loss}, at most`);
+    const doubt = `The shipper on ${shipper.host} is of an older version, which does not prove its log complete`;
+    return warning('backup', `${loss}, at most. ${doubt}`, 'Upgrade the tool on that host, and restart the shipper');
+  }
   const schedule = tasks.snapshot;
-  if (schedule?.isOnlyBackup === true) {
+  // A shipper that has run since then need not have written that record.
+  if (schedule?.isOnlyBackup === true && Date.parse(schedule.endedAt) >= shippedMs) {
     const detail = `${loss}. Only snapshots are stored, one every ${showDuration(schedule.everyMs)}`;
     const isLate = nowMs - completeMs > schedule.everyMs + Math.min(GRACE_MS, schedule.everyMs + BEHIND_MS);
     return isLate ? wrong('backup', `${detail}, and the next is overdue`, READ_THE_LOG) : good('backup', detail);
   }
   const wasShipped = schedule !== null || newest.some(({ history }) => history !== null);
-  return (wasShipped ? wrong : warning)('backup', `${loss}, and no shipper is running`, start);
+  // A shipper that gets nowhere gives its lease up.
+  const fix = wasShipped ? `${start}. If it has been started, read its log` : start;
+  return (wasShipped ? wrong : warning)('backup', `${loss}, and no shipper is running`, fix);
 }
 
 function checkProof(record: TaskRecord | null, nowMs: number): DoctorCheck {
@@ -139,8 +149,10 @@ function checkProof(record: TaskRecord | null, nowMs: number): DoctorCheck {
 
 function checkTask(name: string, record: TaskRecord | null, nowMs: number): DoctorCheck[] {
   if (record === null) return [];
-  if (record.outcome !== 'done')
-    return [warning(name, `failed at ${showTime(record.endedAt)}: ${record.detail}`, READ_THE_LOG)];
+  const failure = `failed at ${showTime(record.endedAt)}: ${record.detail}`;
+  if (record.foundDamage === true)
+    return [wrong(name, failure, 'Run snapshot verify --repo, and store a new snapshot with snapshot save --repo')];
+  if (record.outcome !== 'done') return [warning(name, failure, READ_THE_LOG)];
   const detail = `every ${showDuration(record.everyMs)}, last at ${showTime(record.succeededAt ?? record.endedAt)}`;
   return [isOverdue(record, nowMs) ? warning(name, `overdue: ${detail}`, READ_THE_LOG) : good(name, detail)];
 }

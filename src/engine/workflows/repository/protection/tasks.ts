@@ -20,10 +20,12 @@ const TASK_RECORD = z.object({
   succeededAt: z.iso.datetime().nullable(),
   /** Set if no log is shipped between the snapshots. */
   isOnlyBackup: z.boolean().optional(),
+  /** Set if it has failed because an object is damaged, which a listing may not show. */
+  foundDamage: z.boolean().optional(),
 });
 
 export type TaskRecord = z.output<typeof TASK_RECORD>;
-export type TaskResult = Pick<TaskRecord, 'outcome' | 'detail'>;
+export type TaskResult = Pick<TaskRecord, 'outcome' | 'detail' | 'foundDamage'>;
 export type TaskRecords = Record<TaskName, TaskRecord | null>;
 
 export function readTask(store: ObjectStore, task: TaskName): Promise<TaskRecord | null> {
