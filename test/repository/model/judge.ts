@@ -49,6 +49,8 @@ class Judge {
   private hasWrongClock = false;
   /** Set if a new cluster had the ids and exactly the position of the old one, which no snapshot can show. */
   private hadTwin = false;
+  /** How often the cluster had been replaced when the tool last reported a backup. */
+  private replacementsSeen = 0;
   private isEmptySuccessor = false;
   private isRefused = false;
   private mustNameReplacement = false;
@@ -152,7 +154,9 @@ class Judge {
     const index = await this.world.index();
     // A restored cluster that has overtaken the old one can look like its continuation.
     if (isOther && index < before.index && this.lost.size === 0) this.mustNameReplacement = true;
-    this.hadTwin ||= isOther && index === before.index && !this.isShipping;
+    const wasReplaced = isOther || this.earlierClusters.length > this.replacementsSeen;
+    this.replacementsSeen = this.earlierClusters.length;
+    this.hadTwin ||= wasReplaced && index === before?.index && !this.isShipping;
     this.acknowledged = { keys: [...this.keys], index };
     [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
   }
