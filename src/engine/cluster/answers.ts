@@ -10,6 +10,7 @@ import { type DiskOn, DiskReader, isCutShort, SHARED_ENTRIES } from './disks/rea
 import { observed, unknown } from './fact.ts';
 import { findWrites, type HistoryComparison, notCompared } from './history.ts';
 import { type Answering, askAboutVoters } from './inquire.ts';
+import { compareWithKeptLog } from './kept-log.ts';
 import { askServer, type Probes } from './observe.ts';
 import { Rankings } from './rankings.ts';
 import type { About, AnswerTo, NetworkFacts, Rebuild } from './situation/facts.ts';
@@ -140,12 +141,11 @@ export class ClusterAnswers<Server> extends Rankings<Disk<Server>> implements Pa
   /** The writes on a disk of the old cluster that a recovery up to this entry has not kept. */
   protected async findWritesAfter(host: string, kept: Rebuild['former']): Promise<HistoryComparison['unshared']> {
     const read = this.diskOf(host);
-    // Entries of a later term may have replaced the last ones that were kept.
-    const later = read.evidence.log.runs.find(({ term }) => term > (kept.lastTerm ?? Infinity));
-    const from = Math.min(kept.lastIndex + 1, later?.first ?? Infinity);
+    const { from, doubt } = compareWithKeptLog(read.evidence, kept);
     const disk = isCutShort(read, from) ? await this.probes.disks.readLog(read.host, from) : read;
     const writes = findWrites(disk, from, await this.loadHousekeepingTest());
-    return writes === null && disk.fault !== null ? unknown('its data is damaged') : observed(writes);
+    const reason = disk.fault === null ? doubt : 'its data is damaged';
+    return writes === null && reason !== null ? unknown(reason) : observed(writes);
   }
 
   protected host(name: string): ObservedHost<Server> {

@@ -37,9 +37,8 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
-   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed alone`.split(
-    /\s+/,
-  ),
+   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed alone
+   unseen`.split(/\s+/),
 );
 
 export class Described {
@@ -150,9 +149,10 @@ export class Described {
     const source = words?.['host'];
     const isRestore = words?.['from'] === 'snapshot';
     const voters = list(words?.['old-voters']).map((id) => ({ id, name: id, addresses: [addressOf(id)] }));
-    const history = ({ $, rejoin, added, failed }: Words) => ({
+    const history = ({ $, rejoin, added, failed, unseen }: Words) => ({
       rejoin: rejoin ?? null,
       mayHoldOldData: source !== undefined && source !== $ && added === undefined && rejoin !== 'joining',
+      wasUnseen: unseen !== undefined,
       isGivenUp: false,
       failedStart: failed ?? null,
       isRenewed: source === $ || added !== undefined,

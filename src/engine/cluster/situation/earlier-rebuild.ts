@@ -51,8 +51,12 @@ export function discardOldMembers(
 function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: readonly ServingCluster[]) {
   const unadded = notes.hosts.filter((host) => notes.historyOf(host).mayHoldOldData);
   // Nobody can have joined a cluster that has not been verified yet.
-  if (rebuild.stage !== 'verified')
-    return { old: unadded, disks: notes.read(unadded.filter((host) => provenCluster(host) !== null)) };
+  if (rebuild.stage !== 'verified') {
+    // The loss of the rebuild covers the other hosts.
+    const unseen = unadded.filter((host) => notes.historyOf(host).wasUnseen === true);
+    const serving = unadded.filter((host) => provenCluster(host) !== null && !notes.discarded.has(host));
+    return { old: unadded, disks: notes.readAll([...new Set([...serving, ...unseen])]) };
+  }
   const joined = clusters.find(({ hosts }) => names(hosts).includes(rebuild.host))?.hosts ?? [];
   const disks = notes
     .read(unadded.filter((host) => !joined.includes(host)))

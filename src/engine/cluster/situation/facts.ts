@@ -4,6 +4,7 @@ import type { MemberList } from '../../live/member-list.ts';
 import type { MembershipRules } from '../../live/membership-rules.ts';
 import type { Evidence } from '../../model/evidence.ts';
 import type { Forecast } from '../../model/forecast.ts';
+import type { TermRun } from '../../model/member-report.ts';
 import type { VoterAnswer } from '../../model/other-voters.ts';
 import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -27,6 +28,8 @@ export interface Rebuild {
     readonly ids: readonly string[];
     readonly lastIndex: number;
     readonly lastTerm?: number | undefined;
+    /** The last terms of the log that is kept. The journal of an older release lacks them. */
+    readonly terms?: readonly TermRun[];
   };
   readonly isKubernetes: boolean;
   /** What the operator has to know about the new data, for the report. */
@@ -42,6 +45,8 @@ export interface HostHistory {
   readonly rejoin: RejoinStage | null;
   /** Whether it has not been added since the rebuild. */
   readonly mayHoldOldData: boolean;
+  /** Whether the preview that led to the rebuild could not look at it, so that its loss does not cover this host. */
+  readonly wasUnseen?: boolean;
   /** Whether the run has rebuilt it or added it. */
   readonly isRenewed: boolean;
   /** Whether the operator has confirmed a preview that gave up its committed writes, and its data is still in place. */

@@ -53,6 +53,7 @@ function describeRun(journal: RunJournal, { survey, options }: Sources): RunFact
   const history = (host: string): HostHistory => ({
     rejoin: journal.rejoin(host)?.stage ?? null,
     mayHoldOldData: journal.mayHoldOldData(host),
+    wasUnseen: journal.wasUnseen(host),
     isRenewed: rebuild?.host === host || joined.includes(host),
     isGivenUp: givenUp.some((each) => each.host === host && !each.isKept && each.entries?.isCommitted === true),
     failedStart: journal.failedStart(host),

@@ -159,6 +159,23 @@ export class RunJournal {
     return !this.sinceRebuild('set-aside').some((line) => line.host === host);
   }
 
+  /** Whether this host was missing, or was not named, when the rebuild was decided. */
+  wasUnseen(host: string): boolean {
+    const rows = this.rebuild === null ? undefined : this.previews.deciding?.hosts;
+    return rows !== undefined && !rows.some((row) => row.host === host && row.action !== 'missing');
+  }
+
+  /** The preview that led to the last rebuild, and those that were confirmed after it. */
+  get previews(): { deciding: RunReport | undefined; later: RunReport[] } {
+    const { lines } = this;
+    const at = lines.findLastIndex(({ event }) => event === 'rebuild');
+    if (at === -1) return { deciding: undefined, later: [] };
+    return {
+      deciding: this.all('confirmed', lines.slice(0, at)).at(-1)?.preview,
+      later: this.all('confirmed', lines.slice(at)).map(({ preview }) => preview),
+    };
+  }
+
   /** Every change to a host in the last incident, in the order in which they were begun. */
   get changes(): HostChange[] {
     return this.recorded.flatMap((line): HostChange[] =>

@@ -47,6 +47,8 @@ import type { SurveyedHost } from './survey.ts';
 const VERIFY_MS = 60_000;
 /** For this long, an answer of the old voters is as good as a new one, which can take as long to get. */
 const FRESH_MS = 2000;
+/** So many terms of the source's log are recorded, for a comparison with hosts that come back later. */
+const KEPT_TERMS = 200;
 
 /**
  * Makes a verified cluster of one on the source, from its own data or from a snapshot. It continues an interrupted
@@ -256,6 +258,7 @@ async function prepareRecovery(
       ids: plan.cluster.members.map(({ id }) => id),
       lastIndex: plan.keepTo,
       lastTerm: termInRuns(disk.evidence.log.runs, plan.keepTo),
+      terms: disk.evidence.log.runs.filter(({ first }) => first <= plan.keepTo).slice(-KEPT_TERMS),
     },
     isKubernetes: plan.kubernetes !== undefined,
   };

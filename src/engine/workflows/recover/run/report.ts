@@ -123,7 +123,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
   const previews = confirmed.map(({ preview }) => preview);
   const [first, last] = [previews[0], previews.at(-1)] as [RunReport, RunReport];
   const rebuilt = journal.all('rebuild').at(-1);
-  const main = confirmed.findLast(({ at }) => rebuilt !== undefined && at <= rebuilt.at)?.preview ?? first;
+  const { deciding: main = first, later } = journal.previews;
   const hostNames = [...new Set([main, ...previews].flatMap(({ hosts }) => hosts.map(({ host }) => host)))];
   // A host is shown as it was first found, unless it could not be reached then.
   const hosts = hostNames.flatMap((name) => {
@@ -132,12 +132,12 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
   });
   // Hosts that came back later may have shown more of what was lost.
   const losses = [
-    rebuilt?.loss ?? main.loss,
-    ...previews.filter(({ source }) => source === null).map(({ loss }) => loss),
+    ...(rebuilt === undefined ? [main] : journal.all('rebuild')),
+    ...previews.filter((preview) => preview.source === null || later.includes(preview)),
   ];
   const givenUp = state === 'undone' ? [] : listGivenUp(journal);
   const formerPlaces = previews.flatMap((preview) => describePlaces(preview.givenUp ?? []));
-  const { verdict, lines } = worstLoss(losses);
+  const { verdict, lines } = worstLoss(losses.map(({ loss }) => loss));
   const loss = {
     verdict,
     lines: [...lines.filter((line) => !formerPlaces.includes(line)), ...describePlaces(givenUp)],
