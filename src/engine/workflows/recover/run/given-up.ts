@@ -20,13 +20,14 @@ export function copyBeforeStart(steps: Steps, host: SurveyedHost): Promise<void>
     const listing = await listData(dataOf(host, options));
     const copyId = `${journal.nextChangeId()}-${journal.lines.length}`;
     const onHost = await keepCopy(listing, copyId);
-    const place = onHost === null ? path.resolve(runCase.directory, `kept-${copyId}`) : placeOn(host, onHost);
+    const place = onHost === null ? path.resolve(runCase.directory, `kept-${copyId}`) : placeOn(host, onHost.directory);
+    let isVerified = onHost?.isVerified;
     if (onHost === null) {
-      await updateMirror(listing, place, options.progress);
+      isVerified = (await updateMirror(listing, place, options.progress)).user === null;
       syncTree(place, REAL_FILES);
     }
     journal.note({ event: 'kept', host: host.name, place });
-    return `copied to ${place}`;
+    return `copied to ${place}${isVerified === true ? '' : '; its server was running, so the copy may mix two moments'}`;
   });
 }
 
