@@ -35,6 +35,7 @@ type Disk<Server> = DiskOn<ObservedHost<Server>>;
 
 export class ClusterAnswers<Server> extends Rankings<Disk<Server>> implements Partial<Answering> {
   private readonly reads = new Map<string, Promise<Disk<Server>>>();
+  private readonly forcedLogs = new Map<string, Promise<Disk<Server> | InspectorError>>();
 
   constructor(
     private readonly hosts: readonly ObservedHost<Server>[],
@@ -75,14 +76,26 @@ export class ClusterAnswers<Server> extends Rankings<Disk<Server>> implements Pa
   }
 
   async aheadOfLog({ host }: About<'aheadOfLog'>): Promise<AnswerTo<'aheadOfLog'>> {
+    const disk = await this.readForcedLog(host);
+    if (disk instanceof InspectorError) return unknown(disk.message);
+    return disk.reading === null ? unknown('its log cannot be read') : observed(disk.reading.mayBeAheadOfLog === true);
+  }
+
+  async cutCommands({ host }: About<'cutCommands'>): Promise<AnswerTo<'cutCommands'>> {
+    const disk = await this.readForcedLog(host);
+    return disk instanceof InspectorError ? null : (disk.reading?.cutCommands ?? null);
+  }
+
+  /** Reads the log of a member that may have been forced: its end, or all of it if new members would replay it. */
+  private readForcedLog(host: string): Promise<Disk<Server> | InspectorError> {
     const read = async (): Promise<Disk<Server>> => {
       const disk = this.disks.get(host) ?? (await this.probes.disks.readLog(this.host(host), Infinity));
       const isReplayed = disk.evidence.report.snapshots.length === 0;
       return isReplayed && isCutShort(disk, 0) ? this.probes.disks.readLog(disk.host, 0) : disk;
     };
-    const disk = await resultOrError(read());
-    if (disk instanceof InspectorError) return unknown(disk.message);
-    return disk.reading === null ? unknown('its log cannot be read') : observed(disk.reading.mayBeAheadOfLog === true);
+    const result = this.forcedLogs.get(host) ?? resultOrError(read());
+    this.forcedLogs.set(host, result);
+    return result;
   }
 
   async position({ host }: About<'position'>): Promise<AnswerTo<'position'>> {

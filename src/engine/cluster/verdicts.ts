@@ -1,6 +1,7 @@
 // Good news can be made only here, and only from the evidence for it.
 import type { MemberList } from '../live/member-list.ts';
 import { counted } from '../model/measure-words.ts';
+import type { IndexRange } from '../model/pick-report.ts';
 import type { RunReport } from '../model/run-report.ts';
 import type { Fact } from './fact.ts';
 import type { UnsharedWrites } from './history.ts';
@@ -43,12 +44,17 @@ const KEPT_BY = {
 /**
  * @param accounts One for each host of the course.
  * @param rebuild What the ranking of the disks or the restore has found, if the cluster is rebuilt.
+ * @param earlier What the operator's own attempts are seen to have lost.
  */
-export function judgeLoss(accounts: readonly (Proof | WritesAtRisk)[], rebuild: StatedLoss | null): Loss {
+export function judgeLoss(
+  accounts: readonly (Proof | WritesAtRisk)[],
+  rebuild: StatedLoss | null,
+  earlier: readonly StatedLoss[] = [],
+): Loss {
   if (accounts.length === 0 || (rebuild === null && accounts.includes('rebuild')))
     throw new Error('a loss needs evidence');
   const losses = accounts.flatMap((account) => (typeof account === 'string' ? [] : describeRisk(account)));
-  return worstLoss(rebuild === null ? losses : [rebuild, ...losses]) as Loss;
+  return worstLoss([...earlier, ...(rebuild === null ? [] : [rebuild]), ...losses]) as Loss;
 }
 
 export function worstLoss(losses: readonly StatedLoss[]): StatedLoss {
@@ -71,11 +77,22 @@ export function describeRisk({ host, writes, keptBy }: WritesAtRisk): StatedLoss
   return { verdict: 'possible', lines: [`${held} that may have been acknowledged, and that ${fate}. ${kept}`] };
 }
 
+/** @param cut The commands that a forced start has cut from the log of this host. */
+export function describeCut(host: string, cut: IndexRange): StatedLoss {
+  const line =
+    `A forced start has cut ${describeEntries(cut)} from the log of ${host}. Such entries may have been acknowledged, ` +
+    'and the cluster has only the writes that its database had already applied.';
+  return { verdict: 'possible', lines: [line] };
+}
+
+function describeEntries({ from, to }: IndexRange): string {
+  return from === to ? `entry ${from}` : `entries ${from}-${to}`;
+}
+
 /** For example `4 committed writes (entries 18-21)`. */
 export function describeWrites({ from, to, count, isCommitted }: UnsharedWrites): string {
   const noun = isCommitted ? 'committed write' : 'write';
-  const entries = from === to ? `entry ${from}` : `entries ${from}-${to}`;
-  return `${count === null ? `${noun}s` : counted(count, noun)} (${entries})`;
+  return `${count === null ? `${noun}s` : counted(count, noun)} (${describeEntries({ from, to })})`;
 }
 
 /** How the states of the members differ, or null if they are equal as far as the product can show. */

@@ -68,6 +68,8 @@ export interface MemberReading {
   wantLogFrom?(index: number): void;
   /** Set if its database may hold writes that its log lacks, although new members would be built from that log. */
   mayBeAheadOfLog?: true;
+  /** Set if a forced start has cut commands from its log. They may have been acknowledged. */
+  cutCommands?: Required<EntryRange>;
   /** A digest of the log store, which identifies copies of one member. Only for stores without a server id. */
   storeDigest?(): string | null;
   /** Identifies the gossip keys, if the member has any. The key that encrypts comes first. */

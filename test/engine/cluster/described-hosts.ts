@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed alone
-   unseen`.split(/\s+/),
+   unseen cut`.split(/\s+/),
 );
 
 export class Described {
@@ -243,6 +243,10 @@ export class Described {
         );
       case 'aheadOfLog':
         return observed('forced' in words);
+      case 'cutCommands': {
+        const [from, to] = words['cut']?.split('-').map(Number) ?? [];
+        return from === undefined ? null : { from, to };
+      }
       case 'history':
         return compareHistories(this.logOf(about.host), this.logOf(about.survivor), () => false);
       case 'otherVoters':

@@ -20,12 +20,12 @@ export function accountForWrites(notes: Deliberation, draft: Draft): Decision {
     writes.isKnown && writes.value.isCommitted && !isGivenUp(notes, host) ? [{ host, writes: writes.value }] : [],
   );
   if (disputed.length > 0) return { ...undecided(dispute(notes, draft, disputed)), atRisk };
-  const doubts = [...draft.doubts, ...atRisk.map(describeRisk)];
+  const doubts = [...draft.doubts, ...notes.earlierLosses, ...atRisk.map(describeRisk)];
   return {
     ...draft,
     atRisk,
     doubts,
-    loss: judgeLoss(accounts, draft.rebuildLoss ?? notes.facts.run.rebuild?.loss ?? null),
+    loss: judgeLoss(accounts, draft.rebuildLoss ?? notes.facts.run.rebuild?.loss ?? null, notes.earlierLosses),
   };
 }
 

@@ -1,5 +1,6 @@
 import { type InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { asSentence, showList } from '../../model/measure-words.ts';
+import type { RunReport } from '../../model/run-report.ts';
 import { type Fact, observed } from '../fact.ts';
 import { type HistoryComparison, notCompared, type UnsharedWrites } from '../history.ts';
 import { type HostFacts, mayHaveFiles, provenCluster } from '../view.ts';
@@ -46,6 +47,8 @@ export class Deliberation {
   readonly strangers = new Map<HostFacts, Fact<UnsharedWrites>>();
   /** The hosts of the old cluster that have returned after a rebuild, with the writes that it did not keep. */
   readonly leftBehind = new Map<HostFacts, HistoryComparison['unshared']>();
+  /** What a forced start has lost before this run. */
+  readonly earlierLosses: RunReport['loss'][] = [];
   /** Whether a start counts on voters that run on other machines. */
   hasUnreadVoters = false;
 

@@ -6,6 +6,7 @@ import type { Evidence } from '../../model/evidence.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { TermRun } from '../../model/member-report.ts';
 import type { VoterAnswer } from '../../model/other-voters.ts';
+import type { IndexRange } from '../../model/pick-report.ts';
 import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { Fact } from '../fact.ts';
@@ -150,6 +151,8 @@ export interface Questions {
   history: { about: { host: string; survivor: string }; answer: HistoryComparison };
   /** Whether the database of a host may hold writes that new members would not get from its log. */
   aheadOfLog: { about: { host: string }; answer: Fact<boolean> };
+  /** The commands that a forced start has cut from the log of a host, or null if what was read of it shows none. */
+  cutCommands: { about: { host: string }; answer: IndexRange | null };
   /** Whether the members of the cluster that serves on these hosts hold different data. */
   states: { about: { hosts: readonly string[] }; answer: StateDifference };
   /** Whether one of these running servers gets a leader, and keeps it, within the time that elections take. */

@@ -2,7 +2,7 @@ import { NoSourceError, RefusedError, UsageError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
 import type { RunReport } from '../../model/run-report.ts';
 import { serversOf } from '../../model/snapshot-file.ts';
-import { worstLoss } from '../verdicts.ts';
+import { describeCut, worstLoss } from '../verdicts.ts';
 import { type HostFacts, mayHaveFiles } from '../view.ts';
 import { noteMoves } from './addresses.ts';
 import { type Draft, names, NO_CHANGE } from './decision.ts';
@@ -39,6 +39,14 @@ export function needsNewLog(notes: Deliberation, { name }: HostFacts): boolean {
     `It is not known whether new members get all data of ${name}, because ${isAhead.reason}. Each is compared with it before it gets a vote.`,
   );
   return false;
+}
+
+/** A forced start loses writes silently, and the other disks that would show them may be gone. */
+export function noteCutCommands(notes: Deliberation, { name }: HostFacts): void {
+  const { product, run, installer } = notes.facts;
+  if (!product.forcingCutsLog || run.rebuild !== null || installer !== undefined) return;
+  const cut = notes.inquiry.ask('cutCommands', { host: name });
+  if (cut !== null) notes.earlierLosses.push(describeCut(name, cut));
 }
 
 /** Recovers the only voter from its own data, so that new members get its database instead of its log. */
@@ -140,8 +148,9 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   noteMoves(notes, placements, report.nothingToRecover !== undefined && !notes.isOverridden('quorum-present'));
   const cluster = { clusterId, memberId: source.evidence.report.memberId, voters: report.quorum.voters };
   const startable = findStartable(notes, ranking, source);
+  const isOnlyVoter = leadsAlone(source) && notes.hosts.length > 1;
+  if (isOnlyVoter) noteCutCommands(notes, source.host);
   if (startable !== null && !notes.isOverridden('quorum-present')) {
-    const isOnlyVoter = leadsAlone(source) && notes.hosts.length > 1;
     if (isOnlyVoter && needsNewLog(notes, source.host)) return renewLog(notes, source.host);
     return { ...startMajority(notes, startable, source), ...cluster };
   }

@@ -11,7 +11,7 @@ import { type HostFacts, provenCluster } from '../view.ts';
 import { noteMoves, presentAddress } from './addresses.ts';
 import { type Draft, type HostDecision, hostsWith, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import { fromDisks, needsNewLog, renewLog } from './from-disks.ts';
+import { fromDisks, needsNewLog, noteCutCommands, renewLog } from './from-disks.ts';
 import { findLead, isAhead, isForeign, relateDisk } from './judge.ts';
 import { findCopies, findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
 
@@ -38,6 +38,7 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
   if (conflict !== null) return conflict;
   const isGrowing = hostsWith({ hosts }, 'rejoin', 'join').length > 0;
   if (isGrowing) checkOnlyMember(notes, cluster);
+  if (onlyVoter !== undefined && (health.verdict === 'diverged' || isGrowing)) noteCutCommands(notes, onlyVoter);
   if (onlyVoter !== undefined && (health.verdict === 'diverged' || (isGrowing && needsNewLog(notes, onlyVoter))))
     return renewLog(notes, onlyVoter);
   return { ...summarise(notes, list, hosts, health), survivors: [leader.name] };

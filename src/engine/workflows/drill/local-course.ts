@@ -71,6 +71,7 @@ class LocalAnswers extends Rankings<RankedDisk> implements Partial<Answering> {
 
   disk = async ({ host }: About<'disk'>) => this.diskOf(host);
   aheadOfLog = async ({ host }: About<'aheadOfLog'>) => observed(this.diskOf(host).reading?.mayBeAheadOfLog === true);
+  cutCommands = async ({ host }: About<'cutCommands'>) => this.diskOf(host).reading?.cutCommands ?? null;
   otherVoters = ({ host, voters }: About<'otherVoters'>) =>
     askAboutVoters(this.stage.world.askOthers, this.diskOf(host), productNamed(this.stage.kind), voters);
   /** The data may be a backup from production, so the names in it are never resolved. */

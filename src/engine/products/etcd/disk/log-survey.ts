@@ -79,6 +79,8 @@ export class LogSurvey {
   dropped: { from: LogIndex; to: LogIndex } | null = null;
   /** The last index that a forced start has cut off in any term, or 0. Up to here, the db may hold other writes. */
   forcedCutEnd: LogIndex = 0;
+  /** The entries that the last forced start has cut off, up to the last command among them. */
+  cutCommands: { from: LogIndex; to: LogIndex } | null = null;
   /** The number of entries after the applied index that can create a revision. */
   revisions = 0;
   /** Where damage in the newest segment ended the log. */
@@ -88,6 +90,7 @@ export class LogSurvey {
   readonly header = new EntryHeader();
   private pendingJump: LogPosition | null = null;
   private lastSeen: LogPosition | null = null;
+  private lastCommand: LogIndex = 0;
   /** The position of the damage that is being crossed, until the next entry shows what was lost in it. */
   private crossedAt: number | null = null;
   /** Damaged places whose end is not known yet. */
@@ -206,7 +209,9 @@ export class LogSurvey {
     const { run } = this;
     const isSameTerm = run.termAt(index) === term;
     if (isSameTerm) this.dropped = { from: index, to: run.last };
-    if (isSameTerm || term > (run.termAt(index - 1) ?? term)) this.forcedCutEnd = Math.max(this.forcedCutEnd, run.last);
+    if (!isSameTerm && term <= (run.termAt(index - 1) ?? term)) return;
+    this.forcedCutEnd = Math.max(this.forcedCutEnd, run.last);
+    if (this.lastCommand >= index) this.cutCommands = { from: index, to: this.lastCommand };
   }
 
   private entry(frame: WalFrameReader, segment: WalSegment): string | undefined {
@@ -229,6 +234,7 @@ export class LogSurvey {
     if (term < run.lastTerm)
       this.termFall ??= { file: segment.name, byteOffset: frame.offset, index, term, before: run.lastTerm };
     run.append(header);
+    if (header.kind === 'command') this.lastCommand = index;
     if (index > this.appliedIndex && header.type === 0 && makesRevision(frame.buffer, header.dataFrom, header.dataTo))
       this.revisions++;
     return this.noteMembers(frame);
@@ -257,6 +263,7 @@ export class LogSurvey {
   private stepBack(position: number, index: LogIndex): void {
     this.stepBacks.add(position, index);
     this.run.truncateFrom(index);
+    this.lastCommand = Math.min(this.lastCommand, index - 1);
     this.confChanges = this.confChanges.filter((logged) => logged.index < index);
     this.memberWrites = this.memberWrites.filter((logged) => logged.index < index);
   }

@@ -34,6 +34,7 @@ function readMember(place: string, options: ReadOptions): MemberReading {
     configurations,
     records: (range) => readRecords(directory.segments, log.survey, log.ends, range),
     ...(mayBeAheadOfLog(parts) && { mayBeAheadOfLog: true }),
+    ...(log.survey.cutCommands !== null && { cutCommands: log.survey.cutCommands }),
     ...(log.survey.gap !== null && { wantLogFrom: (index) => wantLogFrom(log.survey, index) }),
   };
 }

@@ -94,6 +94,11 @@ describe('etcd disks: does the server start, and what does it say', function () 
   for (const [name, expected] of Object.entries(CASES))
     it(name, () => check(etcdReader.read(readCase(...(name.split(' ') as [string, string])), {}), expected));
 
+  it('names the commands that a forced start has cut off', () => {
+    const cutOn = (member: string) => etcdReader.read(readCase('forced-alone', member), {}).cutCommands;
+    assert.deepEqual([cutOn('m1'), cutOn('m2')], [{ from: 608, to: 608 }, undefined]);
+  });
+
   for (const [what, damage] of Object.entries(FAULTS)) {
     it(`a sound member but for ${what}`, () => {
       const directory = copyOf(unpackMember('etcd/healthy-34', 'n1'));
