@@ -3,7 +3,7 @@
 // In one Raft cluster, a leader holds every committed entry (§5.4.3), so positions would be enough. That ends when a
 // member is forced into a cluster of its own, loses its log or is put back from a copy. Two logs can then reach the same
 // index and term with different entries, so only entries that are seen to be equal prove anything.
-import { termInRuns } from '../model/member-report.ts';
+import { termInRuns, type TermRun } from '../model/member-report.ts';
 import type { MemberReading } from '../model/reading.ts';
 import { storeNamed } from '../products/index.ts';
 import type { LogIndex, Term } from '../raft/core/types.ts';
@@ -163,7 +163,20 @@ function findDoubt(own: Survey, other: Survey, shared: LogIndex): string | null 
   // A snapshot shows only the position of its last entry, and not its content.
   const term = termInRuns(own.evidence.log.runs, shared);
   if (term === undefined) return `its log lacks entry ${shared}`;
-  return term === termInRuns(other.evidence.log.runs, shared)
-    ? null
-    : `its log and that of ${other.member.label} no longer overlap`;
+  const { label } = other.member;
+  if (term !== termInRuns(other.evidence.log.runs, shared)) return `its log and that of ${label} no longer overlap`;
+  const replacedAfter = findReplacedState(other, shared);
+  return replacedAfter === null ? null : `a snapshot has replaced the state of ${label} after entry ${replacedAfter}`;
+}
+
+/**
+ * A server that restores a backup, or gets a snapshot from its leader, skips some indexes and keeps its earlier entries.
+ * Those no longer show what its state holds. Returns the last entry before the first such gap from `index` on, or null.
+ */
+function findReplacedState({ evidence: { log, report } }: Survey, index: LogIndex): LogIndex | null {
+  const isBeforeGap = ({ last }: TermRun): boolean =>
+    termInRuns(log.runs, last + 1) === undefined &&
+    !report.damage.some(({ fromIndex }) => fromIndex === last + 1) &&
+    (log.runs.some(({ first }) => first > last) || report.snapshots.some((snapshot) => snapshot.index > last));
+  return log.runs.find((run) => run.last >= index && isBeforeGap(run))?.last ?? null;
 }
