@@ -59,7 +59,9 @@ export class Rankings<Disk extends RankedDisk> {
       ...disk,
       host: { ...disk.host, move: hosts.find(({ host }) => host === disk.host.name)?.move },
     });
-    const overrulesMajority = situation === 'recover' && pick.outcome.report.nothingToRecover !== undefined;
+    // The files of a member that takes writes may look damaged, and are found intact once it has been stopped.
+    const overrulesMajority =
+      renewsLog || (situation === 'recover' && pick.outcome.report.nothingToRecover !== undefined);
     return { ...pick, disks: pick.disks.map(withMove), overrulesMajority, renewsLog };
   }
 

@@ -3,7 +3,7 @@ import { showList } from '../../model/measure-words.ts';
 import type { RunReport } from '../../model/run-report.ts';
 import { serversOf } from '../../model/snapshot-file.ts';
 import { describeCut, worstLoss } from '../verdicts.ts';
-import { type HostFacts, mayHaveFiles } from '../view.ts';
+import { type HostFacts, mayHaveFiles, provenCluster } from '../view.ts';
 import { noteMoves } from './addresses.ts';
 import { type Draft, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
@@ -53,6 +53,13 @@ export function noteCutCommands(notes: Deliberation, { name }: HostFacts): void 
 export function renewLog(notes: Deliberation, host: HostFacts): Draft {
   const ranking = rank(notes, notes.read([host]));
   const source = findSource(ranking);
+  if (source === undefined && provenCluster(host) !== null)
+    return notes.conflict(
+      new NoSourceError(
+        `${host.name} needs a new log before others can join, and its files could not be read while it serves`,
+        `Clients may be writing to them. Save a snapshot, pause the clients or stop the server on ${host.name}, and run this again`,
+      ),
+    );
   if (source === undefined) return noSource(notes, ranking);
   if (host.isRunning) notes.risks.push(`The cluster does not serve while ${host.name} is stopped for this.`);
   const why = `The database of ${host.name} may hold writes that a forced start has cut from its log`;
