@@ -170,8 +170,9 @@ function findDoubt(own: Survey, other: Survey, shared: LogIndex): string | null 
 }
 
 /**
- * A server that restores a backup, or gets a snapshot from its leader, skips some indexes and keeps its earlier entries.
- * Those no longer show what its state holds. Returns the last entry before the first such gap from `index` on, or null.
+ * A server that restores a backup, or gets a snapshot from its leader, skips some indexes and keeps its earlier
+ * entries. Those no longer show what its state holds.
+ * @returns The last entry before the first such gap from `index` on, or null.
  */
 function findReplacedState({ evidence: { log, report } }: Survey, index: LogIndex): LogIndex | null {
   const isBeforeGap = ({ last }: TermRun): boolean =>

@@ -80,8 +80,8 @@ export function describeRisk({ host, writes, keptBy }: WritesAtRisk): StatedLoss
 /** @param cut The commands that a forced start has cut from the log of this host. */
 export function describeCut(host: string, cut: IndexRange): StatedLoss {
   const line =
-    `A forced start has cut ${describeEntries(cut)} from the log of ${host}. Such entries may have been acknowledged, ` +
-    'and the cluster has only the writes that its database had already applied.';
+    `A forced start has cut ${describeEntries(cut)} from the log of ${host}. Such entries may have been ` +
+    'acknowledged, and the cluster has only the writes that its database had already applied.';
   return { verdict: 'possible', lines: [line] };
 }
 

@@ -37,8 +37,8 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
-   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects failed alone
-   unseen cut`.split(/\s+/),
+   keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
+   failed alone unseen cut`.split(/\s+/),
 );
 
 export class Described {

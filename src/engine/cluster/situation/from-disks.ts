@@ -57,7 +57,8 @@ export function renewLog(notes: Deliberation, host: HostFacts): Draft {
     return notes.conflict(
       new NoSourceError(
         `${host.name} needs a new log before others can join, and its files could not be read while it serves`,
-        `Clients may be writing to them. Save a snapshot, pause the clients or stop the server on ${host.name}, and run this again`,
+        'Clients may be writing to them. Save a snapshot, ' +
+          `pause the clients or stop the server on ${host.name}, and run this again`,
       ),
     );
   if (source === undefined) return noSource(notes, ranking);

@@ -27,7 +27,8 @@ export function copyBeforeStart(steps: Steps, host: SurveyedHost): Promise<void>
       syncTree(place, REAL_FILES);
     }
     journal.note({ event: 'kept', host: host.name, place });
-    return `copied to ${place}${isVerified === true ? '' : '; its server was running, so the copy may mix two moments'}`;
+    const doubt = isVerified === true ? '' : '; its server was running, so the copy may mix two moments';
+    return `copied to ${place}${doubt}`;
   });
 }
 
