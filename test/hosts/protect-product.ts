@@ -147,6 +147,10 @@ export function describeProtection(product: Product): void {
     it('goes on after its ssh connection is dropped', async () => {
       await bed.dropSsh(findReadHost());
       await untilComplete();
+      await until('the sockets of earlier connections to be removed', async () => {
+        const sockets = await bed.client(['sh', '-c', 'ls "${TMPDIR:-/tmp}"/raft-ssh-*']);
+        return sockets.trim().split('\n').length <= bed.members.length;
+      });
     });
 
     it('waits for a repository that has vanished, and begins no other', async () => {

@@ -249,6 +249,8 @@ class SshClient {
   private startMaster(socket: string | null): Promise<Link | Unfinished> {
     const sharing = socket === null ? [] : ['-o', 'ControlMaster=yes', '-o', 'ControlPersist=no', '-S', socket];
     const master = this.start(sharing, LINE_RUNNER);
+    // An ssh that is killed leaves its socket behind.
+    if (socket !== null) master.once('exit', () => fs.rmSync(socket, { force: true }));
     const ready = 'raft-inspector is connected';
     return new Promise((resolve) => {
       const printed = { stdout: '', stderr: '' };
@@ -328,6 +330,8 @@ class SshClient {
     child.stderr.resume();
     socket.pipe(child.stdin);
     child.stdout.pipe(socket);
+    // Nothing reads the socket any more, so it would never see its end.
+    child.once('close', () => socket.destroySoon());
     socket.once('close', () => {
       child.kill('SIGKILL');
       child.stdout.destroy();
