@@ -126,7 +126,7 @@ export async function writeSettings(directory: string): Promise<void> {
   for (const name of ['node', 'volumes', 'workloads', 'laptop/home/tmp', 'laptop/bin'])
     fs.mkdirSync(path.join(directory, name), { recursive: true });
   const authority = await makeAuthority('kubernetes');
-  const hosts = [NODE_ADDRESS, API_ADDRESS, '127.0.0.1', '10.96.0.1'];
+  const hosts = [NODE_ADDRESS, API_ADDRESS, '127.0.0.1', '10.96.0.1', 'kubernetes.default.svc'];
   const own = await issueMember(authority, { clusterId: 'kubernetes', memberId: 'node', hosts });
   const [system, operator, limited] = [randomUUID(), randomUUID(), randomUUID()];
   const accounts = generateKeyPairSync('ec', { namedCurve: 'P-256' });

@@ -27,7 +27,10 @@ export async function logIn(connection: Connection, { path, role, jwt }: JwtLogi
   const answer = await askAny({ ...connection, token: '' }, what, request);
   const token = parseAs(AUTH, answer)?.auth.clienttoken;
   if (token !== undefined) return token;
-  const hint = 'Check that the auth method is mounted there, and that the role is bound to this service account';
+  // Vault gives the same answer if it could not ask Kubernetes about the account.
+  const hint =
+    'Check that the auth method is mounted there, that the role is bound to this service account, ' +
+    "and that Vault reaches the method's kubernetes_host and may review tokens there";
   throw new RefusedError('not-authorized', `${what}: ${errorText(answer.body)}`, hint);
 }
 
