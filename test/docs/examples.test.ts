@@ -19,7 +19,8 @@ describe('examples', () => {
       commands: Record<string, { flags: Record<string, { char?: string }> }>;
     };
     let seen = 0;
-    for (const name of files)
+    const units = fs.readdirSync(path.join(ROOT, 'deploy/systemd')).map((unit) => `../deploy/systemd/${unit}`);
+    for (const name of [...files, ...units])
       for (const [line, topic = '', verb = ''] of read(name).matchAll(/raft-inspector ([a-z]+) ([a-z]+)[^\n&]*/g)) {
         const command = commands[`${topic}:${verb}`];
         assert.ok(command, `${name}: ${line}`);
