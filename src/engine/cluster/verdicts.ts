@@ -96,7 +96,10 @@ export function describeWrites({ from, to, count, isCommitted }: UnsharedWrites)
 }
 
 /** How the states of the members differ, or null if they are equal as far as the product can show. */
-export type StateDifference = Fact<string | null>;
+export type StateDifference = Fact<string | null> & {
+  /** The servers that differ from their leader, if that is how they were compared. */
+  readonly oddEndpoints?: readonly string[];
+};
 
 export type Health = {
   readonly healthyVoters: number;
@@ -105,7 +108,7 @@ export type Health = {
 } & (
   | ({ readonly verdict: 'healthy' } & Proven)
   | { readonly verdict: 'degraded' }
-  | { readonly verdict: 'diverged'; readonly difference: string }
+  | { readonly verdict: 'diverged'; readonly difference: string; readonly oddEndpoints: readonly string[] }
 );
 
 /** @param list The members after a read that needs a majority, with the silent ones marked as down. */
@@ -113,10 +116,11 @@ export function judgeHealth(list: MemberList, states: StateDifference): Health {
   const voters = list.members.filter(({ role }) => role === 'voter');
   const found = {
     healthyVoters: voters.filter(({ healthy }) => healthy).length,
-    notChecked: states.isKnown ? null : `The hashes of the members' data were not compared: ${states.reason}.`,
+    notChecked: states.isKnown ? null : `The members' data was not compared: ${states.reason}.`,
   };
   const difference = list.unequalStates ?? (states.isKnown ? states.value : null);
-  if (difference !== null) return { ...found, verdict: 'diverged', difference };
+  if (difference !== null)
+    return { ...found, verdict: 'diverged', difference, oddEndpoints: states.oddEndpoints ?? [] };
   if (list.leader === null || found.healthyVoters < voters.length) return { ...found, verdict: 'degraded' };
   return { ...found, verdict: 'healthy' } as Health;
 }

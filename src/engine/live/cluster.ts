@@ -176,6 +176,13 @@ export interface DrillKeyStore {
   delete(key: Uint8Array, options: CallOptions): Promise<unknown>;
 }
 
+export interface ReplicaComparison {
+  /** `what` is a plural noun, such as `keys`. */
+  readonly differing: readonly { readonly endpoint: string; readonly what: string }[];
+  /** Why a part of the data could not be compared. */
+  readonly doubt: string | null;
+}
+
 /**
  * A running cluster of any product. A failed call rejects with an `InspectorError` whose class tells whether it had an
  * effect: none after `RefusedError` and `UnreachableError`, and possibly after `OutcomeUnknownError`.
@@ -219,6 +226,8 @@ export interface LiveCluster {
    * @throws {RefusedError} `compacted`.
    */
   stateHashes?(revision: number | null, options: CallOptions): Promise<StateHash[]>;
+  /** Compares the data of each endpoint with the leader's, where there are no hashes. Null if that is not possible. */
+  compareWithLeader?(options: CallOptions): Promise<ReplicaComparison | null>;
   /** Whether the leader rejects a peer with this id, which no current member has. Null if that cannot be tested. */
   refusesMember?(id: MemberId, options: CallOptions): Promise<boolean | null>;
   /** The uptime of a member's process, or null if the member does not report it. */

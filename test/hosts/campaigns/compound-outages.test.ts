@@ -1,10 +1,12 @@
 // Several faults at once, and an operator's own attempts, on real servers.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import { gunzipSync } from 'node:zlib';
 import { formatPeer, listMembers, readServedKeys, writeKey } from '../../outages/real/clients.ts';
 import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
 import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
 import { isPassed } from '../../outages/real/judge.ts';
+import { observeUntil } from '../../outages/real/observe.ts';
 import { repairAndJudge } from '../../outages/real/play.ts';
 import { killServer } from '../../outages/real/servers.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
@@ -86,6 +88,32 @@ itAfter(
     assert.deepEqual(await listMissingKeys(stage), []);
   },
 );
+
+for (const product of ['consul', 'nomad'] as const)
+  itAfter({ product }, '3/lag:2,lag:3', 'finds a follower whose applied entries were overwritten', async (stage) => {
+    const { bed } = stage;
+    const overwritten = stage.ledger.acknowledged[9]!;
+    await playEvents(stage, 'restore:2');
+    await waitFor(
+      'the follower to join it',
+      async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1)),
+      90_000,
+    );
+    await playEvents(stage, 'busy');
+    const { differs } = await observeUntil(stage, 20_000, (seen) => seen.differs);
+    assert.ok(differs, 'The story has not made the members differ.');
+    assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
+    const refused = await typeOnHosts(stage, 'recover run');
+    assert.match(refused.said, new RegExp(`snapshot save with -stale[^]*--replace ${product}-1`));
+    const save =
+      product === 'consul'
+        ? ['snapshot', 'save', `-http-addr=${bed.endpoint(1)}`]
+        : ['operator', 'snapshot', 'save', `-address=${bed.endpoint(1)}`];
+    await bed.client([product, ...save, '-stale', 'own.snap']);
+    assert.ok(gunzipSync(fs.readFileSync(bed.laptopPath('own.snap'))).includes(overwritten));
+    await execute(stage, await typeOnHosts(stage, `recover run --replace ${product}-1`));
+    assert.ok((await observeUntil(stage, 20_000, ({ isWhole }) => isWhole)).isWhole);
+  });
 
 itAfter(
   { product: 'etcd' },

@@ -22,7 +22,7 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
   const onlyVoter = findOnlyVoter(notes, cluster);
   const isReplacing = cluster.hosts.some((host) => notes.discarded.has(host));
   if (health.verdict === 'diverged' && !isReplacing && onlyVoter === undefined)
-    return divergence(notes, cluster, health.difference);
+    return divergence(notes, cluster, health);
   for (const host of cluster.hosts) {
     // A learner has received all that it holds from the only voter.
     if (health.verdict !== 'diverged' || onlyVoter !== undefined) notes.followers.add(host);
@@ -145,12 +145,22 @@ function refuseRepeatedStart(notes: Deliberation, hosts: readonly HostDecision[]
   );
 }
 
-function divergence(notes: Deliberation, { hosts }: ServingCluster, unequal: string): Draft {
+function divergence(notes: Deliberation, { hosts }: ServingCluster, health: Health & { verdict: 'diverged' }): Draft {
+  const reason = `the members serve different data, because ${health.difference}`;
+  if (health.oddEndpoints.length > 0) {
+    const odd = hosts.filter(({ state }) => health.oddEndpoints.includes(state?.endpoint ?? ''));
+    const replaced = odd.length > 0 ? names(odd).join(',') : '<hosts>';
+    // This tool takes its snapshots from the leader, and a stop ends a state that the log no longer gives.
+    const hint =
+      "Clients get the leader's data, and the other data may be only in memory. To keep it, run the product's own " +
+      `snapshot save with -stale against such a server. Then add --replace ${replaced}`;
+    return notes.dispute('states', hosts, reason, hint);
+  }
   const save = commandText('snapshot save', [], { host: [placeholder('its host')], output: 'right.snap' });
   return notes.dispute(
     'states',
     hosts,
-    `the members serve different data, because ${unequal}`,
+    reason,
     'If most members have the right data, add --replace with the other hosts. Otherwise back up the member that has it ' +
       `(${save}), and add --snapshot right.snap --replace ${names(notes.hosts).join(',')}`,
   );

@@ -10,6 +10,7 @@ import type {
   DrillKeyStore,
   KvAccess,
   LiveCluster,
+  ReplicaComparison,
   SilentMember,
   SnapshotOffer,
   VoteMigration,
@@ -40,6 +41,7 @@ import {
   toNoAnswerFailure,
   type Effect,
 } from './failures.ts';
+import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import {
@@ -166,6 +168,14 @@ export class HashicorpCluster implements LiveCluster {
       parseAnswer((await unlessFailed(this.askAny('followers', path, { timeoutMs, headers }, 'none')))?.body ?? '');
     const readHealths = () => this.healths(options);
     return findFailingFollowers({ kind: this.kind, tryGet, readHealths }, list, ids, options);
+  }
+
+  /** A standby of Vault answers no read from its own data. */
+  async compareWithLeader(options: CallOptions): Promise<ReplicaComparison | null> {
+    const { kind, client, bestFirst: endpoints } = this;
+    if (kind === 'vault') return null;
+    const scope = this.named.scope ?? {};
+    return compareReplicas({ kind, client, endpoints, withScope: (path) => withScope(path, scope) }, options);
   }
 
   async leader(options: CallOptions): Promise<LeaderView> {

@@ -4,6 +4,7 @@ import { markSilent } from '../../../live/confirm-voters.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 import { productNamed } from '../../../products/index.ts';
 import { hasTimeLimit } from '../../../system/time-limit.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
@@ -33,6 +34,7 @@ import {
   knownReply,
   type OpenEndpoints,
 } from './probes.ts';
+import { findOddReplicas } from '../../../cluster/compare-states.ts';
 import { possibleVoters } from '../../../cluster/election.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
 import { mayPass, resultOrError } from '../../../live/failures.ts';
@@ -146,24 +148,27 @@ async function takeSecondSample(
   const isAnyMute = rows.some(({ isMute }) => isMute === true);
   const peerUrls = first.members.flatMap(({ addresses, version }) => (version !== null || isAnyMute ? addresses : []));
   const startedAt = nowMs();
-  const [hashes, sizes, alarms, answered, majorityAnswers, vitals, certificates, peerCertificates] = await Promise.all([
-    first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
-    readSpace(cluster, timeoutMs, first.leader !== null),
-    first.leader === null || first.alarms === undefined
-      ? null
-      : answerOrError(cluster.maintenance?.().alarms({ timeoutMs })),
-    access.endpoints.length < 2 ? [] : askOthers(),
-    first.leader === null ? null : answersReads(cluster, timeoutMs),
-    health.parseVitals === null ? [] : readVitals(first, others, health.parseVitals, tls, probeMs, route),
-    shownCertificates(others, tls, probeMs, route),
-    shownCertificates(peerUrls, null, probeMs, route),
-    pause(isStuck ? 0 : first.leader === null ? ELECTION_MS : WRITE_MS),
-  ]);
+  const [hashes, sizes, alarms, answered, majorityAnswers, vitals, certificates, peerCertificates, replicas] =
+    await Promise.all([
+      first.leader === null ? null : answerOrError(cluster.stateHashes?.(null, { timeoutMs })),
+      readSpace(cluster, timeoutMs, first.leader !== null),
+      first.leader === null || first.alarms === undefined
+        ? null
+        : answerOrError(cluster.maintenance?.().alarms({ timeoutMs })),
+      access.endpoints.length < 2 ? [] : askOthers(),
+      first.leader === null ? null : answersReads(cluster, timeoutMs),
+      health.parseVitals === null ? [] : readVitals(first, others, health.parseVitals, tls, probeMs, route),
+      shownCertificates(others, tls, probeMs, route),
+      shownCertificates(peerUrls, null, probeMs, route),
+      compareServingReplicas(cluster, look, access, probeMs),
+      pause(isStuck ? 0 : first.leader === null ? ELECTION_MS : WRITE_MS),
+    ]);
   const position = ({ endpoint }: EndpointReply): number => access.endpoints.indexOf(endpoint);
   const replies = answered.length === 0 ? [] : [...answered, ...silent].toSorted((a, b) => position(a) - position(b));
   const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
-  const last = isStuck ? first : markSilent(await listAgain(cluster, first, rows, access, timeoutMs), look.silent);
+  const listed = isStuck ? first : markSilent(await listAgain(cluster, first, rows, access, timeoutMs), look.silent);
+  const last = replicas === null ? listed : { ...listed, unequalStates: replicas };
   const betweenMs = nowMs() - startedAt;
   // Measured last, while this process has nothing else to do.
   const roundTrips = route === undefined ? await measureRoundTrips(others, probeMs) : null;
@@ -182,6 +187,19 @@ async function takeSecondSample(
     odd,
     failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };
+}
+
+/** Says how the data of the serving members differs from their leader's, if that has been shown. */
+async function compareServingReplicas(
+  cluster: LiveCluster,
+  { list, rows }: Extract<Look, { list: MemberList }>,
+  access: ClusterAccess,
+  timeoutMs: number,
+): Promise<string | null> {
+  const serving = rows.flatMap(({ state, endpoint }) => (state === 'serving' ? (endpoint ?? []) : []));
+  if (cluster.compareWithLeader === undefined || list.leader === null || serving.length === 0) return null;
+  const found = await withConnection(access.only(serving), (opened) => findOddReplicas(opened, { timeoutMs }));
+  return found.isKnown ? found.value : null;
 }
 
 /** While there is a leader, an endpoint that has used up its time is asked once more. */
