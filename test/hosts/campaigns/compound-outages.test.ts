@@ -103,16 +103,19 @@ for (const product of ['consul', 'nomad'] as const)
     const { differs } = await observeUntil(stage, 20_000, (seen) => seen.differs);
     assert.ok(differs, 'The story has not made the members differ.');
     assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
-    const refused = await typeOnHosts(stage, 'recover run');
-    assert.match(refused.said, new RegExp(`snapshot save with -stale[^]*--replace ${product}-1`));
+    assert.match((await typeOnHosts(stage, 'recover run')).said, /snapshot save with -stale/);
     const save =
       product === 'consul'
         ? ['snapshot', 'save', `-http-addr=${bed.endpoint(1)}`]
         : ['operator', 'snapshot', 'save', `-address=${bed.endpoint(1)}`];
-    await bed.client([product, ...save, '-stale', 'own.snap']);
+    // No snapshot is taken between a change of members and the next entry.
+    await waitFor('a snapshot', async () => {
+      await writeKey(stage, 2);
+      return bed.client([product, ...save, '-stale', 'own.snap']).then(() => true);
+    });
     assert.ok(gunzipSync(fs.readFileSync(bed.laptopPath('own.snap'))).includes(overwritten));
-    await execute(stage, await typeOnHosts(stage, `recover run --replace ${product}-1`));
-    assert.ok((await observeUntil(stage, 20_000, ({ isWhole }) => isWhole)).isWhole);
+    const { verdict, reason, trail } = await repairAndJudge(stage, parseStory('3/lag:2,lag:3,restore:2,busy'));
+    assert.ok(isPassed(verdict), `${verdict}: ${reason} ${trail.join(' ')}`);
   });
 
 itAfter(

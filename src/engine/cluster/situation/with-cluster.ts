@@ -15,6 +15,8 @@ import { fromDisks, needsNewLog, noteCutCommands, renewLog } from './from-disks.
 import { findLead, isAhead, isForeign, relateDisk } from './judge.ts';
 import { findCopies, findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
 
+type Diverged = Extract<Health, { verdict: 'diverged' }>;
+
 /** A cluster serves, and is kept. The other hosts are started, or join as new members. */
 export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft {
   const { list } = cluster;
@@ -31,7 +33,7 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
 
   const leader = cluster.hosts.find(({ state }) => state?.isLeader) ?? (cluster.hosts[0] as HostFacts);
   relateDisks(notes, cluster, leader);
-  const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster);
+  const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster, health);
   if (refusal !== null) return refusal;
   const hosts = decideHosts(notes, cluster);
   const conflict = refuseRepeatedStart(notes, hosts) ?? compareBackup(notes, cluster, hosts);
@@ -89,7 +91,7 @@ function refuseForeignDisk(notes: Deliberation, { hosts }: ServingCluster): Draf
   return notes.dispute('clusters', foreign, reason);
 }
 
-function refuseNeededVoter(notes: Deliberation, { list, hosts }: ServingCluster): Draft | null {
+function refuseNeededVoter(notes: Deliberation, { list, hosts }: ServingCluster, health: Health): Draft | null {
   const staying = hosts.filter((host) => !notes.discarded.has(host)).map((host) => findMember(list, host));
   const needed = hosts.filter((host) => {
     const member = findMember(list, host);
@@ -97,8 +99,12 @@ function refuseNeededVoter(notes: Deliberation, { list, hosts }: ServingCluster)
   });
   if (needed.length === 0) return null;
   const reason = `the cluster would lose its majority without ${showList(names(needed))}`;
-  if (!needed.some((host) => notes.relations.get(host) === 'copy'))
-    return notes.disagreement(reason, 'Run this without --replace first, so that the other members are healthy');
+  // No other member is started or added while the states differ.
+  const hint =
+    health.verdict === 'diverged'
+      ? `Save a snapshot of the right data as right.snap, and use ${restoreFlags(notes)}`
+      : 'Run this without --replace first, so that the other members are healthy';
+  if (!needed.some((host) => notes.relations.get(host) === 'copy')) return notes.disagreement(reason, hint);
   if (notes.isOverridden('quorum-present')) {
     for (const host of needed) notes.discarded.delete(host);
     notes.followers.clear();
@@ -145,25 +151,31 @@ function refuseRepeatedStart(notes: Deliberation, hosts: readonly HostDecision[]
   );
 }
 
-function divergence(notes: Deliberation, { hosts }: ServingCluster, health: Health & { verdict: 'diverged' }): Draft {
+function divergence(notes: Deliberation, { list, hosts }: ServingCluster, health: Diverged): Draft {
   const reason = `the members serve different data, because ${health.difference}`;
-  if (health.oddEndpoints.length > 0) {
-    const odd = hosts.filter(({ state }) => health.oddEndpoints.includes(state?.endpoint ?? ''));
-    const replaced = odd.length > 0 ? names(odd).join(',') : '<hosts>';
-    // This tool takes its snapshots from the leader, and a stop ends a state that the log no longer gives.
+  if (health.oddEndpoints.length === 0) {
+    const save = commandText('snapshot save', [], { host: [placeholder('its host')], output: 'right.snap' });
     const hint =
-      "Clients get the leader's data, and the other data may be only in memory. To keep it, run the product's own " +
-      `snapshot save with -stale against such a server. Then add --replace ${replaced}`;
+      'If most members have the right data, add --replace with the other hosts. Otherwise back up the member that ' +
+      `has it (${save}), and add ${restoreFlags(notes)}`;
     return notes.dispute('states', hosts, reason, hint);
   }
-  const save = commandText('snapshot save', [], { host: [placeholder('its host')], output: 'right.snap' });
-  return notes.dispute(
-    'states',
-    hosts,
-    reason,
-    'If most members have the right data, add --replace with the other hosts. Otherwise back up the member that has it ' +
-      `(${save}), and add --snapshot right.snap --replace ${names(notes.hosts).join(',')}`,
-  );
+  const odd = hosts.filter(({ state }) => health.oddEndpoints.includes(state?.endpoint ?? ''));
+  const isNeeded = odd.some((host) => isNeededForMajority(list, findMember(list, host)?.id));
+  const save = commandText('snapshot save', [], { host: [placeholder('a host')], output: 'right.snap' });
+  const wayOut =
+    odd.length === 0 || isNeeded
+      ? `save the leader's data (${save}), and add ${restoreFlags(notes)}`
+      : `add --replace ${names(odd).join(',')}`;
+  // This tool takes its snapshots from the leader, and a stop ends a state that the log no longer gives.
+  const hint =
+    "Clients get the leader's data, and the other data may be only in memory. To keep it, run the product's own " +
+    `snapshot save with -stale against such a server. Then ${wayOut}`;
+  return notes.dispute('states', hosts, reason, hint);
+}
+
+function restoreFlags({ hosts }: Deliberation): string {
+  return `--snapshot right.snap --replace ${names(hosts).join(',')}`;
 }
 
 /** Whether an interrupted run has set the old data of this host aside, and begun to add it. */
