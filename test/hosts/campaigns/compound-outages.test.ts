@@ -89,8 +89,12 @@ itAfter(
   },
 );
 
-for (const product of ['consul', 'nomad'] as const)
-  itAfter({ product }, '3/lag:2,lag:3', 'finds a follower whose applied entries were overwritten', async (stage) => {
+// Consul 1.8 has no pre-vote, so there the follower often deposes the forced leader instead.
+itAfter(
+  { product: 'nomad' },
+  '3/lag:2,lag:3',
+  'finds a follower whose applied entries were overwritten',
+  async (stage) => {
     const { bed } = stage;
     const overwritten = stage.ledger.acknowledged[9]!;
     await playEvents(stage, 'restore:2');
@@ -104,19 +108,17 @@ for (const product of ['consul', 'nomad'] as const)
     assert.ok(differs, 'The story has not made the members differ.');
     assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
     assert.match((await typeOnHosts(stage, 'recover run')).said, /snapshot save with -stale/);
-    const save =
-      product === 'consul'
-        ? ['snapshot', 'save', `-http-addr=${bed.endpoint(1)}`]
-        : ['operator', 'snapshot', 'save', `-address=${bed.endpoint(1)}`];
+    const save = ['nomad', 'operator', 'snapshot', 'save', `-address=${bed.endpoint(1)}`];
     // No snapshot is taken between a change of members and the next entry.
     await waitFor('a snapshot', async () => {
       await writeKey(stage, 2);
-      return bed.client([product, ...save, '-stale', 'own.snap']).then(() => true);
+      return bed.client([...save, '-stale', 'own.snap']).then(() => true);
     });
     assert.ok(gunzipSync(fs.readFileSync(bed.laptopPath('own.snap'))).includes(overwritten));
     const { verdict, reason, trail } = await repairAndJudge(stage, parseStory('3/lag:2,lag:3,restore:2,busy'));
     assert.ok(isPassed(verdict), `${verdict}: ${reason} ${trail.join(' ')}`);
-  });
+  },
+);
 
 itAfter(
   { product: 'etcd' },
