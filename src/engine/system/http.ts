@@ -4,6 +4,7 @@ import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import { Readable } from 'node:stream';
 import tls from 'node:tls';
+import { checkServerName } from './certificate-name.ts';
 import { orElse } from './or-else.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 
@@ -196,6 +197,7 @@ export class HttpClient {
       try {
         const request = isSecure
           ? https.request(url, {
+              checkServerIdentity: checkServerName,
               ...options,
               // Always stated, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
               rejectUnauthorized: acceptsAnyCertificate !== true,
@@ -245,7 +247,7 @@ function sharedContext(pem: Pem): { secureContext: tls.SecureContext } {
 function verifiedAs(name: string): RoutedOptions {
   return {
     servername: isIP(name) === 0 ? name : '',
-    checkServerIdentity: (_dialled, certificate) => tls.checkServerIdentity(name, certificate),
+    checkServerIdentity: (_dialled, certificate) => checkServerName(name, certificate),
   };
 }
 

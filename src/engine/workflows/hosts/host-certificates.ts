@@ -1,8 +1,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import net from 'node:net';
 import type { Host } from '../../hosts/host.ts';
 import { runSealed } from '../../hosts/sealed.ts';
 import type { ClientListener, KeyPairFiles } from '../../live/client-listener.ts';
+import { isValidForHost } from '../../system/certificate-name.ts';
 import { orElse } from '../../system/or-else.ts';
 import { shellScript } from '../../system/shell-script.ts';
 
@@ -92,8 +92,7 @@ export async function readKeyPair(server: ServerFiles, pairs: readonly KeyPairFi
 
 /** Returns a name for which the certificate is valid, and prefers `wanted`. */
 export function nameIn(certificate: X509Certificate, wanted: string): string {
-  const fits = net.isIP(wanted) === 0 ? certificate.checkHost(wanted) : certificate.checkIP(wanted);
-  if (fits !== undefined) return wanted;
+  if (isValidForHost(certificate, wanted)) return wanted;
   const name = /(?:^|, )(?:DNS|IP Address):([\w.:*-]+)(?:,|$)/.exec(certificate.subjectAltName ?? '')?.[1];
   return name?.replace('*', 'server') ?? /^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? wanted;
 }

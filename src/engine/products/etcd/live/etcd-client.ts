@@ -1,5 +1,5 @@
 import net from 'node:net';
-import { checkServerIdentity as checkIdentity, createSecureContext } from 'node:tls';
+import { createSecureContext } from 'node:tls';
 import {
   Client,
   connectivityState,
@@ -9,6 +9,7 @@ import {
   type ChannelCredentials,
   type ServiceError,
 } from '@grpc/grpc-js';
+import { checkServerName } from '../../../system/certificate-name.ts';
 import { toPlain, asBuffer } from '../../../raft/native/bytes.ts';
 import { type ConnectionTrouble, connectionTrouble } from '../../../raft/adapters/grpc/connection-trouble.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
@@ -269,8 +270,8 @@ export class EtcdClient {
     const { tls, anyHostName, route, serverName } = this.options;
     if (!this.isSecure(endpoint)) return credentials.createInsecure();
     const host = serverName ?? route?.certificateName(endpoint.authority) ?? bareHost(endpoint);
-    const checkServerIdentity: typeof checkIdentity =
-      anyHostName === true ? () => undefined : (_name, certificate) => checkIdentity(host, certificate);
+    const checkServerIdentity: typeof checkServerName =
+      anyHostName === true ? () => undefined : (_name, certificate) => checkServerName(host, certificate);
     const pem = (text: string | null | undefined): Buffer | null =>
       text === null || text === undefined ? null : Buffer.from(text);
     try {

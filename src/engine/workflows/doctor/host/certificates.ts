@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
-import net from 'node:net';
 import type { ConfiguredCertificate } from '../../../live/host-checks.ts';
+import { isValidForHost } from '../../../system/certificate-name.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { ownerName } from '../../../system/permission.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
@@ -126,12 +126,9 @@ function judgeNames(files: ConfiguredCertificate, leaf: X509Certificate): Doctor
   );
 }
 
-/** Whether a client that expects this host or URI accepts the certificate. Go's clients ignore the common name. */
+/** Whether a client that expects this host or URI accepts the certificate. */
 export function isValidFor(certificate: X509Certificate, wanted: string): boolean {
-  if (wanted.includes('://')) return subjectNames(certificate).includes(wanted);
-  const check = () =>
-    net.isIP(wanted) === 0 ? certificate.checkHost(wanted, { subject: 'never' }) : certificate.checkIP(wanted);
-  return orElse(check, undefined) !== undefined;
+  return wanted.includes('://') ? subjectNames(certificate).includes(wanted) : isValidForHost(certificate, wanted);
 }
 
 export function showNames(certificate: X509Certificate): string {
