@@ -3,6 +3,7 @@
 import { printable } from '../../model/control-characters.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { type HttpAnswer, HttpClient, type HttpRequest, NoAnswerError } from '../../system/http.ts';
+import { withinTimeLimit } from '../../system/time-limit.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError, type HostFault } from '../host.ts';
 import { newSocketPath } from '../tether.ts';
@@ -30,6 +31,12 @@ export const API_GROUPS: Readonly<Partial<Record<Kind, string>>> = {
 
 const CALL_MS = 30_000;
 const READ_ATTEMPTS = 3;
+const FIRST_PAUSE_MS = 250;
+const LONGEST_PAUSE_MS = 4000;
+/** A call that the server asks to have repeated is repeated for this long, or until `--timeout` ends. */
+const THROTTLED_MS = 240_000;
+const TOO_MANY_REQUESTS = 429;
+const UNAVAILABLE = 503;
 export const SEE_ROLE = 'docs/statefulsets.md has a Role with all rights that are needed';
 
 /** The API server has refused a call, or did not answer it. */
@@ -58,8 +65,27 @@ export function unless<T>(codes: readonly number[], fallback: T): (error: unknow
   };
 }
 
+/** The wait before a failed call is repeated, or null. A change is repeated only if it was surely not made. */
+function choosePause(method: Method, { status, headers }: HttpAnswer, attempt: number): number | null {
+  const ownMs = Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), LONGEST_PAUSE_MS);
+  const askedMs = parseRetryAfter(headers['retry-after']);
+  const isThrottled = status === TOO_MANY_REQUESTS || (method === 'GET' && status === UNAVAILABLE && askedMs !== null);
+  if (isThrottled) return Math.max(ownMs, askedMs ?? 0);
+  const mayPass = method === 'GET' && (status === 0 || status >= 500);
+  return mayPass && attempt < READ_ATTEMPTS ? ownMs : null;
+}
+
+/** The header holds either seconds or a date. */
+function parseRetryAfter(header = ''): number | null {
+  const pauseMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now();
+  return Number.isNaN(pauseMs) ? null : pauseMs;
+}
+
 /** The objects of one namespace. Every method throws an `ApiError` if the call fails. */
 export class Api {
+  /** Throws if a change that had to wait may no longer be made, because another operator has taken the lease. */
+  confirmChange: () => Promise<void> = () => Promise.resolve();
+
   private proxy: Promise<{ daemon: Daemon; client: HttpClient }> | null = null;
 
   constructor(
@@ -131,12 +157,15 @@ export class Api {
   }
 
   private async call(method: Method, path: string, body?: object): Promise<string> {
+    const endsAt = performance.now() + withinTimeLimit(THROTTLED_MS);
+    const needsLease = method !== 'GET' && !path.startsWith(this.pathOf('leases'));
     for (let attempt = 1; ; attempt += 1) {
       const answer = await this.send(method, path, body);
       if (answer.status >= 200 && answer.status < 300) return answer.body;
-      const mayPass = answer.status === 429 || (method === 'GET' && (answer.status === 0 || answer.status >= 500));
-      if (!mayPass || attempt === READ_ATTEMPTS) throw await this.explain(answer);
-      await sleep(attempt * 250);
+      const pauseMs = choosePause(method, answer, attempt);
+      if (pauseMs === null || performance.now() + pauseMs >= endsAt) throw await this.explain(answer);
+      await sleep(pauseMs);
+      if (needsLease) await this.confirmChange();
     }
   }
 
@@ -156,6 +185,7 @@ export class Api {
   }
 
   private async explain({ status, body }: HttpAnswer): Promise<ApiError> {
+    if (status === TOO_MANY_REQUESTS) return this.failure(status, 'it answers that there are too many requests');
     const said = tryParseJson(body);
     if (isRecord(said) && said['kind'] === 'Status') return this.failure(status, printable(String(said['message'])));
     // The proxy itself has failed, and says why only on stderr.
@@ -176,6 +206,13 @@ export class Api {
       );
     if (status === 401)
       return new ApiError(server, status, `${where} does not accept your login`, 'Log in again, and check --context');
+    if (status === TOO_MANY_REQUESTS)
+      return new ApiError(
+        server,
+        status,
+        `${where} cannot be used: ${reason}`,
+        'Wait until its load has fallen, or use a context without a rate limit. Then run the same command again',
+      );
     const hint = status === 403 ? `Check your rights and the policies of the namespace; ${SEE_ROLE}` : '';
     return new ApiError(server, status, `Kubernetes refuses: ${reason}`, hint || 'Run the same command again');
   }

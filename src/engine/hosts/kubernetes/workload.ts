@@ -15,7 +15,9 @@ export class Workload {
   private constructor(
     readonly api: Api,
     private set: StatefulSet,
-  ) {}
+  ) {
+    api.confirmChange = () => this.confirmLease();
+  }
 
   /** @throws {UsageError} If there is no such StatefulSet. */
   static async open(api: Api, name: string): Promise<Workload> {
