@@ -143,10 +143,14 @@ function pack(directory: string, file: string): void {
   try {
     // Create the file first, so that only its owner can read it. tar would follow the umask.
     fs.closeSync(fs.openSync(part, 'wx', 0o600));
+    // Without COPYFILE_DISABLE, the tar of macOS adds a file of attributes beside each file.
+    const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C', COPYFILE_DISABLE: '1' };
+    // BSD tar keeps holes by itself, and rejects this flag.
+    const sparse = runSync('tar', ['--version'], { env }).stdout.includes('GNU tar') ? ['--sparse'] : [];
     const done = runSync(
       'tar',
-      ['--create', '--gzip', '--sparse', '--numeric-owner', '--file', part, '--directory', directory, '.'],
-      { env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' } },
+      ['--create', '--gzip', ...sparse, '--numeric-owner', '--file', part, '--directory', directory, '.'],
+      { env },
     );
     if (done.startError !== null)
       throw new PartialError(

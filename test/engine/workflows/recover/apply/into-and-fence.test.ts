@@ -13,6 +13,7 @@ import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake } from '../../../../helpe
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { undoPlan } from '../../../../helpers/undo-plan.ts';
+import { skipWithout } from '../../../../helpers/skip-without.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 
@@ -45,6 +46,18 @@ describe('recover apply on real files', () => {
       /^RefusedError: backup-inside/,
     );
     assert.deepEqual(fs.readdirSync(path.join(root, 'elsewhere')), ['new']);
+  });
+
+  it('--into an archive, with the tar of BSD and macOS', async function () {
+    const bsdtar = '/usr/bin/bsdtar';
+    skipWithout(this, fs.existsSync(bsdtar) ? null : 'bsdtar is not installed (libarchive-tools)');
+    const { PATH } = process.env;
+    const into = path.join(root, 'new.tgz');
+    fs.mkdirSync(path.join(root, 'bin'));
+    fs.symlinkSync(bsdtar, path.join(root, 'bin/tar'));
+    process.env['PATH'] = `${path.join(root, 'bin')}:${PATH}`;
+    await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD).finally(() => (process.env['PATH'] = PATH));
+    assert.equal(execFileSync('tar', ['-xzOf', into, './member/snap/new/2.snap']).toString(), 'new snapshot');
   });
 
   it('--into an archive', async () => {
