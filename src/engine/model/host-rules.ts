@@ -71,13 +71,15 @@ export interface Installation {
   readonly usualSettings: readonly string[];
   /** The programs that run it as a part of something else, and keep control of it. */
   readonly installers?: readonly ClusterInstaller[];
-  /** What the entry point of its official image adds to the command of a server. */
-  readonly image?: {
+  /** What the entry points of the official images add to the command of a server, for it and for each fork. */
+  readonly images?: readonly {
+    /** The programs that name such an image. */
+    readonly programs: readonly string[];
     readonly flags: ServerCommand['flags'];
     readonly configDirectory: string;
     /** The variable whose text it stores as a file in that directory. */
     readonly configVariable: string;
-  };
+  }[];
   /**
    * Why a container with these settings must not be stopped and started, because its own scripts would then destroy data.
    * @param preStop The command that runs before each stop.

@@ -44,11 +44,14 @@ const consul: ServerProfile = {
   installation: {
     manifests: [],
     usualSettings: ['/etc/consul.d', '/etc/consul', '/opt/consul/config'],
-    image: {
-      flags: [{ name: 'data-dir', value: '/consul/data' }],
-      configDirectory: '/consul/config',
-      configVariable: 'CONSUL_LOCAL_CONFIG',
-    },
+    images: [
+      {
+        programs: ['consul'],
+        flags: [{ name: 'data-dir', value: '/consul/data' }],
+        configDirectory: '/consul/config',
+        configVariable: 'CONSUL_LOCAL_CONFIG',
+      },
+    ],
     recognises: (settings) => settings.get('server') === 'true',
     isMember: (settings) => settings.get('server') === 'true',
     // The agent's own services, checks and tokens stay where they are.
@@ -120,7 +123,15 @@ const vault: ServerProfile = {
   installation: {
     manifests: [],
     usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config', '/etc/openbao'],
-    image: { flags: [], configDirectory: '/vault/config', configVariable: 'VAULT_LOCAL_CONFIG' },
+    images: [
+      { programs: ['vault'], flags: [], configDirectory: '/vault/config', configVariable: 'VAULT_LOCAL_CONFIG' },
+      {
+        programs: ['bao', 'openbao'],
+        flags: [],
+        configDirectory: '/openbao/config',
+        configVariable: 'BAO_LOCAL_CONFIG',
+      },
+    ],
     recognises: usesRaft,
     isMember: usesRaft,
     memberFiles: () => ['vault.db', 'raft', 'node-id'],

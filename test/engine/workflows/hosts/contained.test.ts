@@ -48,6 +48,14 @@ describe('the settings of a server in a container', () => {
     assert.deepEqual([settings['data-dir'], settings['name'], settings['api-addr']], ['/data', 'vault-$&', 'API_ADDR']);
   });
 
+  it("come from OpenBao's own directory and variable in its image", async () => {
+    const start = { image: 'openbao/openbao:2.6.2', words: ['server'] };
+    const storage = '{"storage": {"raft": {"path": "/openbao/file"}}}';
+    const inFile = await settingsOf(start, { '/openbao/config/server.json': storage });
+    const inVariable = await settingsOf({ ...start, variables: { BAO_LOCAL_CONFIG: storage } });
+    assert.deepEqual([inFile['data-dir'], inVariable['data-dir']], ['/openbao/file', '/openbao/file']);
+  });
+
   it("include what an image's entry point adds, unless the command names the program", async () => {
     const variables = { CONSUL_LOCAL_CONFIG: '{"server": true, "node_name": "a"}' };
     const settings = await settingsOf({ image: 'hashicorp/consul:1.8', words: ['agent'], variables });

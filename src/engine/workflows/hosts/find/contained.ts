@@ -112,7 +112,8 @@ function withImageFlags(
   kind: ServerKind,
   draft: Draft,
 ): Launch {
-  const { image } = kind.installation;
+  const { images = [] } = kind.installation;
+  const image = images.find(({ programs }) => programs.includes(launch.program?.name ?? '')) ?? images[0];
   if (image === undefined || parseCommand(expandShell(words, environment)).program !== null) return launch;
   const local = path.posix.join(image.configDirectory, 'local.json');
   const text = environment.get(image.configVariable) ?? '';
