@@ -1,14 +1,13 @@
 import { decode, type DecoderOptions } from '@msgpack/msgpack';
 import type { EntryDecoders } from '../../../disk/store.ts';
 import { type DecodedEntry, type EntryDecoder, type LogEntry, keylessEntry } from '../../../model/reading.ts';
-import { ProtobufError, ProtobufReader, WIRE } from '../../../formats/protobuf.ts';
 import { NOMAD_VARIABLE_TYPE } from './msgpack-log.ts';
 import { chunkOf } from './raft-log.ts';
 import { decodeServers, idsBySuffrage } from './configuration.ts';
 import { anyKey } from '../../../formats/msgpack-keys.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import { orElse } from '../../../system/or-else.ts';
-import { decodeVaultWrites } from './vault-operations.ts';
+import { decodeVaultCommand, decodeVaultWrites, isWrite, type VaultOperation } from './vault-operations.ts';
 
 const MAX_NESTED = 128;
 
@@ -60,19 +59,24 @@ export const decodeConsulEntry: EntryDecoder = (entry) => {
       isOpaque: true,
     };
   if (name === null) return undecodable(`unknown(${type})`, `message type ${type}`);
+  if (NOT_MSGPACK.test(name)) return { ...keylessEntry(name), valueBytes: entry.bytes - 1 };
   const body = unpack(entry.data.subarray(1));
   // Batches and chunk states are not maps.
   return body === undefined ? undecodable(name, 'broken msgpack') : consulBody(name, fields(body) ?? {}, entry.bytes);
 };
 
-const CONSULS_OWN = /^(?:Autopilot|Coordinate|ConnectCA|SystemMetadata|FederationState)/;
+/** These commands hold protobuf messages, whose content is not shown. */
+const NOT_MSGPACK = /^(?:Peering|Resource$)/;
+const CONSULS_OWN = /^(?:Autopilot|Coordinate|ConnectCA|SystemMetadata|FederationState|RaftLogVerifierCheckpoint)/;
 
 /** Whether Consul's servers write such a command without any client: their own registrations and their housekeeping. */
 export function isConsulsOwn(command: Uint8Array): boolean {
   const name = CONSUL_TYPES[(command[0] ?? 0) & ~IGNORE_UNKNOWN_FLAG] ?? '';
-  if (name !== 'Register') return CONSULS_OWN.test(name);
+  if (name !== 'Register' && name !== 'Intention') return CONSULS_OWN.test(name);
   const body = fields(unpack(command.subarray(1)));
   if (body === null) return false;
+  // From 1.9 on, the first leader of a mesh clears the older table of intentions (agent/consul/leader_intentions.go).
+  if (name === 'Intention') return text(body['Op']) === 'delete-all';
   const checks = [body['Check'], body['Checks']].flat().flatMap((check) => text(fields(check)?.['CheckID']) ?? []);
   return (text(fields(body['Service'])?.['ID']) ?? 'consul') === 'consul' && checks.every((id) => id === 'serfHealth');
 }
@@ -225,46 +229,33 @@ export const decodeNomadEntry: EntryDecoder = (entry) => {
   return { ...keylessEntry(name), key, valueBytes: entry.bytes - 1 };
 };
 
-const VAULT_OPS = new Map([
-  [1, 'delete'],
-  [2, 'put'],
-  [4, 'restore callback'],
-  [8, 'get'],
-  [16, 'verifier checkpoint'],
-]);
-
-/**
- * Vault: protobuf `LogData` {1 repeated LogOperation {1 op, 3 key, 4 value}}; values are sealed
- * (physical/raft/types.proto).
- */
+/** Vault and OpenBao. The values are encrypted, so only their sizes are shown. */
 export const decodeVaultEntry: EntryDecoder = (entry) => {
   const own = decodeOwnEntry(entry) ?? decodePart(entry, 'batch');
   if (own !== null) return own;
-  try {
-    const nested: DecodedEntry[] = [];
-    let count = 0;
-    for (const reader = new ProtobufReader(entry.data); reader.next();) {
-      if (reader.field !== 1 || reader.wire !== WIRE.bytes) continue;
-      if (count++ < MAX_NESTED) nested.push(vaultOperation(entry.data.subarray(reader.from, reader.to)));
-    }
-    return nested.length === 1
-      ? (nested[0] as DecodedEntry)
-      : { ...keylessEntry('batch', `${count} ops`), ...nesting(nested, count) };
-  } catch (error) {
-    if (error instanceof ProtobufError) return undecodable('command', error.message);
-    throw error;
+  const command = decodeVaultCommand(entry.data);
+  if (typeof command === 'string') return undecodable('command', command);
+  const { operations, isTransaction } = command;
+  const shown = isTransaction ? operations.filter(({ kind }) => isWrite(kind)) : operations;
+  const nested = shown.slice(0, MAX_NESTED).map(describeVaultOperation);
+  if (isTransaction) {
+    const checks = operations.length - shown.length - 2;
+    const detail = `${shown.length} ops, applied only if ${checks === 1 ? '1 check holds' : `${checks} checks hold`}`;
+    const conditional = nested.map((operation): DecodedEntry => ({ ...operation, branch: 'then' }));
+    return { ...keylessEntry('txn', detail), ...nesting(conditional, shown.length) };
   }
+  return nested.length === 1
+    ? (nested[0] as DecodedEntry)
+    : { ...keylessEntry('batch', `${shown.length} ops`), ...nesting(nested, shown.length) };
 };
 
-function vaultOperation(message: Uint8Array): DecodedEntry {
-  const decoded = keylessEntry('unknown');
-  for (const reader = new ProtobufReader(message); reader.next();) {
-    if (reader.field === 1 && reader.wire === WIRE.varint) decoded.op = VAULT_OPS.get(reader.low) ?? `op ${reader.low}`;
-    if (reader.wire !== WIRE.bytes) continue;
-    if (reader.field === 3) decoded.key = Buffer.from(message.subarray(reader.from, reader.to)).toString('utf8');
-    if (reader.field === 4) decoded.valueBytes = reader.to - reader.from;
-  }
-  return decoded.op === 'put' || decoded.op === 'delete' ? decoded : { ...decoded, isRead: true };
+function describeVaultOperation({ kind, key, value }: VaultOperation): DecodedEntry {
+  return {
+    ...keylessEntry(kind),
+    key: text(Buffer.from(key, 'latin1')),
+    valueBytes: value?.length ?? null,
+    ...(!isWrite(kind) && { isRead: true }),
+  };
 }
 
 const BY_PROGRAM = {

@@ -135,13 +135,13 @@ function examinePages(bolt: BoltFile, snapshot: FileSnapshot | null, replay: Vau
 }
 
 /** The entries that vault.db claims to have applied but whose writes it lacks. Only the last write of a key counts. */
-function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, termAt }: VaultReplay): number[] {
+function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, disputed, termAt }: VaultReplay): number[] {
   // After a snapshot from the leader, the log may end earlier, or with uncommitted entries of an older term.
   if (termAt === null || termAt < applied.term) return [];
   const bucket = bolt.bucket(DATA_BUCKET);
   const differing: number[] = [];
   for (const [key, { index, crc }] of writes) {
-    if (index > applied.index) continue;
+    if (index > applied.index || disputed.has(key)) continue;
     const stored = storedCrc(bucket, key);
     // A recovered copy has no lock until its server becomes active.
     if (key === LOCK_KEY && stored === null) continue;

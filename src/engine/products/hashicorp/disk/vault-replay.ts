@@ -2,7 +2,14 @@ import zlib from 'node:zlib';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import type { LogEntry, LogRecord } from '../../../model/reading.ts';
 import { chunkOf } from './raft-log.ts';
-import { decodeVaultWrites, isEncryptedValue, type VaultWrite } from './vault-operations.ts';
+import {
+  decodeVaultCommand,
+  isEncryptedValue,
+  listWrites,
+  type VaultCommand,
+  type VaultWrite,
+} from './vault-operations.ts';
+import { TransactionJudge } from './vault-transactions.ts';
 
 /** Vault keeps some ten thousand entries in its log, so these limits are only reached by unusual settings. */
 const MAX_KEYS = 500_000;
@@ -10,6 +17,7 @@ const MAX_KEY_BYTES = 128 << 20;
 const MAX_PENDING_BYTES = 256 << 20;
 const ZEROED_SECTOR = Buffer.alloc(512);
 const KEYRING = 'core/keyring';
+const NO_COMMAND: VaultCommand = { operations: [], isTransaction: false, isOpenBao: false };
 
 /** Reassembles commands that were logged in parts, as Vault's state machine does (go-raftchunking fsm.go). */
 export class VaultCommands {
@@ -17,11 +25,17 @@ export class VaultCommands {
   private pendingBytes = 0;
   private term = 0;
 
-  /** The writes of an entry, which are none for a part that does not complete its command. Null if they are unknown. */
+  /** The writes that an entry makes unless it is rejected. Null if they are unknown. */
   writesOf(entry: LogEntry): VaultWrite[] | null {
-    if (entry.kind !== 'command') return [];
+    const command = this.read(entry);
+    return command && listWrites(command);
+  }
+
+  /** The command of an entry, which is empty for a part that does not complete it. Null if it is unknown. */
+  read(entry: LogEntry): VaultCommand | null {
+    if (entry.kind !== 'command') return NO_COMMAND;
     const chunk = chunkOf(entry);
-    if (chunk === null) return decodeVaultWrites(entry.data);
+    if (chunk === null) return decodeOrNull(entry.data);
     // A new leader never completes the commands of the previous one.
     if (entry.term !== this.term) this.forget();
     this.term = entry.term;
@@ -33,17 +47,22 @@ export class VaultCommands {
     const parts = this.pending.get(chunk.operation) ?? new Map<number, Buffer>();
     this.pending.set(chunk.operation, parts.set(chunk.part, Buffer.from(entry.data)));
     // The last part completes the command, even if the first parts are no longer in the log.
-    if (parts.size < chunk.parts) return chunk.part === chunk.parts ? null : [];
+    if (parts.size < chunk.parts) return chunk.part === chunk.parts ? null : NO_COMMAND;
     this.pending.delete(chunk.operation);
     const command = Buffer.concat([...parts].sort(([a], [b]) => a - b).map(([, data]) => data));
     this.pendingBytes -= command.length;
-    return decodeVaultWrites(command);
+    return decodeOrNull(command);
   }
 
   private forget(): void {
     this.pending.clear();
     this.pendingBytes = 0;
   }
+}
+
+function decodeOrNull(bytes: Uint8Array): VaultCommand | null {
+  const command = decodeVaultCommand(bytes);
+  return typeof command === 'string' ? null : command;
 }
 
 /** The newest write of a key. `crc` is that of the value, and null for a delete. */
@@ -57,6 +76,11 @@ export interface LastWrite {
 export interface VaultReplay {
   /** The last write of each key in the unbroken run of entries at the end of the log. */
   writes: Map<string, LastWrite>;
+  /**
+   * The keys that a rejected transaction has tried to write since then. OpenBao forgets its recent writes when it
+   * restarts, and can then apply a transaction that the other members have rejected.
+   */
+  disputed: Set<string>;
   /** The last entry that was read, or null. */
   last: LogPosition | null;
   /** The commands after the applied index: their number, the term of the last one, and the number in that term. */
@@ -73,6 +97,7 @@ export interface VaultReplay {
 export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex = 0): VaultReplay {
   const replay: VaultReplay = {
     writes: new Map(),
+    disputed: new Set(),
     last: null,
     behind: { commands: 0, lastTerm: 0, inLastTerm: 0, hasConfiguration: false },
     termAt: null,
@@ -80,10 +105,13 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
     whyIncomplete: null,
   };
   const commands = new VaultCommands();
+  const judge = new TransactionJudge();
   let keyBytes = 0;
   const beginAnew = (why: string): void => {
     replay.whyIncomplete ??= why;
     replay.writes.clear();
+    replay.disputed.clear();
+    judge.forget();
     replay.termAt = null;
     keyBytes = 0;
   };
@@ -98,9 +126,18 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
     replay.last = { term, index };
     if (index === applied) replay.termAt = term;
     if (index > applied) countBehind(replay.behind, record);
-    const writes = commands.writesOf(record);
-    if (writes === null) beginAnew(`entry ${index} holds an operation whose effect is not known`);
-    for (const write of writes ?? []) keyBytes += noteWrite(replay, record, write, keyBytes);
+    const command = commands.read(record);
+    if (command === null) {
+      beginAnew(`entry ${index} holds an operation whose effect is not known`);
+      continue;
+    }
+    const outcome = judge.apply(index, command);
+    if (outcome === 'unknown') replay.whyIncomplete ??= `the transaction in entry ${index} may have been rejected`;
+    for (const write of listWrites(command)) {
+      if (outcome === 'applied') keyBytes += noteWrite(replay, record, write, keyBytes);
+      else if (outcome === 'unknown') replay.writes.delete(write.key);
+      else if (replay.writes.has(write.key)) replay.disputed.add(write.key);
+    }
   }
   if (replay.last === null) replay.whyIncomplete ??= 'the log is empty';
   if (replay.writes.get(KEYRING)?.crc == null) replay.whyIncomplete ??= "the log does not hold Vault's keyring";
@@ -114,6 +151,7 @@ function noteWrite(
   { key, value }: VaultWrite,
   keyBytes: number,
 ): number {
+  replay.disputed.delete(key);
   if (value !== null && isEncryptedValue(value) && value.includes(ZEROED_SECTOR)) {
     replay.zeroed = { index, file, byteOffset };
     replay.whyIncomplete ??= `entry ${index} of the log is damaged too`;

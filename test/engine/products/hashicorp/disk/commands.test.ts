@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { encode } from '@msgpack/msgpack';
 import type { LogEntry } from '../../../../../src/engine/model/reading.ts';
 import {
   decodeConsulEntry,
@@ -8,6 +9,7 @@ import {
   decodeVaultEntry,
   CONSUL_TYPES,
   decodeMsgpack,
+  isConsulsOwn,
 } from '../../../../../src/engine/products/hashicorp/disk/commands.ts';
 import { PROTO_KEY } from '../../../../../src/engine/formats/msgpack-keys.ts';
 import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/disk/raft-boltdb/reader.ts';
@@ -118,6 +120,16 @@ describe('commands of the programs', () => {
     assert.equal(decodeConsulEntry(entry(Buffer.from([2, 0xdf, 0xff, 0xff, 0xff, 0xff]))).undecodable, true);
     assert.equal(decodeConsulEntry(entry(Buffer.alloc(0))).undecodable, true);
     assert.equal(decodeVaultEntry(entry(Buffer.from([0x0a, 0xff]))).undecodable, true);
+  });
+
+  it('knows the commands that Consul has added since 1.8, which this test builds itself', () => {
+    const typed = (name: string, body: Uint8Array, flag = 0) => Buffer.of(CONSUL_TYPES.indexOf(name) | flag, ...body);
+    assert.equal(isConsulsOwn(typed('Intention', encode({ Op: 'delete-all' }))), true);
+    assert.equal(isConsulsOwn(typed('Intention', encode({ Op: 'create' }))), false);
+    assert.equal(isConsulsOwn(typed('RaftLogVerifierCheckpoint', encode(null), 0x80)), true);
+    const peering = typed('Peering', Buffer.from('0a0612046561737f', 'hex'));
+    assert.deepEqual(decodeConsulEntry(entry(peering)), { op: 'Peering', key: null, valueBytes: 8, detail: '' });
+    assert.equal(isConsulsOwn(peering), false);
   });
 
   it('names barriers, configurations, Vault and Nomad operations', () => {
