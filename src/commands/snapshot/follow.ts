@@ -73,7 +73,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     dir: Args.string({ description: 'Data directory of a member on this machine', parse: refuseRemoteDirectory }),
   };
   static override flags = {
-    'snapshot-every': durationFlag({ summary: 'Store a snapshot this often (default: 1h if no log can be read)' }),
+    'snapshot-every': durationFlag({ summary: 'Time between snapshots (1h without a log)' }),
     ...retentionFlags,
     'rehearse-every': durationFlag({ summary: 'Prove a restore on a real server this often' }),
     'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
