@@ -1,18 +1,20 @@
 // The chapters of the manual, typed on the laptop of one bed. UPDATE_GOLDEN=1 writes their screens.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { ensureBuilt } from '../helpers/cli.ts';
 import { itWhenLong } from '../helpers/it-when-long.ts';
 import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
 import { type Result, useBed, waitFor } from './bed/bed.ts';
 import { installTool } from './bed/system.ts';
 
+/** The checkout may be below /tmp, which the unit does not see. */
+const TOOL = '/opt/raft-inspector';
 const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
 
 describe('the guide, on three hosts with etcd', function () {
   this.timeout(600_000);
   before(ensureBuilt);
-  const bed = useBed({ product: 'etcd', customize: (disk, n) => (n === 1 ? installTool(disk, ROOT) : undefined) });
+  const bed = useBed({ product: 'etcd', customize: (disk, n) => (n === 1 ? installTool(disk, TOOL) : undefined) });
   // The guide says that the laptop needs no certificates.
   const onLaptop = (script: string): Promise<Result> => bed().laptop(script, { credentials: false });
   const reader = new Reader(onLaptop);
@@ -88,7 +90,7 @@ describe('the guide, on three hosts with etcd', function () {
 
   // A member stands in for the backup host, and the directory of the test before for the bucket.
   it('protects the cluster with the systemd unit, also after a restart of it', async () => {
-    const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${ROOT}; ${script}`);
+    const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${TOOL}; ${script}`);
     const keys = (await onLaptop('tar -c .ssh | base64')).stdout;
     await bed().root(1, `mkdir -p ~root && echo '${keys}' | base64 -d | tar -x --no-same-owner -C ~root`);
     const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen/, { shell }))!;
