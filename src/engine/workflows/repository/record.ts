@@ -12,7 +12,7 @@ export const SKEW_MS = 60_000;
 
 const count = z.int().nonnegative();
 
-/** The last shipped entry of a history, the last time at which the cluster had no later one, and its revision then. */
+/** The last shipped entry of a history, the last time at which the cluster had no later one, and its revision at most. */
 export const SHIPPED = z.object({
   history: z.string(),
   index: z.int(),

@@ -117,8 +117,13 @@ export function seemsEmptied({ contents }: Catalog, newest: Timeline, observed: 
   if (!hasRevisions || observed.revision === null) return observed.index < end.index / 2;
   const last = findLastRecord(newest);
   const stored = last?.revision ?? 0;
-  const reported = histories.some(({ history }) => history === shipped?.history) ? shipped?.revision : undefined;
-  const logged = Math.max(stored, reported ?? stored + end.index - (last?.index ?? 0));
+  const report = histories.some(({ history }) => history === shipped?.history) ? shipped : null;
+  const from =
+    report?.revision === undefined
+      ? { revision: stored, index: last?.index ?? 0 }
+      : { revision: report.revision, index: report.index };
+  // A shipper reports only every few seconds, and each later entry may have been a write.
+  const logged = Math.max(stored, from.revision + Math.max(0, end.index - from.index));
   // This tool's restore gives new ids, and may have gone back to any entry after a snapshot.
   const mayBeRewound = haveOtherIds(observed, last ?? observed) && observed.revision > FEW_WRITES;
   const known = isVisiblyRestored(observed) || mayBeRewound ? stored : logged;

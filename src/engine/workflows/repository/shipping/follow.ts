@@ -311,7 +311,8 @@ export class Follower {
       history: name,
       index: cursor.index,
       completeAtMs,
-      ...(complete?.revision != null && { revision: complete.revision }),
+      // Each entry after the last proof may have been a write.
+      ...(complete?.revision != null && { revision: complete.revision + Math.max(0, cursor.index - complete.index) }),
       // A write that was acknowledged before an entry was appended comes before that entry.
       ...(this.isBehind && { provenToMs: Math.max(completeAtMs, appendedAtMs ?? 0) }),
     };
