@@ -120,6 +120,13 @@ itAfter(
   },
 );
 
+itAfter({ product: 'nomad' }, '3/restore:2', 'finds different data when all members look well', async (stage) => {
+  const allVote = async () => (await listMembers(stage, 2)).filter(({ isVoter }) => isVoter).length === 3;
+  await waitFor('autopilot to promote the others', allVote, 90_000);
+  assert.ok((await observeUntil(stage, 20_000, ({ differs }) => differs)).differs);
+  assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
+});
+
 itAfter(
   { product: 'etcd' },
   '3/lag:2,wipe:1',

@@ -4,13 +4,13 @@ import { markSilent } from '../../../live/confirm-voters.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
 import { MixedClustersError } from '../../../live/mixed-clusters.ts';
-import { withConnection } from '../../../live/with-connection.ts';
 import { productNamed } from '../../../products/index.ts';
 import { hasTimeLimit } from '../../../system/time-limit.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
 import { listChecks, stateCheck } from './checks.ts';
 import { alarmAdvice, type Cure, describeCure, oddMember, planCures, spaceCheck, withVitals } from './maintenance.ts';
+import { compareAfterElection, compareServing } from './replicas.ts';
 import { measureRoundTrips } from './round-trip.ts';
 import { checksWithoutList, describeOutage } from './outage.ts';
 import {
@@ -34,7 +34,6 @@ import {
   knownReply,
   type OpenEndpoints,
 } from './probes.ts';
-import { findOddReplicas } from '../../../cluster/compare-states.ts';
 import { possibleVoters } from '../../../cluster/election.ts';
 import type { Diagnosis } from '../../../model/troubles.ts';
 import { mayPass, resultOrError } from '../../../live/failures.ts';
@@ -160,7 +159,7 @@ async function takeSecondSample(
       health.parseVitals === null ? [] : readVitals(first, others, health.parseVitals, tls, probeMs, route),
       shownCertificates(others, tls, probeMs, route),
       shownCertificates(peerUrls, null, probeMs, route),
-      compareServingReplicas(cluster, look, access, probeMs),
+      compareServing(cluster, look, access, probeMs),
       pause(isStuck ? 0 : first.leader === null ? ELECTION_MS : WRITE_MS),
     ]);
   const position = ({ endpoint }: EndpointReply): number => access.endpoints.indexOf(endpoint);
@@ -168,7 +167,8 @@ async function takeSecondSample(
   const groups = groupReplies(replies);
   if (groups.length > 1) throw await describeClusters(groups, access.only, timeoutMs);
   const listed = isStuck ? first : markSilent(await listAgain(cluster, first, rows, access, timeoutMs), look.silent);
-  const last = replicas === null ? listed : { ...listed, unequalStates: replicas };
+  const unequalStates = replicas ?? (await compareAfterElection(cluster, look, listed, access, probeMs));
+  const last = unequalStates === null ? listed : { ...listed, unequalStates };
   const betweenMs = nowMs() - startedAt;
   // Measured last, while this process has nothing else to do.
   const roundTrips = route === undefined ? await measureRoundTrips(others, probeMs) : null;
@@ -187,19 +187,6 @@ async function takeSecondSample(
     odd,
     failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };
-}
-
-/** Says how the data of the serving members differs from their leader's, if that has been shown. */
-async function compareServingReplicas(
-  cluster: LiveCluster,
-  { list, rows }: Extract<Look, { list: MemberList }>,
-  access: ClusterAccess,
-  timeoutMs: number,
-): Promise<string | null> {
-  const serving = rows.flatMap(({ state, endpoint }) => (state === 'serving' ? (endpoint ?? []) : []));
-  if (cluster.compareWithLeader === undefined || list.leader === null || serving.length === 0) return null;
-  const found = await withConnection(access.only(serving), (opened) => findOddReplicas(opened, { timeoutMs }));
-  return found.isKnown ? found.value : null;
 }
 
 /** While there is a leader, an endpoint that has used up its time is asked once more. */
