@@ -31,11 +31,13 @@ export interface Operation {
 }
 
 /** The host with most acknowledged keys. Among equals, it is one that serves in the largest cluster. */
-async function findBestHost(stage: Stage): Promise<string> {
+async function findBestHost(stage: Stage, { mustServe = false } = {}): Promise<string> {
   const count = (keys: readonly string[]): number =>
     keys.filter((key) => stage.ledger.acknowledged.includes(key)).length;
   const { hosts } = await observe(stage);
-  const [best] = hosts.toSorted((a, b) => count(b.keys) - count(a.keys) || b.voters.length - a.voters.length);
+  const serving = hosts.filter(({ isServing }) => isServing);
+  const candidates = mustServe && serving.length > 0 ? serving : hosts;
+  const [best] = candidates.toSorted((a, b) => count(b.keys) - count(a.keys) || b.voters.length - a.voters.length);
   return stage.bed.name(best!.host);
 }
 
@@ -44,7 +46,7 @@ async function chooseFlags(stage: Stage, line: string, hint: string): Promise<st
   const route = /--snapshot (\S+\.snap) --replace [\w,-]*\w/.exec(hint);
   if (route !== null && !line.includes('--snapshot')) {
     await stage.bed.client(['rm', '-f', route[1]!]);
-    const save = `raft-inspector snapshot save --host ${await findBestHost(stage)} --output ${route[1]}`;
+    const save = `raft-inspector snapshot save --host ${await findBestHost(stage, { mustServe: true })} --output ${route[1]}`;
     return (await typeLine(stage, save)).code === 0 ? route[0] : null;
   }
   const host = `${stage.product}-\\d`;
