@@ -10,7 +10,7 @@ import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
 import { listChecks, stateCheck } from './checks.ts';
 import { alarmAdvice, type Cure, describeCure, oddMember, planCures, spaceCheck, withVitals } from './maintenance.ts';
-import { compareAfterElection, compareServing } from './replicas.ts';
+import { compareAfterElection, compareServing } from '../../../cluster/replicas.ts';
 import { measureRoundTrips } from './round-trip.ts';
 import { checksWithoutList, describeOutage } from './outage.ts';
 import {

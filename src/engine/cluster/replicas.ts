@@ -1,13 +1,12 @@
 // Chooses the servers whose data is compared with their leader's. Each function returns the difference, or null if none
 // has been shown. A server without a leader may belong to another history, which has a diagnosis of its own.
-import { findOddReplicas } from '../../../cluster/compare-states.ts';
-import type { EndpointRow, Look, Surveyed } from '../../../cluster/endpoints.ts';
-import type { LiveCluster } from '../../../live/cluster.ts';
-import type { MemberList } from '../../../live/member-list.ts';
-import { withConnection } from '../../../live/with-connection.ts';
-import type { OpenEndpoints } from './probes.ts';
+import { findOddReplicas } from './compare-states.ts';
+import type { EndpointRow, Look, Surveyed } from './endpoints.ts';
+import type { LiveCluster } from '../live/cluster.ts';
+import type { MemberList } from '../live/member-list.ts';
+import { withConnection } from '../live/with-connection.ts';
 
-type Access = Surveyed & { readonly only: OpenEndpoints };
+type Access = Surveyed & { readonly only: (endpoints: readonly string[]) => Promise<LiveCluster> };
 type Sample = Extract<Look, { list: MemberList }>;
 
 export async function compareServing(
