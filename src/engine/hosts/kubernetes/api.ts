@@ -197,22 +197,15 @@ export class Api {
   private failure(status: number | null, reason: string): ApiError {
     const { name, server } = this.context;
     const where = `the Kubernetes API at ${server}${name === null ? '' : ` (context ${name})`}`;
-    if (status === null)
-      return new ApiError(
-        server,
-        null,
-        `${where} cannot be used: ${reason}`,
-        'Check --context, your VPN and your login',
+    const unusable = (hint: string): ApiError =>
+      new ApiError(server, status, `${where} cannot be used: ${reason}`, hint);
+    if (status === null) return unusable('Check --context, your VPN and your login');
+    if (status === TOO_MANY_REQUESTS)
+      return unusable(
+        'Wait until its load has fallen, or use a context without a rate limit. Then run the same command again',
       );
     if (status === 401)
       return new ApiError(server, status, `${where} does not accept your login`, 'Log in again, and check --context');
-    if (status === TOO_MANY_REQUESTS)
-      return new ApiError(
-        server,
-        status,
-        `${where} cannot be used: ${reason}`,
-        'Wait until its load has fallen, or use a context without a rate limit. Then run the same command again',
-      );
     const hint = status === 403 ? `Check your rights and the policies of the namespace; ${SEE_ROLE}` : '';
     return new ApiError(server, status, `Kubernetes refuses: ${reason}`, hint || 'Run the same command again');
   }
