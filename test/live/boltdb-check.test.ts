@@ -28,8 +28,9 @@ describe('a fresh bbolt file', () => {
     ]);
     assert.equal(boltCheck(directory), null);
     const bytes = fs.readFileSync(file);
-    bytes.writeUInt16LE(0x10, 4 * 4096 + 8); // a page of the tree becomes a freelist page: the check must see it
+    // A page of the tree also claims the next one as its overflow. The check reports that, and does not crash on it.
+    bytes.writeUInt32LE(1, 4 * 4096 + 12);
     fs.writeFileSync(file, bytes);
-    assert.match(boltCheck(directory) ?? '', /x\.db|panicked|page|fault/);
+    assert.equal(boltCheck(directory), 'x.db: page 5: multiple references');
   });
 });
