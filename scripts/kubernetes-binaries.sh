@@ -1,7 +1,7 @@
 #!/bin/sh
 # Fetches the programs for the tests under Kubernetes into a directory of their own, and prints where they are. Nothing
-# is installed. Kubernetes, Helm and CoreDNS come from conda-forge, through micromamba. containerd, runc, the network plugins
-# and the shells of the test images come from Debian. Without them the tests are skipped, and say so.
+# is installed. Kubernetes, Helm and CoreDNS come from conda-forge, through micromamba. containerd, runc, the network plugins,
+# iptables and the shells of the test images come from Debian. Without them the tests are skipped, and say so.
 set -eu
 
 target=${RAFT_INSPECTOR_KUBERNETES_CACHE:-${TMPDIR:-/tmp}/raft-inspector-kubernetes}
@@ -26,4 +26,6 @@ fi
 [ -x "$target/runtime/usr/sbin/runc" ] || from_debian "$target/runtime" containerd runc
 [ -x "$target/pods/bin/bash-static" ] ||
   from_debian "$target/pods" containernetworking-plugins busybox-static bash-static
+[ -x "$target/firewall/usr/sbin/xtables-nft-multi" ] ||
+  from_debian "$target/firewall" iptables libxtables12 libnftnl11 libmnl0 libnetfilter-conntrack3 libnfnetlink0
 echo "$target/bin"

@@ -1,11 +1,11 @@
 import type { Context } from 'mocha';
 import { skipWithout } from '../../helpers/skip-without.ts';
-import { type Result, type Running, waitFor } from '../../hosts/bed/processes.ts';
+import { type Result, Running, waitFor } from '../../hosts/bed/processes.ts';
 import { PRODUCTS, type ProductName } from '../workloads/index.ts';
 import type { WorkloadOptions } from '../workloads/product.ts';
 import { Cluster, clusterMissing, type ClusterOptions } from './cluster.ts';
 import { IMAGES } from './images.ts';
-import { LIMITED_USER } from './settings.ts';
+import { LIMITED_USER, WORKERS } from './settings.ts';
 import { Workload } from './workload.ts';
 
 export { IMAGES, LIMITED_USER, type ProductName, type Result, type Running, waitFor, Workload, type WorkloadOptions };
@@ -26,22 +26,26 @@ export async function startKubernetes(options: ClusterOptions = {}): Promise<Kub
   if (!directory) return new KubernetesBed(await Cluster.create(options));
   const bed = new KubernetesBed(directory, true);
   if (!bed.isRunning) throw new Error(`No cluster runs in ${directory}, which ${BED_VARIABLE} names.`);
+  if (options.nodes !== undefined && options.nodes !== bed.nodeNames.length)
+    throw new Error(`${BED_VARIABLE} names a cluster of ${bed.nodeNames.length} nodes, and not of ${options.nodes}.`);
   return bed;
 }
 
 /** Gives the tests of the enclosing `describe` one cluster, and skips them if there can be none. */
-export function useKubernetes(...products: ProductName[]): () => KubernetesBed {
+export function useKubernetes(first: ClusterOptions | ProductName = {}, ...more: ProductName[]): () => KubernetesBed {
+  const options = typeof first === 'string' ? {} : first;
+  const products = typeof first === 'string' ? [first, ...more] : more;
   let bed: KubernetesBed | undefined;
   before(async function (this: Context) {
     skipWithout(this, kubernetesMissing(...products));
     // A campaign takes more than an hour on a busy machine.
-    bed = await startKubernetes({ lifeSeconds: 3 * 3600 });
+    bed = await startKubernetes({ lifeSeconds: 3 * 3600, ...options });
   });
   after(() => bed?.stop());
   return () => bed!;
 }
 
-/** A cluster with workloads, each in a namespace of its own. */
+/** A cluster with workloads, each in a namespace of its own. The faults need three nodes. */
 export class KubernetesBed extends Cluster {
   private readonly deployed: Workload[] = [];
 
@@ -69,6 +73,53 @@ export class KubernetesBed extends Cluster {
   /** Removes the workloads that were deployed through this object. */
   async removeWorkloads(): Promise<void> {
     await Promise.all(this.deployed.splice(0).map((workload) => workload.remove()));
+  }
+
+  /** The node's containers keep running and serving. */
+  stopKubelet(n: number): Promise<void> {
+    return this.worker(n).stopKubelet();
+  }
+
+  startKubelet(n: number): Promise<void> {
+    return this.worker(n).startKubelet();
+  }
+
+  /** Kills all processes of the node. Its volumes, its images and the state of its kubelet stay. */
+  powerOff(n: number): Promise<void> {
+    return this.worker(n).powerOff();
+  }
+
+  /** Resolves once the kubelet has been started. A node that was cut off still is. */
+  async powerOn(n: number): Promise<void> {
+    await this.worker(n).boot();
+    await this.startKubelet(n);
+  }
+
+  /** Leaves these nodes running, with a network in which they reach only each other. */
+  async cut(...nodes: number[]): Promise<void> {
+    const workers = nodes.map((n) => this.worker(n));
+    const bridge = `cut-${crypto.randomUUID().slice(0, 8)}`;
+    await this.changeNetwork([`link add ${bridge} up type bridge`]);
+    await Promise.all(workers.map((worker) => worker.plugInto(bridge)));
+  }
+
+  async reconnect(...nodes: number[]): Promise<void> {
+    await Promise.all(nodes.map((n) => this.worker(n).plugInto('bridge0')));
+  }
+
+  /** Runs a program of the real machine as root in the namespaces of a node. `ctr` and `iptables` are in the PATH. */
+  onNode(n: number, words: readonly string[], input = ''): Promise<Result> {
+    return new Running(this.worker(n).enterArguments(words), input).ended;
+  }
+
+  /** Ends every fault, firewall rule, taint and cordon: all nodes reboot, and register again. */
+  async resetNodes(): Promise<void> {
+    const nodes = [...WORKERS.keys()];
+    await Promise.all(nodes.map((n) => this.powerOff(n)));
+    await this.reconnect(...nodes);
+    await this.kubectl('delete', 'node', ...this.nodeNames, '--ignore-not-found');
+    await Promise.all(nodes.map((n) => this.powerOn(n)));
+    for (const n of nodes) await this.waitNode(n, 'Ready');
   }
 
   override stop(): Promise<void> {

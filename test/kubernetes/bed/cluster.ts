@@ -18,7 +18,8 @@ import {
 } from '../../hosts/bed/processes.ts';
 import { LAPTOP_USER } from '../../hosts/bed/system.ts';
 import { BASH, BUSYBOX } from './images.ts';
-import { API_ADDRESS, LAPTOP_ADDRESS, NODE_ADDRESS, writeSettings } from './settings.ts';
+import { API_ADDRESS, CONTROL_MAC, LAPTOP_ADDRESS, NODE_ADDRESS, WORKERS, writeSettings } from './settings.ts';
+import { Worker } from './worker.ts';
 
 const KUBECTL = path.join(KUBERNETES_CACHE, 'bin/kubectl');
 const STORAGE_CLASS = {
@@ -30,10 +31,29 @@ const STORAGE_CLASS = {
 };
 
 export interface ClusterOptions {
+  /** One node named `node`, which is the default, or `node-0` to `node-2` beside a separate control plane. */
+  readonly nodes?: 1 | 3;
   /** After this time the cluster ends by itself. An hour by default. */
   readonly lifeSeconds?: number;
   /** Whether it outlives this process. */
   readonly isDetached?: boolean;
+}
+
+export interface VolumeRequest {
+  /** The number of its node. A single node has the number 0. */
+  readonly node: number;
+  /** The only claim that can take it. */
+  readonly claimRef?: { namespace: string; name: string };
+  readonly labels?: Record<string, string>;
+}
+
+interface NodeObject {
+  readonly spec: { taints?: { key: string; effect: string }[] };
+  readonly status: { conditions: { type: string; status: string }[]; nodeInfo: { bootID: string } };
+}
+
+function readinessOf({ status }: NodeObject): string | undefined {
+  return status.conditions.find(({ type }) => type === 'Ready')?.status;
 }
 
 /** Why no cluster can be started here; null if one can. */
@@ -51,23 +71,25 @@ export function clusterMissing(): string | null {
 }
 
 /**
- * A Kubernetes of one node, and a laptop that reaches only its API server. There is no route out, and no kube-proxy, so
- * only headless services work. All state is in `directory`, so that another process can take over.
+ * A Kubernetes of one or three nodes, and a laptop that reaches only its API server. There is no route out, and no
+ * kube-proxy, so only headless services work. All state is in `directory`, so that another process can take over.
  */
 export class Cluster {
   constructor(readonly directory: string) {}
 
-  /** Returns the directory of a new cluster whose node is ready. */
-  static async create({ lifeSeconds = 3600, isDetached = false }: ClusterOptions): Promise<string> {
+  /** Returns the directory of a new cluster whose nodes are ready. */
+  static async create({ nodes = 1, lifeSeconds = 3600, isDetached = false }: ClusterOptions): Promise<string> {
     const directory = temporaryDirectory('raft-inspector-k8s-');
     const cgroup = path.join(ownCgroup()!, path.basename(directory));
     fs.mkdirSync(cgroup);
+    fs.writeFileSync(path.join(directory, 'cgroup'), cgroup);
     const holder = ['sh', path.join(import.meta.dirname, '../../hosts/bed/network.sh'), directory, cgroup];
     const end = [String(lifeSeconds), isDetached ? 'timer' : 'stdin'];
     await startInit(directory, [...holder, ...end], isDetached ? 'ignore' : 'pipe');
     const cluster = new Cluster(directory);
     try {
-      await cluster.boot(cgroup);
+      await writeSettings(directory, nodes === 1 ? [] : WORKERS);
+      await cluster.boot();
       return directory;
     } catch (error) {
       const logs = cluster.logs();
@@ -83,6 +105,46 @@ export class Cluster {
   /** The process with which everything ends. */
   get pid(): number {
     return this.pidOf('.');
+  }
+
+  get cgroup(): string {
+    return fs.readFileSync(path.join(this.directory, 'cgroup'), 'utf8');
+  }
+
+  /** Empty if the cluster has a single node. */
+  get workers(): Worker[] {
+    return WORKERS.map((place) => new Worker(this, place)).filter(({ home }) => fs.existsSync(home));
+  }
+
+  get nodeNames(): string[] {
+    return this.workers.length === 0 ? ['node'] : this.workers.map(({ name }) => name);
+  }
+
+  worker(n: number): Worker {
+    const worker = this.workers[n];
+    if (worker === undefined) throw new Error(`The cluster has no node-${n}, but only ${this.nodeNames.join(', ')}.`);
+    return worker;
+  }
+
+  /**
+   * Waits until node `n` is ready in its current boot and has lost the taints of a silent node, or until it is unknown
+   * and has them. Kubernetes sets the taint that evicts pods only while some other node is ready.
+   */
+  async waitNode(n: number, state: 'Ready' | 'Unknown', withinMs = 150_000): Promise<void> {
+    const worker = this.worker(n);
+    const hasState = async (): Promise<boolean> => {
+      const { items } = await this.get<{ items: (NodeObject & { metadata: { name: string } })[] }>('/api/v1/nodes');
+      const node = items.find(({ metadata }) => metadata.name === worker.name);
+      if (node === undefined) throw new Error('there is no such Node');
+      const taints = (node.spec.taints ?? []).filter(({ key }) => /\/(unreachable|not-ready)$/.test(key));
+      if (state === 'Ready')
+        return readinessOf(node) === 'True' && taints.length === 0 && node.status.nodeInfo.bootID === worker.bootId;
+      const effects = items.some((each) => readinessOf(each) === 'True') ? 2 : 1;
+      return (
+        readinessOf(node) === 'Unknown' && taints.filter(({ key }) => key.endsWith('/unreachable')).length >= effects
+      );
+    };
+    await waitFor(`${worker.name} to be ${state}`, hasState, withinMs, 500);
   }
 
   /** Runs kubectl with all rights, and returns its output. @throws If it fails. */
@@ -108,36 +170,44 @@ export class Cluster {
     return JSON.parse(await this.curl(['--config', settings, `https://127.0.0.1${route}`])) as T;
   }
 
-  /** Runs curl where it reaches the pods. @throws If a request fails. */
-  async curl(words: readonly string[], input = ''): Promise<string> {
+  /** Runs curl in the network of the control plane, or of a worker. @throws If a request fails. */
+  async curl(words: readonly string[], input = '', from: Cluster | Worker = this): Promise<string> {
     const usual = ['-sS', '--fail-with-body', '--fail-early', '--connect-timeout', '2', '--max-time', '20'];
     // A standby that cannot forward a write answers with a redirect, which curl would take for a success.
     usual.push('--location', '--max-redirs', '0');
-    return outputOf(`curl ${words.at(-1)}`, await this.onNetwork(['curl', ...usual, ...words], input));
+    return outputOf(`curl ${words.at(-1)}`, await from.onNetwork(['curl', ...usual, ...words], input));
   }
 
-  /** Runs a program of the real machine in the node's network. */
+  /** Runs a program of the real machine in the control plane's network, which reaches the pods. */
   onNetwork(words: readonly string[], input = ''): Promise<Result> {
     return new Running(['-t', String(this.pid), '-n', ...words], input).ended;
   }
 
-  /** Gives the node the images in an archive of `docker save`. */
-  async importImages(archive: string): Promise<void> {
-    const words = [
-      path.join(KUBERNETES_CACHE, 'runtime/usr/bin/ctr'),
-      '--namespace',
-      'k8s.io',
-      'images',
-      'import',
-      archive,
-    ];
-    outputOf('ctr', await new Running(['-t', String(this.pidOf('node')), '-m', '-p', ...words]).ended);
+  /** Runs commands of `ip` in the control plane's network. */
+  async changeNetwork(commands: readonly string[]): Promise<void> {
+    outputOf('ip', await this.onNetwork(['ip', '-batch', '-'], `${commands.join('\n')}\n`));
   }
 
-  /** Adds empty volumes that belong to root, as a new disk does. Any claim can take them. */
-  async addVolumes(count: number): Promise<void> {
-    const onNode = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['node'] }] };
-    const volumes = Array.from({ length: count }, () => {
+  /** Gives every node the images in an archive of `docker save`. */
+  async importImages(archive: string): Promise<void> {
+    const ctr = path.join(KUBERNETES_CACHE, 'runtime/usr/bin/ctr');
+    const words = [ctr, '--namespace', 'k8s.io', 'images', 'import', archive];
+    const imports = this.workers.map((worker) => worker.enterArguments(words));
+    if (imports.length === 0) imports.push(['-t', String(this.pidOf('node')), '-m', '-p', ...words]);
+    for (const each of imports) outputOf('ctr', await new Running(each).ended);
+  }
+
+  /** Adds this many volumes to a node, or to every node. Any claim can take them. */
+  addVolumes(count: number, node?: number): Promise<void> {
+    const nodes = node === undefined ? [...this.nodeNames.keys()] : [node];
+    return this.createVolumes(nodes.flatMap((each) => Array.from({ length: count }, () => ({ node: each }))));
+  }
+
+  /** Makes empty volumes that belong to root, as a new disk does. */
+  async createVolumes(requests: readonly VolumeRequest[]): Promise<void> {
+    const volumes = requests.map(({ node, claimRef, labels }) => {
+      const values = [this.nodeNames[node] ?? this.worker(node).name];
+      const onNode = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values }] };
       const name = `disk-${crypto.randomUUID().slice(0, 8)}`;
       fs.mkdirSync(this.volumeDirectory(name), { mode: 0o755 });
       fs.mkdirSync(path.join(this.volumeDirectory(name), 'lost+found'), { mode: 0o700 });
@@ -147,8 +217,9 @@ export class Cluster {
         accessModes: ['ReadWriteOnce'],
         local: { path: this.volumeDirectory(name) },
         nodeAffinity: { required: { nodeSelectorTerms: [onNode] } },
+        claimRef,
       };
-      return { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name }, spec };
+      return { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name, labels }, spec };
     });
     await this.create(volumes);
   }
@@ -209,8 +280,9 @@ export class Cluster {
     await waitFor('the cluster to be removed', () => !fs.existsSync(this.directory), 60_000, 20);
   }
 
-  private async boot(cgroup: string): Promise<void> {
-    await writeSettings(this.directory);
+  private async boot(): Promise<void> {
+    // A bridge without an address of its own would change it as its ports come and go.
+    await this.changeNetwork([`link set bridge0 address ${CONTROL_MAC}`]);
     const start = (name: string, namespace: string, words: readonly string[]): Promise<number> => {
       const home = path.join(this.directory, name);
       const enter = ['nsenter', '-t', String(this.pid), '-m', '-n', '-p'];
@@ -220,31 +292,43 @@ export class Cluster {
     };
     await start('laptop', '--net', [String(this.pid), LAPTOP_ADDRESS, API_ADDRESS]);
     const etcd = path.join(etcdBinaries('3.5'), 'etcd');
-    await start('node', '--ipc', [cgroup, KUBERNETES_CACHE, etcd, NODE_ADDRESS, API_ADDRESS]);
+    const { workers } = this;
+    const role = workers.length === 0 ? 'single' : 'control';
+    await start('node', '--ipc', [this.cgroup, KUBERNETES_CACHE, role, NODE_ADDRESS, etcd, API_ADDRESS]);
 
     const hasEnded = (): boolean => initOf(path.join(this.directory, 'node')) === null;
-    const isReady = async (): Promise<boolean> => {
-      const { status } = await this.get<{ status: { conditions: { type: string; status: string }[] } }>(
-        '/api/v1/nodes/node',
-      );
-      await this.get('/api/v1/namespaces/default/serviceaccounts/default');
-      return status.conditions.some((each) => each.type === 'Ready' && each.status === 'True');
+    const waitForBoot = async (what: string, isDone: () => Promise<boolean>): Promise<void> => {
+      await waitFor(what, () => hasEnded() || isDone(), 150_000, 300);
+      if (hasEnded()) throw new Error('The node did not boot.');
     };
-    await waitFor('a ready node', () => hasEnded() || isReady(), 150_000, 300);
-    if (hasEnded()) throw new Error('The node did not boot.');
+    const answers = (route: string) => () => this.get(route).then(() => true);
+    if (role === 'single') {
+      await waitForBoot('a ready node', async () => readinessOf(await this.get('/api/v1/nodes/node')) === 'True');
+    } else {
+      await waitForBoot('the API server', answers('/api/v1/namespaces/default'));
+      await Promise.all(workers.map((worker) => worker.boot().then(() => worker.startKubelet())));
+      for (const n of workers.keys()) await this.waitNode(n, 'Ready');
+    }
+    await waitForBoot('the controllers', answers('/api/v1/namespaces/default/serviceaccounts/default'));
     await this.create([STORAGE_CLASS]);
   }
 
   private logs(): string {
     const node = path.join(this.directory, 'node');
-    const servers = fs.existsSync(`${node}/log`) ? fs.readdirSync(`${node}/log`).map((name) => `log/${name}`) : [];
+    const filesOf = (home: string): string[] => {
+      const servers = fs.existsSync(`${node}/${home}log`) ? fs.readdirSync(`${node}/${home}log`) : [];
+      return [`${home}console`, ...servers.map((name) => `${home}log/${name}`)];
+    };
     const tailOf = (file: string): string => {
       const lines = readOrEmpty(`${node}/${file}`).split('\n');
       // A Go program that crashes names the cause at the start of its stack trace.
       const crash = lines.findIndex((line) => /^(panic|fatal error): /.test(line));
       return (crash < 0 ? lines.slice(-6) : lines.slice(crash, crash + 30)).join('\n');
     };
-    return ['console', ...servers].map((file) => `\n-- ${file}\n${tailOf(file)}`).join('');
+    return ['', ...this.workers.map(({ name }) => `${name}/`)]
+      .flatMap(filesOf)
+      .map((file) => `\n-- ${file}\n${tailOf(file)}`)
+      .join('');
   }
 
   /** Several checkouts can share a cluster, so each has a directory of its own with `raft-inspector` in it. */

@@ -4,14 +4,31 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { issueMember, makeAuthority } from '../../../src/engine/raft/adapters/certificates.ts';
 import { KUBERNETES_CACHE } from '../../helpers/kubernetes.ts';
+import { quote } from '../../hosts/bed/processes.ts';
 import { LAPTOP_USER } from '../../hosts/bed/system.ts';
 import { buildImages, IMAGES, type ProgramMount } from './images.ts';
 
+/** Where the pods reach the control plane and the DNS. A single node has this address too. */
 export const NODE_ADDRESS = '198.18.0.1';
+export const CONTROL_MAC = '02:00:00:00:00:01';
+/** Of the service `kubernetes`. */
+export const SERVICE_ADDRESS = '10.96.0.1';
 export const API_ADDRESS = '198.19.0.1';
 export const LAPTOP_ADDRESS = '198.19.0.2';
 /** The name of a user, and of its context on the laptop, who has no right until a test binds a role to it. */
 export const LIMITED_USER = 'limited';
+
+export const WORKERS = [0, 1, 2].map((n) => ({
+  name: `node-${n}`,
+  address: `198.18.0.${10 + n}`,
+  mac: `02:00:00:00:01:0${n}`,
+  podNetwork: `198.18.${10 + n}.0/24`,
+  podGateway: `198.18.${10 + n}.1`,
+}));
+
+export type WorkerPlace = (typeof WORKERS)[number];
+
+const ALL_PODS = '198.18.0.0/16';
 
 function containerdSettings(home: string): string {
   const unused = ['aufs', 'btrfs', 'devmapper', 'zfs'].map((name) => `io.containerd.snapshotter.v1.${name}`);
@@ -60,23 +77,17 @@ function containerSettings(programs: readonly ProgramMount[]): object {
 }
 
 /** Addresses are handed out in turn, so a pod has a new one at every start. */
-const POD_NETWORK = {
-  cniVersion: '0.4.0',
-  name: 'pods',
-  plugins: [
-    {
-      type: 'bridge',
-      bridge: 'bridge0',
-      ipam: { type: 'host-local', subnet: '198.18.0.0/16', gateway: NODE_ADDRESS, routes: [{ dst: '10.96.0.1/32' }] },
-    },
-  ],
-};
+function podNetworkSettings(subnet: string, gateway: string): object {
+  const routes = [`${SERVICE_ADDRESS}/32`, ALL_PODS].filter((dst) => dst !== subnet).map((dst) => ({ dst }));
+  const ipam = { type: 'host-local', subnet, gateway, routes };
+  return { cniVersion: '0.4.0', name: 'pods', plugins: [{ type: 'bridge', bridge: 'bridge0', ipam }] };
+}
 
-function kubeletSettings(home: string): object {
+function kubeletSettings(home: string, address: string): object {
   return {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
-    address: NODE_ADDRESS,
+    address,
     healthzPort: 0,
     tlsCertFile: `${home}/node.crt`,
     tlsPrivateKeyFile: `${home}/node.key`,
@@ -121,34 +132,66 @@ export function writeFiles(directory: string, files: Readonly<Record<string, str
   }
 }
 
-export async function writeSettings(directory: string): Promise<void> {
+/** Debian's iptables is only unpacked, so a script tells it where its libraries are. */
+function writeIptables(bin: string): void {
+  const root = path.join(KUBERNETES_CACHE, 'firewall/usr');
+  const libraries = `${root}/lib/${process.arch === 'x64' ? 'x86_64' : 'aarch64'}-linux-gnu`;
+  const variables = `LD_LIBRARY_PATH=${quote(libraries)} XTABLES_LIBDIR=${quote(`${libraries}/xtables`)}`;
+  const script = `#!/bin/sh\n${variables} exec ${quote(`${root}/sbin/xtables-nft-multi`)} iptables "$@"\n`;
+  fs.mkdirSync(bin);
+  fs.writeFileSync(path.join(bin, 'iptables'), script, { mode: 0o755 });
+}
+
+/** `node` has the files of the control plane, and of the single node or, in a directory for each, of the workers. */
+export async function writeSettings(directory: string, workers: readonly WorkerPlace[]): Promise<void> {
   const [node, laptop] = [path.join(directory, 'node'), path.join(directory, 'laptop')];
   for (const name of ['node', 'volumes', 'workloads', 'laptop/home/tmp', 'laptop/bin'])
     fs.mkdirSync(path.join(directory, name), { recursive: true });
   const authority = await makeAuthority('kubernetes');
-  const hosts = [NODE_ADDRESS, API_ADDRESS, '127.0.0.1', '10.96.0.1', 'kubernetes.default.svc'];
+  const hosts = [NODE_ADDRESS, API_ADDRESS, '127.0.0.1', SERVICE_ADDRESS, 'kubernetes.default.svc'];
+  hosts.push(...workers.map(({ address }) => address));
   const own = await issueMember(authority, { clusterId: 'kubernetes', memberId: 'node', hosts });
   const [system, operator, limited] = [randomUUID(), randomUUID(), randomUUID()];
   const accounts = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { name, id } = LAPTOP_USER;
-  writeFiles(node, {
+  const common = {
     'ca.crt': authority.certificatePem,
     'node.crt': own.certificatePem,
     'node.key': own.privateKeyPem,
+    kubeconfig: kubeconfig(authority.certificatePem, { node: system }),
+    'container.json': containerSettings(buildImages(path.join(node, 'images'))),
+  };
+  writeFiles(node, {
+    ...common,
     'accounts.key': accounts.privateKey.export({ type: 'sec1', format: 'pem' }).toString(),
     'tokens.csv': [
       `${system},node,1,system:masters`,
       `${operator},${name},2,system:masters`,
       `${limited},${LIMITED_USER},3`,
     ].join('\n'),
-    kubeconfig: kubeconfig(authority.certificatePem, { node: system }),
     'api.curl': `cacert = "${node}/ca.crt"\nheader = "Authorization: Bearer ${system}"\n`,
     'containerd.toml': containerdSettings(node),
-    'container.json': containerSettings(buildImages(path.join(node, 'images'))),
-    'network/pods.conflist': POD_NETWORK,
-    'kubelet.json': kubeletSettings(node),
+    'network/pods.conflist': podNetworkSettings(ALL_PODS, NODE_ADDRESS),
+    'kubelet.json': kubeletSettings(node, NODE_ADDRESS),
     Corefile: `.:53 {\n bind ${NODE_ADDRESS}\n kubernetes cluster.local {\n  kubeconfig ${node}/kubeconfig\n }\n}\n`,
   });
+  for (const worker of workers) {
+    const home = path.join(node, worker.name);
+    // A kubelet renews its lease after a quarter of its duration.
+    const heartbeat = {
+      nodeLeaseDurationSeconds: 12,
+      nodeStatusUpdateFrequency: '5s',
+      nodeStatusReportFrequency: '5m',
+    };
+    writeFiles(home, {
+      ...common,
+      'containerd.toml': containerdSettings(home),
+      'network/pods.conflist': podNetworkSettings(worker.podNetwork, worker.podGateway),
+      'kubelet.json': { ...kubeletSettings(home, worker.address), ...heartbeat },
+    });
+    fs.symlinkSync('../images', path.join(home, 'images'));
+    writeIptables(path.join(home, 'bin'));
+  }
   writeFiles(laptop, {
     passwd: `root:x:0:0::/root:/bin/sh\n${name}:x:${id}:${id}::${laptop}/home:/bin/sh\n`,
     'home/.kube/config': kubeconfig(authority.certificatePem, { [name]: operator, [LIMITED_USER]: limited }),

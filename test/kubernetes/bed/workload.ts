@@ -5,17 +5,24 @@ import path from 'node:path';
 import { issueMember, makeAuthority } from '../../../src/engine/raft/adapters/certificates.ts';
 import { sendSignal, waitFor } from '../../hosts/bed/processes.ts';
 import { PRODUCTS, type ProductName } from '../workloads/index.ts';
-import { ORDINALS } from '../workloads/parts.ts';
+import { limitToleration, ORDINALS } from '../workloads/parts.ts';
 import type { Product, WorkloadOptions } from '../workloads/product.ts';
 import type { Cluster } from './cluster.ts';
 import { writeFiles } from './settings.ts';
+import type { Worker } from './worker.ts';
 
 const PATIENCE_MS = 150_000;
+/** The label of a spare volume, with the namespace of the workload that brought it. */
+const SPARE_OF = 'bed.invalid/spare-of';
+const COMMON_OPTIONS = ['image', 'orderedReady', 'podSecurity', 'customize', 'tolerationSeconds'];
+const NODE_OPTIONS = ['onNodes', 'spareVolumes'];
 
 export interface Pod {
   readonly metadata: { name: string; uid: string; deletionTimestamp?: string };
+  readonly spec: { nodeName?: string };
   readonly status: {
     phase: string;
+    conditions?: { type: string; status: string }[];
     podIP?: string;
     containerStatuses?: { ready: boolean; restartCount: number; image: string; containerID?: string }[];
   };
@@ -32,6 +39,17 @@ export interface HealthOptions {
   /** With false, a sealed Vault pod is left sealed. */
   readonly unseal?: boolean;
   readonly withinMs?: number;
+}
+
+export interface WriteOptions {
+  /** The pod that takes the writes. By default, the pods are tried in turn. */
+  readonly pod?: number;
+  readonly withinMs?: number;
+}
+
+interface Volume {
+  readonly metadata: { name: string; labels?: Record<string, string> };
+  readonly spec: { claimRef?: { namespace: string } };
 }
 
 interface Saved {
@@ -61,7 +79,7 @@ function processesOn(volume: string, mountPath: string): number[] {
     .map(Number);
 }
 
-/** A StatefulSet of three pods in a namespace of its own. Its clients talk to the pods from the node's network. */
+/** A StatefulSet of three pods in a namespace of its own. Its clients are in the control plane's network. */
 export class Workload {
   readonly product: Product;
   readonly options: WorkloadOptions;
@@ -72,6 +90,7 @@ export class Workload {
   constructor(
     readonly cluster: Cluster,
     readonly namespace: string,
+    private readonly clientNode?: Worker,
   ) {
     this.files = filesOf(cluster, namespace);
     if (!fs.existsSync(this.file('workload.json'))) throw new Error(`There is no workload in ${namespace}.`);
@@ -83,7 +102,11 @@ export class Workload {
   static register(cluster: Cluster, product: ProductName, options: WorkloadOptions): Workload {
     const { namespace = `${product}-${randomBytes(3).toString('hex')}`, ...rest } = options;
     if (!/^[a-z\d][a-z\d-]*$/.test(namespace)) throw new Error(`${namespace} is not the name of a namespace.`);
-    const known = ['image', 'orderedReady', 'podSecurity', 'customize', ...PRODUCTS[product].options];
+    const known = [
+      ...COMMON_OPTIONS,
+      ...(cluster.workers.length > 0 ? NODE_OPTIONS : []),
+      ...PRODUCTS[product].options,
+    ];
     const unknown = Object.keys(rest).find((name) => !known.includes(name));
     if (unknown !== undefined) throw new Error(`The workload ${product} has no option ${unknown}.`);
     if (fs.existsSync(filesOf(cluster, namespace))) throw new Error(`There is a workload in ${namespace} already.`);
@@ -93,11 +116,16 @@ export class Workload {
 
   /** Makes the namespace and the objects, and does not initialise the servers. */
   async create() {
-    const { podSecurity = 'restricted', customize } = this.options;
+    const { podSecurity = 'restricted', tolerationSeconds, customize } = this.options;
     const labels = { 'pod-security.kubernetes.io/enforce': podSecurity };
     const objects = await this.product.manifests(this);
+    if (tolerationSeconds !== undefined)
+      limitToleration(
+        objects.find(({ kind }) => kind === 'StatefulSet')!,
+        tolerationSeconds,
+      );
     customize?.(objects);
-    await this.cluster.addVolumes(ORDINALS.length);
+    await this.addVolumes();
     await this.cluster.create([{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: this.namespace, labels } }]);
     await this.cluster.create(objects, this.namespace);
     return objects;
@@ -128,12 +156,25 @@ export class Workload {
     return this.cluster.kubectl('--namespace', this.namespace, ...words);
   }
 
+  /**
+   * This workload with its clients on a node, where they reach that node's pods even if it is cut off and Kubernetes
+   * has replaced them. Keys that are written there count as written.
+   */
+  from(node: number): Workload {
+    return new Workload(this.cluster, this.namespace, this.cluster.worker(node));
+  }
+
   /** Adds this many keys, and resolves once all are acknowledged. */
-  async write(count: number): Promise<void> {
+  async write(count: number, { pod, withinMs = PATIENCE_MS }: WriteOptions = {}): Promise<void> {
     for (let left = count, attempts = 0; left > 0; left -= 100) {
       const { keys: first } = this.saved;
       const keys = Array.from({ length: Math.min(left, 100) }, (_, index) => `key-${first + index}`);
-      await waitFor('a write', () => this.product.write(this, attempts++ % ORDINALS.length, keys), PATIENCE_MS, 300);
+      await waitFor(
+        'a write',
+        () => this.product.write(this, pod ?? attempts++ % ORDINALS.length, keys),
+        withinMs,
+        300,
+      );
       this.expectKeys(first + keys.length);
     }
   }
@@ -158,6 +199,12 @@ export class Workload {
       for (const n of ORDINALS) {
         const { metadata, status } = await this.pod(n);
         assert.ok(!metadata.deletionTimestamp && status.containerStatuses?.[0]?.ready, `${metadata.name} is not ready`);
+        // On a silent node, the state of the containers is out of date, and only the pod's condition changes.
+        if (this.cluster.workers.length > 0)
+          assert.ok(
+            status.conditions?.some((each) => each.type === 'Ready' && each.status === 'True'),
+            `${metadata.name} is not ready`,
+          );
       }
       for (const n of ORDINALS) {
         const members = await this.product.members(this, n);
@@ -175,7 +222,8 @@ export class Workload {
 
   /**
    * Loses the disks of these pods at the same moment. The servers get no chance to leave the cluster. Resolves once the
-   * new pods have started, or with `orderedReady`, where they wait for each other, once the old ones are gone.
+   * new pods have started, or with `orderedReady`, where they wait for each other, once the old ones are gone. The
+   * kubelets of these pods have to be at work.
    */
   async emptyClaims(ordinals: readonly number[]): Promise<void> {
     const volumes = await Promise.all(ordinals.map((n) => this.volumePath(n)));
@@ -220,10 +268,14 @@ export class Workload {
 
   /** Where this process finds the root of the volume of pod `n`. */
   async volumePath(n: number): Promise<string> {
-    const claim = `${this.product.claim(this)}-${this.podName(n)}`;
+    const claim = this.claimName(n);
     const { spec } = await this.get<{ spec: { volumeName?: string } }>(`persistentvolumeclaims/${claim}`);
     assert.ok(spec.volumeName, `${claim} has no volume`);
     return this.cluster.volumeDirectory(spec.volumeName);
+  }
+
+  claimName(n: number): string {
+    return `${this.product.claim(this)}-${this.podName(n)}`;
   }
 
   podName(n: number): string {
@@ -248,13 +300,15 @@ export class Workload {
   /** Removes the namespace and its volumes. */
   async remove(): Promise<void> {
     if (!fs.existsSync(this.files)) return;
-    const { items } = await this.cluster.get<{
-      items: { metadata: { name: string }; spec: { claimRef?: { namespace: string } } }[];
-    }>('/api/v1/persistentvolumes');
-    const own = items.filter(({ spec }) => spec.claimRef?.namespace === this.namespace).map((v) => v.metadata.name);
+    const { items } = await this.cluster.get<{ items: Volume[] }>('/api/v1/persistentvolumes');
+    const own = items
+      .filter(({ metadata, spec }) => (spec.claimRef?.namespace ?? metadata.labels?.[SPARE_OF]) === this.namespace)
+      .map(({ metadata }) => metadata.name);
     const volumes = own.map((name) => this.cluster.volumeDirectory(name));
     await this.cluster.kubectl('delete', 'namespace', this.namespace, '--wait=false', '--ignore-not-found');
     await this.kubectl('delete', 'pods', '--all', '--grace-period=1', '--wait=false');
+    // A lost node would never confirm that its pods have ended.
+    if (this.cluster.workers.length > 0) await this.kubectl('delete', 'pods', '--all', '--force', '--wait=false');
     const areGone = async (): Promise<boolean> => {
       this.signalServers(volumes, 'SIGKILL');
       return (await this.pods()).length === 0;
@@ -306,7 +360,7 @@ export class Workload {
 
   /** Sends the same request to several routes over one connection, and returns the joined answers. */
   async callEach(n: number, routes: readonly string[], body?: object, method = 'POST'): Promise<string> {
-    const { podIP } = (await this.pod(n)).status;
+    const podIP = this.addressNearClient(n) ?? (await this.pod(n)).status.podIP;
     assert.ok(podIP, `${this.podName(n)} has no address`);
     const tls = ['--cacert', this.file('ca.crt'), '--cert', this.file('tls.crt'), '--key', this.file('tls.key')];
     const origin = `${this.options.tls ? 'https' : 'http'}://${this.hostName(n)}:${this.product.port}`;
@@ -316,7 +370,26 @@ export class Workload {
       ...(body === undefined ? [] : ['--request', method, '--data-binary', '@-']),
     ];
     const urls = routes.map((route) => origin + route);
-    return this.cluster.curl([...words, '--connect-to', `::${podIP}:`, ...urls], JSON.stringify(body));
+    return this.cluster.curl([...words, '--connect-to', `::${podIP}:`, ...urls], JSON.stringify(body), this.clientNode);
+  }
+
+  /** The address of pod `n` on the client's own node, or on one that is cut off together with it. */
+  private addressNearClient(n: number): string | undefined {
+    const { clientNode } = this;
+    if (clientNode === undefined) return undefined;
+    const beside = this.cluster.workers.filter(({ bridge }) => bridge !== 'bridge0' && bridge === clientNode.bridge);
+    return [clientNode, ...beside].map((node) => node.podAddress(this.namespace, this.podName(n))).find(Boolean);
+  }
+
+  private addVolumes(): Promise<void> {
+    const { cluster, namespace } = this;
+    if (cluster.workers.length === 0) return cluster.addVolumes(ORDINALS.length);
+    const { onNodes = ORDINALS, spareVolumes = 2 } = this.options;
+    const reserved = onNodes.map((node, n) => ({ node, claimRef: { namespace, name: this.claimName(n) } }));
+    const spare = cluster.workers.flatMap((_, node) =>
+      Array.from({ length: spareVolumes }, () => ({ node, labels: { [SPARE_OF]: namespace } })),
+    );
+    return cluster.createVolumes([...reserved, ...spare]);
   }
 
   private get saved(): Saved {

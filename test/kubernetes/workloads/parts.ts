@@ -83,6 +83,17 @@ export function statefulSet(set: {
   };
 }
 
+/** Lets the pods of a StatefulSet stay for only this long on a node that has failed. */
+export function limitToleration(set: Manifest, tolerationSeconds: number): void {
+  const { template } = set.spec as { template: { spec: { tolerations?: object[] } } };
+  template.spec.tolerations = ['unreachable', 'not-ready'].map((name) => ({
+    key: `node.kubernetes.io/${name}`,
+    operator: 'Exists',
+    effect: 'NoExecute',
+    tolerationSeconds,
+  }));
+}
+
 /** Lines of shell that replace the names of these variables in a file with their values, as HashiCorp's charts do. */
 export function substitutions(file: string, variables: readonly string[]): string[] {
   return variables.map((name) => `[ -n "\${${name}}" ] && sed -Ei "s|${name}|\${${name}?}|g" ${file};`);

@@ -17,6 +17,12 @@ export interface WorkloadOptions {
   readonly orderedReady?: boolean;
   /** The level that the namespace enforces; `restricted` by default. */
   readonly podSecurity?: 'restricted' | 'baseline' | 'privileged';
+  /** How long the pods stay on a node that is unreachable or not ready. Kubernetes gives them 300 seconds. */
+  readonly tolerationSeconds?: number;
+  /** With three nodes: the node that has the volume of each pod. By default, pod n is on node n. */
+  readonly onNodes?: readonly number[];
+  /** With three nodes: how many free volumes each node gets, for new claims. Two by default. */
+  readonly spareVolumes?: number;
   /** Changes the objects before they are created. */
   readonly customize?: (objects: Manifest[]) => void;
   /** etcd, Vault: TLS from a Secret. etcd also demands a certificate of its clients. */
