@@ -55,6 +55,16 @@ export class Operator {
     return data;
   }
 
+  /** Types the kubectl commands among these, which must succeed. There has to be at least one. */
+  async follow(commands: readonly string[]): Promise<void> {
+    const lines = commands.filter((line) => line.startsWith('kubectl '));
+    assert.notEqual(lines.length, 0, `there is no kubectl command in: ${commands.join('; ')}`);
+    for (const line of lines) {
+      const { code, stderr } = await this.bed.laptop(line, { cwd: this.directory });
+      assert.equal(code, 0, `${line}\n${stderr}`);
+    }
+  }
+
   /** Previews a recovery, checks its situation, and returns the flags that carry it out. */
   async preview(situation: RunReport['situation'], ...more: string[]): Promise<string[]> {
     const preview = await this.succeed('recover run', ...more);

@@ -60,6 +60,15 @@ describe('a Kubernetes API that throttles', function () {
     assert.equal(askedAt.length, 1);
   });
 
+  it('is waited for during a change, if the call may be made twice', async () => {
+    api.isPatient = true;
+    refusals = Array.from({ length: 4 }, () => ({ status: 502 }));
+    assert.equal((await api.patch('pods', 'etcd-0', {})).metadata.name, 'etcd-0');
+    refusals = [{ status: 502 }];
+    await assert.rejects(api.create('pods', {}));
+    assert.equal(askedAt.length, 6);
+  });
+
   it('is not sent a change after the lease was lost during the wait', async () => {
     refusals = [{ status: 429 }];
     api.confirmChange = () => Promise.reject(new Error('the lease is lost'));

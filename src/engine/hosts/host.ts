@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream';
-import { UnreachableError } from '../errors.ts';
+import { type InspectorError, type InspectorErrorOptions, UnreachableError } from '../errors.ts';
+import type { WorkloadState } from '../model/workload.ts';
 
 /** A machine on which shell scripts can be run. It needs a POSIX shell, tar and coreutils, and nothing else. */
 export interface Host {
@@ -9,6 +10,8 @@ export interface Host {
   readonly target: string;
   /** Set if the host stands for one container. Its scripts then see the server's volumes, and nothing else of it. */
   readonly container?: Container;
+  /** Set if an orchestrator decides where and when its server runs. */
+  readonly orchestrator?: Orchestrator;
   /**
    * Runs a script with `sh`, in the C locale. Names and paths go into `args`, which the script reads as `$1`, `$2` and
    * so on; they are never part of its text. A script that fails is reported in the result. The output holds only what
@@ -49,6 +52,23 @@ export interface Container {
   readFile(path: string): Promise<ContainerFile>;
   /** The line that the operator types on this machine to run a command in the container, with a terminal. */
   formatCommand(words: readonly string[]): string;
+}
+
+/** What an orchestrator knows and can do for one server, even if its machine is out of reach. */
+export interface Orchestrator {
+  /** The state of all servers of the same workload. */
+  readWorkload(): Promise<WorkloadState>;
+  /** Whether a script would have to mount the server's volume a second time. */
+  needsHelper(): Promise<boolean>;
+  /** Why no helper could change the server's volume once it is stopped, or null if one could. */
+  findHelperObstacle(): Promise<InspectorError | null>;
+  /**
+   * Keeps the server from starting on its data when its machine comes back. Returns what was achieved.
+   * @param isOff Whether the operator has attested that the machine is off.
+   */
+  fence(isOff: boolean): Promise<string>;
+  /** Takes `fence` back. */
+  unfence(): Promise<void>;
 }
 
 export type ContainerFile =
@@ -124,8 +144,9 @@ export class HostError extends UnreachableError {
     readonly fault: HostFault,
     message: string,
     hint: string,
+    options?: InspectorErrorOptions,
   ) {
-    super(message, hint);
+    super(message, hint, options);
   }
 
   /** Whether the machine may be switched off or gone. */

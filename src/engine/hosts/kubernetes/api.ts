@@ -1,5 +1,7 @@
 // Calls to the API server. They go through `kubectl proxy` on a private socket, which saves a process and a login for
 // each call, and gives a status code where kubectl would print a sentence.
+import type { InspectorErrorOptions } from '../../errors.ts';
+import { type ShellCommand, shellCommand, type Word } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { type HttpAnswer, HttpClient, type HttpRequest, NoAnswerError } from '../../system/http.ts';
@@ -8,16 +10,23 @@ import { sleep } from '../../system/wait.ts';
 import { HostError, type HostFault } from '../host.ts';
 import { newSocketPath } from '../tether.ts';
 import { type Context, type Daemon, lastLine, startDaemon } from './kubectl.ts';
-import type { Claim, ClusterEvent, KeyedData, Lease, Pod, StatefulSet } from './objects.ts';
+import type * as objects from './objects.ts';
 
 interface Kinds {
-  pods: Pod;
-  persistentvolumeclaims: Claim;
-  configmaps: KeyedData;
-  secrets: KeyedData;
-  events: ClusterEvent;
-  statefulsets: StatefulSet;
-  leases: Lease;
+  pods: objects.Pod;
+  persistentvolumeclaims: objects.Claim;
+  configmaps: objects.KeyedData;
+  secrets: objects.KeyedData;
+  events: objects.ClusterEvent;
+  statefulsets: objects.StatefulSet;
+  leases: objects.Lease;
+  services: objects.ClusterService;
+  endpointslices: objects.EndpointSlice;
+  resourcequotas: objects.ResourceQuota;
+  nodes: objects.Node;
+  persistentvolumes: objects.PersistentVolume;
+  mutatingwebhookconfigurations: objects.WebhookConfiguration;
+  validatingwebhookconfigurations: objects.WebhookConfiguration;
 }
 
 type Method = NonNullable<HttpRequest['method']>;
@@ -27,7 +36,18 @@ export type Kind = keyof Kinds;
 export const API_GROUPS: Readonly<Partial<Record<Kind, string>>> = {
   statefulsets: 'apps',
   leases: 'coordination.k8s.io',
+  endpointslices: 'discovery.k8s.io',
+  mutatingwebhookconfigurations: 'admissionregistration.k8s.io',
+  validatingwebhookconfigurations: 'admissionregistration.k8s.io',
 };
+
+/** The kinds that belong to no namespace. */
+const OF_CLUSTER: readonly Kind[] = [
+  'nodes',
+  'persistentvolumes',
+  'mutatingwebhookconfigurations',
+  'validatingwebhookconfigurations',
+];
 
 const CALL_MS = 30_000;
 const READ_ATTEMPTS = 3;
@@ -37,19 +57,24 @@ const LONGEST_PAUSE_MS = 4000;
 const THROTTLED_MS = 240_000;
 const TOO_MANY_REQUESTS = 429;
 const UNAVAILABLE = 503;
-export const SEE_ROLE = 'docs/statefulsets.md has a Role with all rights that are needed';
+export const SEE_ROLE = 'docs/reference/kubernetes.md has a Role with all rights that are needed';
 
 /** The API server has refused a call, or did not answer it. */
 export class ApiError extends HostError {
+  /** The API server's own words. */
+  readonly said: string;
+
   constructor(
     server: string,
     /** The HTTP status, or null without an answer. */
     readonly status: number | null,
     message: string,
     hint: string,
+    { said = '', ...options }: InspectorErrorOptions & { readonly said?: string } = {},
   ) {
     const faults: Readonly<Record<number, HostFault>> = { 401: 'login', 403: 'refused' };
-    super(server, faults[status ?? 0] ?? 'dropped', message, hint);
+    super(server, faults[status ?? 0] ?? 'dropped', message, hint, options);
+    this.said = said;
   }
 }
 
@@ -65,14 +90,24 @@ export function unless<T>(codes: readonly number[], fallback: T): (error: unknow
   };
 }
 
-/** The wait before a failed call is repeated, or null. A change is repeated only if it was surely not made. */
-function choosePause(method: Method, { status, headers }: HttpAnswer, attempt: number): number | null {
+/**
+ * The wait before a failed call is repeated, or null. A change is repeated only if it was surely not made.
+ * @param isPatient Set for a call that may be made twice, while servers may be stopped.
+ */
+function choosePause(method: Method, { status, headers, body }: HttpAnswer, attempt: number, isPatient: boolean) {
   const ownMs = Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), LONGEST_PAUSE_MS);
   const askedMs = parseRetryAfter(headers['retry-after']);
   const isThrottled = status === TOO_MANY_REQUESTS || (method === 'GET' && status === UNAVAILABLE && askedMs !== null);
   if (isThrottled) return Math.max(ownMs, askedMs ?? 0);
+  // The API server explains its own failures, such as that of a webhook. The proxy and gateways do not.
+  const isAway = status === 0 || status > 500 || (status === 500 && !isStatus(tryParseJson(body)));
+  if (isPatient && isAway) return ownMs;
   const mayPass = method === 'GET' && (status === 0 || status >= 500);
   return mayPass && attempt < READ_ATTEMPTS ? ownMs : null;
+}
+
+function isStatus(value: unknown): value is Record<string, unknown> {
+  return isRecord(value) && value['kind'] === 'Status';
 }
 
 /** The header holds either seconds or a date. */
@@ -85,6 +120,9 @@ function parseRetryAfter(header = ''): number | null {
 export class Api {
   /** Throws if a change that had to wait may no longer be made, because another operator has taken the lease. */
   confirmChange: () => Promise<void> = () => Promise.resolve();
+
+  /** Set while the lease is held. An API server that does not answer is then waited for. */
+  isPatient = false;
 
   private proxy: Promise<{ daemon: Daemon; client: HttpClient }> | null = null;
 
@@ -138,6 +176,16 @@ export class Api {
     return (await this.json<{ status: { allowed: boolean } }>('POST', path, review)).status.allowed;
   }
 
+  /** A kubectl command for the operator to type, in this context and namespace. */
+  command(...words: readonly Word[]): ShellCommand {
+    return shellCommand('kubectl', ...this.context.flags, '-n', this.namespace, ...words);
+  }
+
+  /** @param type A strategic patch merges the items of a list by their names. */
+  patchCommand(kind: string, name: Word, changes: object, type: 'merge' | 'strategic' = 'merge'): ShellCommand {
+    return this.command('patch', kind, name, `--type=${type}`, '--patch', JSON.stringify(changes));
+  }
+
   async close(): Promise<void> {
     const { proxy } = this;
     this.proxy = null;
@@ -146,8 +194,9 @@ export class Api {
 
   private pathOf(kind: Kind, name?: string): string {
     const group = API_GROUPS[kind];
-    const names = [this.namespace, kind, name ?? []].flat().map(encodeURIComponent);
-    return `/${group === undefined ? 'api' : `apis/${group}`}/v1/namespaces/${names.join('/')}`;
+    const scope = OF_CLUSTER.includes(kind) ? [] : ['namespaces', this.namespace];
+    const names = [scope, kind, name ?? []].flat().map(encodeURIComponent);
+    return `/${group === undefined ? 'api' : `apis/${group}`}/v1/${names.join('/')}`;
   }
 
   private async json<T>(method: Method, path: string, body?: object): Promise<T> {
@@ -160,17 +209,22 @@ export class Api {
     const endsAt = performance.now() + withinTimeLimit(THROTTLED_MS);
     const needsLease = method !== 'GET' && !path.startsWith(this.pathOf('leases'));
     for (let attempt = 1; ; attempt += 1) {
-      const answer = await this.send(method, path, body);
+      // Every patch and deletion of this tool names the state that it wants. A second creation would fail.
+      const isPatient = this.isPatient && method !== 'POST';
+      const answer = await this.send(method, path, body, isPatient);
       if (answer.status >= 200 && answer.status < 300) return answer.body;
-      const pauseMs = choosePause(method, answer, attempt);
-      if (pauseMs === null || performance.now() + pauseMs >= endsAt) throw await this.explain(answer);
+      const pauseMs = choosePause(method, answer, attempt, isPatient);
+      const isOver = pauseMs !== null && performance.now() + pauseMs >= endsAt;
+      // The calls that clean up after this failure must not each wait as long again.
+      if (isOver) this.isPatient = false;
+      if (pauseMs === null || isOver) throw await this.explain(answer);
       await sleep(pauseMs);
       if (needsLease) await this.confirmChange();
     }
   }
 
   /** The status is 0 if there was no answer. */
-  private async send(method: Method, path: string, body: object | undefined): Promise<HttpAnswer> {
+  private async send(method: Method, path: string, body: object | undefined, isPatient: boolean): Promise<HttpAnswer> {
     const { client } = await this.connect();
     const type = method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json';
     const text = body === undefined ? '' : JSON.stringify(body);
@@ -179,7 +233,7 @@ export class Api {
       return await client.ask(`http://localhost${path}`, { method, headers, body: text, timeoutMs: CALL_MS });
     } catch (error) {
       if (!(error instanceof NoAnswerError)) throw error;
-      if (error.isTimeout) throw this.failure(null, error.message);
+      if (error.isTimeout && !isPatient) throw this.failure(null, error.message);
       return { status: 0, headers: {}, body: error.message };
     }
   }
@@ -187,7 +241,7 @@ export class Api {
   private async explain({ status, body }: HttpAnswer): Promise<ApiError> {
     if (status === TOO_MANY_REQUESTS) return this.failure(status, 'it answers that there are too many requests');
     const said = tryParseJson(body);
-    if (isRecord(said) && said['kind'] === 'Status') return this.failure(status, printable(String(said['message'])));
+    if (isStatus(said)) return this.failure(status, printable(String(said['message'])));
     // The proxy itself has failed, and says why only on stderr.
     const { daemon } = await this.connect();
     await sleep(50);
@@ -207,7 +261,9 @@ export class Api {
     if (status === 401)
       return new ApiError(server, status, `${where} does not accept your login`, 'Log in again, and check --context');
     const hint = status === 403 ? `Check your rights and the policies of the namespace; ${SEE_ROLE}` : '';
-    return new ApiError(server, status, `Kubernetes refuses: ${reason}`, hint || 'Run the same command again');
+    return new ApiError(server, status, `Kubernetes refuses: ${reason}`, hint || 'Run the same command again', {
+      said: reason,
+    });
   }
 
   private async connect(): Promise<{ daemon: Daemon; client: HttpClient }> {

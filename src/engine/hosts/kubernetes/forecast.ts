@@ -1,8 +1,11 @@
-import { type InspectorError, RefusedError } from '../../errors.ts';
+import { RefusedError } from '../../errors.ts';
 import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { showList } from '../../model/measure-words.ts';
-import { hasStatus, SEE_ROLE } from './api.ts';
+import { findRefuser, findWayThrough, type WayThrough } from './admission.ts';
+import { ApiError, hasStatus, SEE_ROLE } from './api.ts';
 import { type Pod, type StatefulSet, statusOf, whyUnschedulable } from './objects.ts';
+import { findHoldingFinalizers } from './pod-standing.ts';
+import { type ImageChange, imagePatch, stopOf, withImage, withoutStopMark, withStopMark } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 /** The rights that a change needs, apart from those without which it could not have been previewed. */
@@ -22,35 +25,38 @@ const GITOPS_MARKS: Readonly<Record<string, string>> = {
   'helm.toolkit.fluxcd.io/name': 'Flux',
 };
 
+const EXEMPT: WayThrough = {
+  hint: 'The server is stopped and started by changing the image of its pod. Exempt this namespace from the policy for now',
+  next: [],
+};
+
 const missingRights = new WeakMap<Workload, Promise<string[]>>();
 
-/**
- * Finds what would keep a pod from being stopped and started.
- * @param tryStop Sends the stop as a dry run, which admission policies judge as they would the real one.
- */
-export async function forecastPod(
-  workload: Workload,
-  { name, container, pod }: { readonly name: string; readonly container: string; readonly pod: Pod | null },
-  tryStop: () => Promise<unknown>,
-): Promise<Forecast> {
+interface Subject {
+  readonly name: string;
+  readonly container: string;
+  /** Null if it does not exist. */
+  readonly pod: Pod | null;
+}
+
+/** Finds what would keep a pod from being stopped and started. */
+export async function forecastPod(workload: Workload, subject: Subject): Promise<Forecast> {
+  const { name, container, pod } = subject;
   const common = missingRights.get(workload) ?? findMissingRights(workload);
   missingRights.set(workload, common);
-  const missing = [...(await common), ...(await findMissingClaimRight(workload, name))];
-  const obstacles = missing.length > 0 ? [lackOfRights(workload, missing)] : await findRefusal(name, pod, tryStop);
+  const lacksClaim = await workload.lacksClaim(name);
+  const mayNotClaim = lacksClaim && !(await workload.api.may('create', 'persistentvolumeclaims'));
+  const missing = [...(await common), ...(mayNotClaim ? ['create persistentvolumeclaims'] : [])];
+  const obstacle = missing.length > 0 ? lackOfRights(workload, missing) : findHold(workload, subject, lacksClaim);
   const warnings = describeControllers(workload.object);
-  const left = await workload.findLeftClaims();
-  if (left.length > 0)
-    warnings.push(
-      `${workload.name} was scaled down, so ${showList(left)} ${left.length === 1 ? 'was' : 'were'} not read, and may ` +
-        'hold newer data. If that happened during this incident, do not go on: scale it back, and preview again.',
-    );
-  if (pod !== null && workload.isOutdated(pod))
+  if (pod !== null && workload.isOutdated(pod) && !workload.isHeldByPartition(name))
     warnings.push(
       `The template of ${workload.name} has changed since its pods were made. A pod that is deleted gets the new one.`,
     );
   if (pod?.spec.containers.find((each) => each.name === container)?.imagePullPolicy === 'Always')
     warnings.push(`The pods of ${workload.name} pull their image at every start, so its registry must be reachable.`);
-  return mergeForecasts([{ obstacles, warnings }, pod === null ? {} : forecastHeldStart(pod, container)]);
+  const admission = obstacle === null ? await tryAdmission(workload, subject) : { obstacles: [obstacle] };
+  return mergeForecasts([admission, { warnings }, pod === null ? {} : forecastHeldStart(pod, container)]);
 }
 
 /** A pod that waits for an init container or a volume may wait just the same after the tool has started it. */
@@ -74,13 +80,6 @@ async function findMissingRights({ api, ownName }: Workload): Promise<string[]> 
   return rights.filter((_, at) => !answers[at]).map(({ verb, resource }) => `${verb} ${resource}`);
 }
 
-async function findMissingClaimRight(workload: Workload, pod: string): Promise<string[]> {
-  const { api } = workload;
-  const claims = workload.claimsOf(pod).map(({ claim }) => api.get('persistentvolumeclaims', claim.metadata.name));
-  const isNeeded = (await Promise.all(claims)).includes(null);
-  return isNeeded && !(await api.may('create', 'persistentvolumeclaims')) ? ['create persistentvolumeclaims'] : [];
-}
-
 function lackOfRights({ api }: Workload, missing: readonly string[]): RefusedError {
   return new RefusedError(
     'not-authorized',
@@ -89,37 +88,98 @@ function lackOfRights({ api }: Workload, missing: readonly string[]): RefusedErr
   );
 }
 
-async function findRefusal(name: string, pod: Pod | null, tryStop: () => Promise<unknown>): Promise<InspectorError[]> {
-  const unschedulable = pod === null ? null : whyUnschedulable(pod);
-  if (unschedulable !== null)
-    return [
-      new RefusedError(
-        'pod-blocked',
-        `no node takes the pod ${name}: ${unschedulable}`,
-        'Make room for it on a node that can reach its volume. Only if that volume is lost for good, delete the claim and the pod',
-      ),
-    ];
+function findHold(workload: Workload, { name, pod }: Subject, lacksClaim: boolean): RefusedError | null {
+  if (pod === null) {
+    if (!workload.isHeldByPartition(name)) return null;
+    const reason = `the pod ${name} does not exist, and the partition of a rolling update gives it an earlier template`;
+    return new RefusedError(
+      'pod-blocked',
+      reason,
+      'Finish that update or take it back, and run the same command again',
+    );
+  }
+  const unschedulable = whyUnschedulable(pod);
+  if (unschedulable !== null && !lacksClaim)
+    return new RefusedError(
+      'pod-blocked',
+      `no node takes the pod ${name}: ${unschedulable}`,
+      'Make room for it on a node that can reach its volume. doctor with the same flags may name the command',
+    );
+  const finalizers = findHoldingFinalizers(pod);
+  if (finalizers.length === 0) return null;
+  return new RefusedError(
+    'pod-blocked',
+    `the pod ${name} is being deleted, and waits for the finalizer ${showList(finalizers)}`,
+    'Unless the owner of that finalizer is about to finish, remove it. Then run the same command again',
+    { next: [workload.releaseCommand(name)] },
+  );
+}
+
+/** Sends the stop and the start as dry runs, which admission judges as it would the real ones. */
+async function tryAdmission(workload: Workload, { name, container, pod }: Subject): Promise<Partial<Forecast>> {
+  const { api } = workload;
+  const draft = await workload.draftPod(name);
+  const create = (change: ImageChange) => dryRun(api.create('pods', withImage(draft, container, change), true));
+  const update = (change: ImageChange) =>
+    pod === null ? create(change) : dryRun(api.patch('pods', name, imagePatch(pod, container, change), true));
+  const [stop, start, creation] = await Promise.all([
+    update(withStopMark),
+    update(withoutStopMark),
+    pod === null ? null : create(withoutStopMark),
+  ]);
+  const refuse = async (verb: string, error: ApiError): Promise<Partial<Forecast>> => {
+    const refuser = findRefuser(error);
+    const { hint, next } = refuser === null ? EXEMPT : await findWayThrough(api, refuser, workload.podNames.length);
+    const reason = `the pod ${name} could not be ${verb}. ${error.message}`;
+    return { obstacles: [new RefusedError('pod-blocked', reason, hint, { next })] };
+  };
+  if (stop instanceof ApiError) return refuse('stopped', stop);
+  if (stop !== null && stopOf(stop, container) === undefined) {
+    const reason = `the pod ${name} could not be stopped, because a webhook rewrites its image`;
+    return { obstacles: [new RefusedError('pod-blocked', reason, EXEMPT.hint)] };
+  }
+  if (start instanceof ApiError) return refuse('started again', start);
+  if (!isRefused(creation)) return {};
+  // A policy may judge only the images that a request changes, as the real start does and its dry run cannot.
+  if (!isRefused(await create(withStopMark))) return refuse('started again', creation);
+  return {
+    warnings: [`Do not delete a pod of ${workload.name}, because no new one is admitted. ${creation.message}.`],
+  };
+}
+
+/** Whether a pod would be admitted again after it was deleted. */
+export async function mayCreatePod(workload: Workload, name: string): Promise<boolean> {
+  return !isRefused(await dryRun(workload.api.create('pods', await workload.draftPod(name), true)));
+}
+
+/** A pod that exists already has its room in a quota. */
+function isRefused(result: Pod | ApiError | null): result is ApiError {
+  return result instanceof ApiError && findRefuser(result)?.kind !== 'quota';
+}
+
+/** Returns the admitted pod, or the refusal. It is null if the controller has just made or deleted the pod. */
+async function dryRun(call: Promise<Pod>): Promise<Pod | ApiError | null> {
   try {
-    await tryStop();
-    return [];
+    return await call;
   } catch (error) {
-    // The controller may just have made or deleted the pod.
-    if (hasStatus(error, 404, 409)) return [];
-    if (!hasStatus(error, 400, 403, 422)) throw error;
-    const hint =
-      'The server is stopped by changing the image of its pod. Exempt this namespace from the policy for now';
-    return [new RefusedError('pod-blocked', `the pod ${name} could not be stopped. ${error.message}`, hint)];
+    if (hasStatus(error, 404, 409)) return null;
+    if (hasStatus(error, 400, 403, 422) || (error instanceof ApiError && findRefuser(error) !== null)) return error;
+    throw error;
   }
 }
 
-export function describeControllers({ metadata }: StatefulSet): string[] {
+export function describeControllers({ metadata, spec }: StatefulSet): string[] {
+  const sidecars =
+    spec.template.spec.containers.length > 1
+      ? ' Its other containers in the pods go on running, and may initialise an empty server or join it to others.'
+      : '';
   const marks = { ...metadata.labels, ...metadata.annotations };
   const gitOps = new Set(Object.entries(GITOPS_MARKS).flatMap(([mark, tool]) => (mark in marks ? [tool] : [])));
   return [
     ...(metadata.ownerReferences ?? []).map(
       ({ kind, name }) =>
         `An operator manages ${metadata.name} for the ${kind} ${name}, and may restart pods or change members ` +
-        'at the same time. Scale that operator to zero until this command has ended.',
+        `at the same time. Scale that operator to zero until this command has ended.${sidecars}`,
     ),
     ...[...gitOps].map(
       (tool) =>

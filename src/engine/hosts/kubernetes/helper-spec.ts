@@ -1,4 +1,5 @@
-import type { ContainerSpec, Pod, SecurityContext, Volume, VolumeMount } from './objects.ts';
+import type { ContainerSpec, Labels, Pod, SecurityContext, Volume, VolumeMount } from './objects.ts';
+import { SCC } from './workload.ts';
 
 export const DEFAULT_HELPER_IMAGE = 'docker.io/library/busybox:1.37';
 /** The label of helper pods. Its value is the session of the command that has made them. */
@@ -10,6 +11,20 @@ const LIFE_SECONDS = 6 * 3600;
 /** A namespace with a quota takes no pod without requests and limits. */
 export const SMALL_RESOURCES = { requests: { cpu: '1m', memory: '16Mi' }, limits: { cpu: '1', memory: '256Mi' } };
 
+/** What a helper with those resources takes of a quota. */
+export const HELPER_QUOTA: Labels = {
+  pods: '1',
+  'count/pods': '1',
+  ...SMALL_RESOURCES.requests,
+  'requests.cpu': SMALL_RESOURCES.requests.cpu,
+  'requests.memory': SMALL_RESOURCES.requests.memory,
+  'limits.cpu': SMALL_RESOURCES.limits.cpu,
+  'limits.memory': SMALL_RESOURCES.limits.memory,
+};
+
+/** A drained node takes no server, and its volumes can still be read. */
+const CORDONED = { key: 'node.kubernetes.io/unschedulable', operator: 'Exists', effect: 'NoSchedule' };
+
 export interface HelperRequest {
   readonly name: string;
   readonly session: string;
@@ -17,10 +32,15 @@ export interface HelperRequest {
   /** The server's pod, or the one that the template would give. */
   readonly pod: Pod;
   readonly container: ContainerSpec;
+  readonly volumeMounts: readonly VolumeMount[];
   /** The claims that have no volume yet. A preview must not create one, so an empty directory stands in for each. */
   readonly unbound: readonly string[];
   readonly user: Pick<SecurityContext, 'runAsUser' | 'runAsGroup'>;
   readonly resources: object | undefined;
+  /** The SELinux level of the running server, if its pod names none. */
+  readonly level?: string | undefined;
+  /** A label of the server that exempts the helper from a webhook. */
+  readonly labels?: Labels;
 }
 
 function isLasting(volume: Volume | undefined): boolean {
@@ -32,14 +52,36 @@ export function lastingMounts({ spec }: Pod, { volumeMounts = [] }: ContainerSpe
   return volumeMounts.filter((mount) => isLasting(spec.volumes?.find(({ name }) => name === mount.name)));
 }
 
-function podNameVariables({ env = [] }: ContainerSpec): string[] {
-  return env.filter(({ valueFrom }) => valueFrom?.fieldRef?.fieldPath === 'metadata.name').map(({ name }) => name);
+/** The directory that a place without a path means. */
+export function mainDirectory(mounts: readonly VolumeMount[]): string | undefined {
+  return (mounts.find(({ name }) => name.includes('data')) ?? mounts[0])?.mountPath;
+}
+
+/** Gives a mount the subdirectory that the server has. Null if that depends on a variable whose value is not known. */
+export function resolveMount(mount: VolumeMount, variables: ReadonlyMap<string, string | null>): VolumeMount | null {
+  const { subPathExpr, ...rest } = mount;
+  if (subPathExpr === undefined) return mount;
+  const subPath = expandReferences(subPathExpr, variables);
+  return subPath === null ? null : { ...rest, subPath };
+}
+
+/** Replaces each `$(NAME)`. Null if one of them has no known value. */
+export function expandReferences(text: string, variables: ReadonlyMap<string, string | null>): string | null {
+  const reference = /\$\(([^)]+)\)/g;
+  if ([...text.matchAll(reference)].some(([, name = '']) => variables.get(name) == null)) return null;
+  return text.replaceAll(reference, (_, name: string) => variables.get(name) ?? '');
+}
+
+/** The level in a label such as `system_u:system_r:container_t:s0:c1,c2`, or null if it is not one of SELinux. */
+export function levelIn(label: string): string | null {
+  return /^[\w.-]+:[\w.-]+:[\w.-]+:(s\d[\w:,.-]*)/.exec(label)?.[1] ?? null;
 }
 
 /** Describes a pod that sees the server's volumes at the same paths, as the same user, and does nothing by itself. */
-export function helperPod({ name, session, image, pod, container, unbound, user, resources }: HelperRequest): object {
-  const { spec } = pod;
-  const volumeMounts = lastingMounts(pod, container);
+export function helperPod(request: HelperRequest): object {
+  const { name, session, image, pod, container, volumeMounts, unbound, user, resources, level, labels } = request;
+  const { spec, metadata } = pod;
+  const scc = metadata.annotations?.[SCC.given] ?? metadata.annotations?.[SCC.required];
   const volumes = (spec.volumes ?? [])
     .filter((volume) => volumeMounts.some((mount) => mount.name === volume.name))
     .map((volume) =>
@@ -51,15 +93,17 @@ export function helperPod({ name, session, image, pod, container, unbound, user,
     metadata: {
       name,
       // The labels of the server would put the helper behind its Services.
-      labels: { [SESSION_LABEL]: session, 'app.kubernetes.io/managed-by': 'raft-inspector' },
-      annotations: { 'sidecar.istio.io/inject': 'false', 'linkerd.io/inject': 'disabled' },
+      labels: { ...labels, [SESSION_LABEL]: session, 'app.kubernetes.io/managed-by': 'raft-inspector' },
+      annotations: { 'sidecar.istio.io/inject': 'false', 'linkerd.io/inject': 'disabled', [SCC.required]: scc },
     },
     spec: {
       // Most volumes can be used on one node at a time.
       ...(spec.nodeName === undefined
         ? { nodeSelector: spec.nodeSelector, affinity: { nodeAffinity: spec.affinity?.nodeAffinity } }
         : { nodeName: spec.nodeName }),
-      tolerations: spec.tolerations,
+      tolerations: [...(spec.tolerations ?? []), CORDONED],
+      // Nothing sets this condition, so a helper with a borrowed label never counts as ready.
+      readinessGates: labels === undefined ? undefined : [{ conditionType: 'raft-inspector/serves' }],
       imagePullSecrets: spec.imagePullSecrets,
       serviceAccountName: spec.serviceAccountName,
       automountServiceAccountToken: false,
@@ -73,7 +117,7 @@ export function helperPod({ name, session, image, pod, container, unbound, user,
         // Otherwise the kubelet would change the mode of every file when the helper mounts the volume.
         fsGroupChangePolicy: 'OnRootMismatch',
         supplementalGroups,
-        seLinuxOptions,
+        seLinuxOptions: level === undefined ? seLinuxOptions : { ...seLinuxOptions, level },
         seccompProfile: { type: 'RuntimeDefault' },
       },
       volumes,
@@ -83,11 +127,8 @@ export function helperPod({ name, session, image, pod, container, unbound, user,
           image,
           imagePullPolicy: 'IfNotPresent',
           command: ['/bin/sh', '-c', `trap 'exit 0' TERM; sleep ${LIFE_SECONDS} & wait`],
-          // A mount may name its subdirectory by the name of the pod.
-          env: podNameVariables(container).map((variable) => ({ name: variable, value: pod.metadata.name })),
           volumeMounts,
-          // A place without a path means this directory.
-          workingDir: (volumeMounts.find((mount) => mount.name.includes('data')) ?? volumeMounts[0])?.mountPath,
+          workingDir: mainDirectory(volumeMounts),
           resources,
           securityContext: {
             allowPrivilegeEscalation: false,

@@ -1,28 +1,38 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { type InspectorError, RefusedError } from '../../errors.ts';
+import { resultOrError } from '../../live/failures.ts';
+import type { Command } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { HostError, type HostFault, type HostResult, type HostRunOptions } from '../host.ts';
 import { LINE_RUNNER, runScript } from '../script.ts';
-import { hasStatus, SEE_ROLE, unless } from './api.ts';
+import { SEE_ROLE, unless } from './api.ts';
+import { admitHelper, findQuotaShortage } from './helper-admission.ts';
 import {
+  expandReferences,
   HELPER_CONTAINER,
-  helperPod,
   type HelperRequest,
   lastingMounts,
+  levelIn,
+  resolveMount,
   SESSION_LABEL,
-  SMALL_RESOURCES,
 } from './helper-spec.ts';
-import { formatKubectl, lastLine, spawnKubectl } from './kubectl.ts';
-import { type ContainerSpec, type Pod, statusOf, whyUnschedulable } from './objects.ts';
+import { execInPod, formatKubectl, lastLine } from './kubectl.ts';
+import { type ContainerSpec, type Pod, statusOf, type VolumeMount, whyUnschedulable } from './objects.ts';
+import type { ContainerVariable } from './pod-content.ts';
+import { isNodeLost } from './pod-standing.ts';
 import type { Workload } from './workload.ts';
 
 /** An image may have to be pulled, and a cloud disk attached. */
 const START_MS = 180_000;
 /** For this long, a node may take to notice a pod, the scheduler to find a node, or a volume to be attached again. */
 const PATIENCE_MS = 30_000;
+const FIRST_LOOK_MS = 5000;
+/** Kubernetes itself gives a node up after 50 s. This limit counts only if its verdict cannot be read. */
+const SILENT_NODE_MS = 90_000;
 const EXEC_MS = 60_000;
 /** A helper ends within this time, unless its node is off. */
 const END_MS = 3000;
@@ -37,6 +47,28 @@ interface Started {
   readonly isStandIn: boolean;
 }
 
+type Draft = Omit<HelperRequest, 'name' | 'resources'> & { readonly user: { readonly runAsUser: number } };
+
+/** What a helper has to know about its server. */
+export interface HelpedServer {
+  /** Its pod and container, from the template if the pod does not exist. */
+  look(): Promise<{ pod: Pod; container: ContainerSpec }>;
+  readVariables(pod: Pod, container: ContainerSpec): Promise<ContainerVariable[]>;
+  /** The security label of its running container, or null if that cannot be read. */
+  readLabel(): Promise<string | null>;
+}
+
+/** The error for a pod that counts as a missing host. */
+export function outOfReach(pod: string, reason: string): HostError {
+  const hint = 'Its volume may be intact. Bring its node back, or let doctor with the same flags say how to go on';
+  return new HostError(pod, 'unreachable', `${pod} cannot be reached, because ${reason}`, hint);
+}
+
+function userOf(pod: Pod, container: ContainerSpec): number | undefined {
+  const given = container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser;
+  return given ?? statusOf(pod, container.name)?.user?.linux?.uid;
+}
+
 /** The pod in which scripts run on the volumes of one server, whose own image may have no shell. It is made on first use. */
 export class Helper {
   private started: Promise<Started> | null = null;
@@ -44,16 +76,25 @@ export class Helper {
   private node: string | undefined;
   private watcher: Socket | null = null;
 
-  /** @param look Returns the server's pod and container, from the template if the pod does not exist. */
   constructor(
     private readonly workload: Workload,
     private readonly server: string,
     private readonly image: string,
-    private readonly look: () => Promise<{ pod: Pod; container: ContainerSpec }>,
+    private readonly subject: HelpedServer,
+    /** Without volumes, it only stands in the server's network. */
+    private readonly mountsVolumes = true,
   ) {}
 
-  async run(script: string, args: readonly string[], options: HostRunOptions): Promise<HostResult> {
-    const known = (this.started ??= this.start());
+  open(): Promise<Started> {
+    return (this.started ??= this.start());
+  }
+
+  async spawn(command: readonly string[]): Promise<ChildProcessWithoutNullStreams> {
+    return execInPod(this.workload.api, (await this.open()).name, HELPER_CONTAINER, command);
+  }
+
+  async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
+    const known = this.open();
     const { name } = await known;
     const end = await this.exec(name, script, args, options);
     if ('code' in end) return end;
@@ -68,6 +109,17 @@ export class Helper {
       this.started = null;
     const reason = end.reached === 'script' ? 'the connection to it was lost' : lastLine(end.words);
     throw this.failure('dropped', reason, 'Run the same command again');
+  }
+
+  /** Why no helper would be admitted, or null if one would. */
+  async findObstacle(): Promise<InspectorError | null> {
+    if (this.started !== null) return findQuotaShortage(this.workload);
+    const tryAdmission = async () =>
+      admitHelper(this.workload, { ...(await this.draft()), name: this.newName() }, true);
+    const refusal = await resultOrError(tryAdmission());
+    if (!(refusal instanceof HostError)) return refusal ?? findQuotaShortage(this.workload);
+    if (refusal.fault !== 'refused') throw refusal;
+    return new RefusedError('pod-blocked', refusal.message, refusal.hint, { next: refusal.next });
   }
 
   /** Whether scripts would see an empty directory in the place of a claim. */
@@ -90,6 +142,7 @@ export class Helper {
 
   private async deleteCreated(): Promise<void> {
     this.node = undefined;
+    if (this.mountsVolumes) this.workload.helped.delete(this.server);
     for (const name of this.created) {
       await deleteHelper(this.workload, name);
       this.created.delete(name);
@@ -99,25 +152,21 @@ export class Helper {
   }
 
   private exec(name: string, script: string, args: readonly string[], options: HostRunOptions) {
-    const { context, namespace } = this.workload.api;
-    const words = ['exec', '--stdin', `--namespace=${namespace}`, `--container=${HELPER_CONTAINER}`, name];
-    const start = () => spawnKubectl(context, [...words, '--', '/bin/sh', '-c', `exec ${LINE_RUNNER}`]);
+    const start = () => execInPod(this.workload.api, name, HELPER_CONTAINER, ['/bin/sh', '-c', `exec ${LINE_RUNNER}`]);
     return runScript(this.server, start, { ...options, script, args, startMs: EXEC_MS });
   }
 
   private async start(): Promise<Started> {
     try {
-      const { pod, container } = await this.look();
-      const request = { session: this.workload.session, image: this.image, pod, container };
-      const unbound = await this.findUnbound(pod, container);
-      const given = { ...pod.spec.securityContext, ...container.securityContext };
-      const actual = statusOf(pod, container.name)?.user?.linux;
-      const [uid, runAsGroup] = [given.runAsUser ?? actual?.uid, given.runAsGroup ?? actual?.gid];
-      const create = (runAsUser: number) => this.create({ ...request, unbound, user: { runAsUser, runAsGroup } });
-      if (uid !== undefined || given.runAsNonRoot !== true) return await create(uid ?? 0);
+      const request = await this.draft();
+      const { pod, container, user } = request;
+      if (!this.mountsVolumes) return await this.create(request);
+      const level = await this.findLevel(request);
+      const create = (runAsUser: number) => this.create({ ...request, level, user: { ...user, runAsUser } });
+      if (user.runAsUser !== NOBODY || userOf(pod, container) !== undefined) return await create(user.runAsUser);
       // Only the image knows the user, but its files show it too.
       const first = await create(NOBODY);
-      const paths = lastingMounts(pod, container).map(({ mountPath }) => mountPath);
+      const paths = request.volumeMounts.map(({ mountPath }) => mountPath);
       const end = await this.exec(first.name, shellScript('hosts/kubernetes/shell/volume-owner.sh'), paths, {});
       const owner = 'code' in end ? Number(end.stdout) : 0;
       return owner > 0 && owner !== NOBODY ? await create(owner) : first;
@@ -125,6 +174,66 @@ export class Helper {
       await this.deleteCreated().catch(() => undefined);
       throw error;
     }
+  }
+
+  private async draft(): Promise<Draft> {
+    const { pod, container } = await this.subject.look();
+    const given = { ...pod.spec.securityContext, ...container.securityContext };
+    const user = {
+      runAsUser: userOf(pod, container) ?? (given.runAsNonRoot === true ? NOBODY : 0),
+      runAsGroup: given.runAsGroup ?? statusOf(pod, container.name)?.user?.linux?.gid,
+    };
+    const plain = { session: this.workload.session, image: this.image, pod, container, user };
+    if (!this.mountsVolumes) return { ...plain, volumeMounts: [], unbound: [] };
+    const [unbound, volumeMounts] = await Promise.all([
+      this.findUnbound(pod, container),
+      this.resolveMounts(pod, container),
+    ]);
+    return { ...plain, volumeMounts, unbound };
+  }
+
+  private async resolveMounts(pod: Pod, container: ContainerSpec): Promise<VolumeMount[]> {
+    const mounts = lastingMounts(pod, container);
+    if (mounts.every(({ subPathExpr }) => subPathExpr === undefined)) return mounts;
+    const variables = new Map<string, string | null>();
+    for (const { name, value, isTemplate } of await this.subject.readVariables(pod, container))
+      variables.set(name, isTemplate === true && value !== null ? expandReferences(value, variables) : value);
+    return mounts.map((mount) => {
+      const resolved = resolveMount(mount, variables);
+      if (resolved !== null) return resolved;
+      const reason = `it is not known which directory the subPathExpr ${mount.subPathExpr} stands for`;
+      throw this.failure('refused', reason, 'Its variables must come from the pod or from a ConfigMap');
+    });
+  }
+
+  /**
+   * With SELinux, the runtime draws a level for a pod that names none, and gives that level to its volumes. A helper
+   * with another level would lock a running server out of its own files.
+   */
+  private async findLevel(request: Draft): Promise<string | undefined> {
+    const { pod, container } = request;
+    const { seLinuxOptions } = { ...pod.spec.securityContext, ...container.securityContext };
+    if (seLinuxOptions?.level !== undefined || statusOf(pod, container.name)?.state?.running === undefined)
+      return undefined;
+    const own = await this.subject.readLabel();
+    if (own !== null) return levelIn(own) ?? undefined;
+
+    // The server has no shell. A helper without its volumes shows whether the node has SELinux.
+    const { name } = await this.create({ ...request, volumeMounts: [] });
+    const end = await this.exec(name, shellScript('hosts/kubernetes/shell/selinux-label.sh'), [], {});
+    await deleteHelper(this.workload, name);
+    this.created.delete(name);
+    if (!('code' in end)) throw this.failure('dropped', lastLine(end.words), 'Run the same command again');
+    const drawn = levelIn(end.stdout);
+    if (drawn === null) return undefined;
+    const { api, name: set } = this.workload;
+    const level = { spec: { template: { spec: { securityContext: { seLinuxOptions: { level: drawn } } } } } };
+    throw this.failure(
+      'refused',
+      "its node has SELinux, and the server's level is not known, so a second mount would lock the server out",
+      'Give the pods a level, and restart this one unless the cluster needs it for its majority. Then run the same command again',
+      [api.patchCommand('statefulset', set, level), api.command('delete', 'pod', this.server)],
+    );
   }
 
   private async findUnbound(pod: Pod, container: ContainerSpec): Promise<string[]> {
@@ -147,30 +256,28 @@ export class Helper {
     return names.filter((_, at) => claims[at]?.spec.volumeName === undefined);
   }
 
-  private async create(request: Omit<HelperRequest, 'name' | 'resources'>): Promise<Started> {
-    const name = `raft-inspector-${this.server}`.slice(0, 56) + `-${randomBytes(3).toString('hex')}`;
+  private newName(): string {
+    return `raft-inspector-${this.server}`.slice(0, 56) + `-${randomBytes(3).toString('hex')}`;
+  }
+
+  private async create(request: Draft): Promise<Started> {
+    const name = this.newName();
     this.watcher ??= this.startWatcher();
     this.created.add(name);
-    const tryWith = (resources: object | undefined) =>
-      this.workload.api.create('pods', helperPod({ ...request, name, resources }));
-    // A LimitRange may demand more. The resources of the server have passed it.
-    await tryWith(SMALL_RESOURCES)
-      .catch((error: unknown) =>
-        hasStatus(error, 403) ? tryWith(request.container.resources) : Promise.reject(error as Error),
-      )
-      .catch((error: unknown) => {
-        if (error instanceof HostError && error.fault !== 'dropped') this.created.delete(name);
-        throw error;
-      });
+    await admitHelper(this.workload, { ...request, name }).catch((error: unknown) => {
+      if (error instanceof HostError && error.fault !== 'dropped') this.created.delete(name);
+      throw error;
+    });
+    if (this.mountsVolumes) this.workload.helped.add(this.server);
     const startedAt = performance.now();
-    const isRunning = () => this.isRunning(name, performance.now() - startedAt > PATIENCE_MS);
+    const isRunning = () => this.isRunning(name, performance.now() - startedAt);
     if ((await waitUntil(isRunning, { ...POLLING, timeoutMs: START_MS })) === null)
       throw this.failure('timeout', `it did not start within ${START_MS / 1000} s`, this.seeEvents());
     return { name, isStandIn: request.unbound.length > 0 };
   }
 
   /** @throws {HostError} If the helper is not going to run. */
-  private async isRunning(name: string, isLate: boolean): Promise<boolean> {
+  private async isRunning(name: string, waitedMs: number): Promise<boolean> {
     const pod = await this.workload.api.get('pods', name);
     const state = statusOf(pod, HELPER_CONTAINER)?.state;
     this.node = pod?.spec.nodeName;
@@ -184,7 +291,7 @@ export class Helper {
       );
     if (pod === null || ['Failed', 'Succeeded'].includes(pod.status?.phase ?? ''))
       throw this.ended(pod?.status?.message);
-    if (isLate) await this.explainDelay(pod);
+    if (waitedMs > FIRST_LOOK_MS) await this.explainDelay(pod, waitedMs);
     return false;
   }
 
@@ -194,17 +301,21 @@ export class Helper {
     return this.failure('refused', 'it ended at once', 'Check that the image of --helper-image has /bin/sh');
   }
 
-  private async explainDelay(pod: Pod): Promise<void> {
+  private async explainDelay(pod: Pod, waitedMs: number): Promise<void> {
+    const { pod: server } = await this.subject.look();
     const unschedulable = whyUnschedulable(pod);
-    if (unschedulable !== null) throw this.failure('refused', `no node takes it (${unschedulable})`, this.seeEvents());
-    if (pod.spec.nodeName !== undefined && pod.status?.containerStatuses === undefined)
-      throw this.failure(
-        'unreachable',
-        `the node ${pod.spec.nodeName} does not start it`,
-        'Its volume may be intact. Bring the node back, or delete it so that the pod and its volume can move to another',
-      );
+    // If the server's pod waits too, an autoscaler has had its chance already.
+    if (unschedulable !== null && (waitedMs > PATIENCE_MS || whyUnschedulable(server) !== null))
+      throw outOfReach(this.server, `no node can reach its volume (${printable(unschedulable)})`);
+    const { nodeName } = pod.spec;
+    if (nodeName !== undefined && pod.status?.containerStatuses === undefined) {
+      const isLost = isNodeLost(server, await this.workload.nodeOf(pod));
+      if (isLost === true) throw outOfReach(this.server, `Kubernetes has lost contact with its node ${nodeName}`);
+      if (isLost === null && waitedMs > SILENT_NODE_MS)
+        throw outOfReach(this.server, `its node ${nodeName} does not start a helper pod`);
+    }
+    if (waitedMs <= PATIENCE_MS) return;
     // The kubelet reports the failure of a volume for only one of the pods that wait for it.
-    const { pod: server } = await this.look();
     const waiting = server.status?.phase === 'Pending' ? [pod, server] : [pod];
     const list = ({ metadata }: Pod) =>
       this.workload.api
@@ -222,9 +333,9 @@ export class Helper {
     return `Remove the cause, and run the same command again. "${kubectl} get events" may say more`;
   }
 
-  private failure(fault: HostFault, reason: string, hint: string): HostError {
+  private failure(fault: HostFault, reason: string, hint: string, next: readonly Command[] = []): HostError {
     const message = `the helper pod for the volume of ${this.server} cannot be used: ${printable(reason)}`;
-    return new HostError(this.server, fault, message, hint);
+    return new HostError(this.server, fault, message, hint, { next });
   }
 
   private startWatcher(): Socket {

@@ -96,6 +96,17 @@ export function spawnKubectl({ flags }: Context, words: readonly string[]): Chil
   return tether(spawn('kubectl', [...flags, ...words], { detached: true }));
 }
 
+/** Starts a command in a container, with its input connected. */
+export function execInPod(
+  { context, namespace }: { readonly context: Context; readonly namespace: string },
+  pod: string,
+  container: string,
+  command: readonly string[],
+): ChildProcessWithoutNullStreams {
+  const words = ['exec', '--stdin', `--namespace=${namespace}`, `--container=${container}`, pod, '--'];
+  return spawnKubectl(context, [...words, ...command]);
+}
+
 /** A kubectl that serves until it is ended. It does not keep this process alive. */
 export interface Daemon {
   /** Its first line of output, which says that it is ready. Null if it ended before that. */

@@ -100,6 +100,7 @@ function hold(workload: Workload, taken: Lease, leaseMs: number, onRelease: () =
     if (held.isLost) throw lockLost(workload.name);
   };
   const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / BEATS_PER_LEASE).unref();
+  api.isPatient = true;
   workload.confirmLease = async () => {
     if (performance.now() - held.renewedAt > leaseMs / 3) await renew();
     check();
@@ -108,6 +109,7 @@ function hold(workload: Workload, taken: Lease, leaseMs: number, onRelease: () =
     check,
     async release() {
       clearInterval(timer);
+      api.isPatient = false;
       workload.confirmLease = () => Promise.resolve();
       onRelease();
       await renewing?.catch(() => undefined);

@@ -1,6 +1,6 @@
 // The fields of Kubernetes objects that this tool reads. The API server has validated them.
 
-type Labels = Readonly<Record<string, string>>;
+export type Labels = Readonly<Record<string, string>>;
 
 export interface Metadata {
   readonly name: string;
@@ -10,6 +10,7 @@ export interface Metadata {
   readonly labels?: Labels;
   readonly annotations?: Labels | undefined;
   readonly deletionTimestamp?: string;
+  readonly finalizers?: readonly string[];
   readonly ownerReferences?: readonly { readonly kind: string; readonly name: string }[];
 }
 
@@ -19,7 +20,7 @@ export interface SecurityContext {
   readonly runAsNonRoot?: boolean;
   readonly fsGroup?: number;
   readonly supplementalGroups?: readonly number[];
-  readonly seLinuxOptions?: object;
+  readonly seLinuxOptions?: { readonly level?: string };
 }
 
 export interface VolumeMount {
@@ -38,6 +39,13 @@ export interface Variable {
   };
 }
 
+interface Probe {
+  readonly initialDelaySeconds?: number;
+  readonly periodSeconds?: number;
+  readonly timeoutSeconds?: number;
+  readonly successThreshold?: number;
+}
+
 export interface ContainerSpec {
   readonly name: string;
   readonly image: string;
@@ -54,7 +62,9 @@ export interface ContainerSpec {
   }[];
   readonly lifecycle?: { readonly preStop?: { readonly exec?: { readonly command?: readonly string[] } } };
   readonly volumeMounts?: readonly VolumeMount[];
-  readonly securityContext?: SecurityContext;
+  readonly securityContext?: SecurityContext | undefined;
+  readonly startupProbe?: Probe;
+  readonly readinessProbe?: Probe;
 }
 
 /** The keys of a ConfigMap or Secret that become files. Without `items`, all do. */
@@ -85,10 +95,11 @@ export interface PodSpec {
   readonly subdomain?: string | undefined;
   readonly nodeSelector?: Labels;
   readonly affinity?: { readonly nodeAffinity?: object };
-  readonly tolerations?: readonly object[];
+  readonly tolerations?: readonly { readonly effect?: string; readonly tolerationSeconds?: number }[];
+  readonly readinessGates?: readonly object[];
   readonly imagePullSecrets?: readonly object[];
   readonly serviceAccountName?: string;
-  readonly securityContext?: SecurityContext;
+  readonly securityContext?: SecurityContext | undefined;
 }
 
 interface ContainerState {
@@ -101,8 +112,17 @@ export interface ContainerStatus {
   readonly name: string;
   readonly image?: string;
   readonly containerID?: string;
+  readonly ready?: boolean;
   readonly state?: ContainerState;
+  readonly lastState?: ContainerState;
   readonly user?: { readonly linux?: { readonly uid: number; readonly gid: number } };
+}
+
+interface Condition {
+  readonly type: string;
+  readonly status: string;
+  readonly reason?: string;
+  readonly message?: string;
 }
 
 export interface Pod {
@@ -115,19 +135,65 @@ export interface Pod {
     readonly podIP?: string;
     readonly podIPs?: readonly { readonly ip: string }[];
     readonly hostIP?: string;
-    readonly conditions?: readonly {
-      readonly type: string;
-      readonly status: string;
-      readonly reason?: string;
-      readonly message?: string;
-    }[];
+    readonly conditions?: readonly Condition[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
 }
 
 export interface Claim {
   readonly metadata: Metadata;
-  readonly spec: { readonly accessModes?: readonly string[]; readonly volumeName?: string };
+  readonly spec: {
+    readonly accessModes?: readonly string[];
+    readonly volumeName?: string;
+    readonly resources?: { readonly requests?: { readonly storage?: string } };
+  };
+}
+
+interface NodeSelectorTerm {
+  readonly matchExpressions?: readonly {
+    readonly key: string;
+    readonly operator: string;
+    readonly values?: readonly string[];
+  }[];
+}
+
+export interface PersistentVolume {
+  readonly metadata: Metadata;
+  readonly spec: {
+    readonly persistentVolumeReclaimPolicy?: string;
+    readonly nodeAffinity?: { readonly required?: { readonly nodeSelectorTerms: readonly NodeSelectorTerm[] } };
+  };
+}
+
+export interface Node {
+  readonly metadata: Metadata;
+  readonly spec: { readonly unschedulable?: boolean };
+  readonly status?: { readonly conditions?: readonly Condition[] };
+}
+
+export interface ClusterService {
+  readonly metadata: Metadata;
+  readonly spec: { readonly selector?: Labels };
+}
+
+export interface EndpointSlice {
+  readonly metadata: Metadata;
+  readonly endpoints?: readonly { readonly conditions?: { readonly ready?: boolean } }[] | null;
+}
+
+export interface ResourceQuota {
+  readonly metadata: Metadata;
+  readonly spec: { readonly scopes?: readonly string[]; readonly scopeSelector?: object };
+  readonly status?: { readonly hard?: Labels; readonly used?: Labels };
+}
+
+export interface WebhookConfiguration {
+  readonly metadata: Metadata;
+  readonly webhooks?: readonly {
+    readonly name: string;
+    readonly namespaceSelector?: { readonly matchExpressions?: readonly object[] };
+  }[];
 }
 
 export interface StatefulSet {
@@ -137,11 +203,11 @@ export interface StatefulSet {
     readonly ordinals?: { readonly start?: number };
     readonly serviceName?: string;
     readonly selector: { readonly matchLabels?: Labels };
-    readonly updateStrategy?: { readonly type?: string };
+    readonly updateStrategy?: { readonly type?: string; readonly rollingUpdate?: { readonly partition?: number } };
     readonly template: { readonly metadata?: Omit<Metadata, 'name'>; readonly spec: PodSpec };
     readonly volumeClaimTemplates?: readonly Claim[];
   };
-  readonly status?: { readonly updateRevision?: string };
+  readonly status?: { readonly currentRevision?: string; readonly updateRevision?: string };
 }
 
 /** A ConfigMap or a Secret. The `data` of a Secret is in base64, as `binaryData` is. */
@@ -157,6 +223,7 @@ export interface Lease {
 }
 
 export interface ClusterEvent {
+  readonly lastTimestamp?: string | null;
   readonly reason?: string;
   readonly message?: string;
 }
@@ -169,6 +236,14 @@ export const STATE = 'raft-inspector/state';
 
 export function statusOf(pod: Pod | null, container: string): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.find(({ name }) => name === container);
+}
+
+export function conditionOf({ status }: Pod | Node, type: string): Condition | undefined {
+  return status?.conditions?.find((condition) => condition.type === type);
+}
+
+export function matchesLabels(labels: Labels, selector: Labels): boolean {
+  return Object.entries(selector).every(([key, value]) => labels[key] === value);
 }
 
 export function addressesOf(pod: Pod | null): string[] {

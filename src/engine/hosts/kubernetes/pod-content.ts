@@ -8,6 +8,21 @@ import type { ContainerSpec, Pod, Projection, Variable, Volume } from './objects
 
 type Source = { readonly kind: 'configmaps' | 'secrets' } & Projection;
 
+/** The innermost mount that holds a path, with its volume. */
+function locate({ spec }: Pod, { volumeMounts = [] }: ContainerSpec, file: string) {
+  const mounts = volumeMounts.map((mount) => ({ ...mount, mountPath: path.posix.resolve('/', mount.mountPath) }));
+  const [mount] = mounts
+    .filter(({ mountPath }) => isBelow(file, mountPath))
+    .toSorted((a, b) => b.mountPath.length - a.mountPath.length);
+  return { mounts, mount, volume: spec.volumes?.find(({ name }) => name === mount?.name) };
+}
+
+/** Whether a path lies in a ConfigMap or a Secret, so that the objects show everything that is there. */
+export function isProjected(pod: Pod, container: ContainerSpec, file: string): boolean {
+  const { volume } = locate(pod, container, file);
+  return (volume?.configMap ?? volume?.secret ?? volume?.projected) !== undefined;
+}
+
 export class PodContent {
   /** Null stands for an object that the operator may not read. Secrets are only ever held in memory. */
   private readonly objects = new Map<string, Promise<Map<string, Buffer> | null>>();
@@ -36,12 +51,8 @@ export class PodContent {
    * Returns what a container has at a path that lies in a ConfigMap, a Secret or an empty directory. The files of the
    * image are not known, and count as missing.
    */
-  async readFile({ spec }: Pod, { volumeMounts = [] }: ContainerSpec, file: string): Promise<ContainerFile> {
-    const mounts = volumeMounts.map((mount) => ({ ...mount, mountPath: path.posix.resolve('/', mount.mountPath) }));
-    const [mount] = mounts
-      .filter(({ mountPath }) => isBelow(file, mountPath))
-      .toSorted((a, b) => b.mountPath.length - a.mountPath.length);
-    const volume = spec.volumes?.find(({ name }) => name === mount?.name);
+  async readFile(pod: Pod, container: ContainerSpec, file: string): Promise<ContainerFile> {
+    const { mounts, mount, volume } = locate(pod, container, file);
     const projected = await this.project(volume);
     if (projected === null) return { kind: 'denied' };
     const root = mount?.mountPath ?? '/';

@@ -1,10 +1,11 @@
 import net from 'node:net';
 import path from 'node:path';
-import { UsageError } from '../../errors.ts';
+import { InspectorError, UsageError } from '../../errors.ts';
 import { isLoopback } from '../../live/client-listener.ts';
-import { unlessRejected } from '../../live/failures.ts';
+import { resultOrError, unlessFailed, unlessRejected } from '../../live/failures.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
-import { splitAddress } from '../../system/route.ts';
+import type { WorkloadState } from '../../model/workload.ts';
+import { joinAddress, splitAddress } from '../../system/route.ts';
 import { isBelow } from '../../system/scope.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import {
@@ -15,37 +16,49 @@ import {
   type HostResult,
   type HostRunOptions,
   MissingProgramError,
+  type Orchestrator,
   type Reach,
   type ReachOptions,
 } from '../host.ts';
-import { ServerShell } from '../server-shell.ts';
 import type { Service } from '../service.ts';
 import { tryConnection } from '../try-connection.ts';
-import { lastingMounts } from './helper-spec.ts';
-import { Helper } from './helper.ts';
-import { formatKubectl, spawnKubectl } from './kubectl.ts';
+import { fencePod, unfencePod } from './fence.ts';
+import { lastingMounts, mainDirectory } from './helper-spec.ts';
+import { type HelpedServer, Helper, outOfReach } from './helper.ts';
+import { formatKubectl } from './kubectl.ts';
 import { addressesOf, type ContainerSpec, type Pod } from './objects.ts';
-import { isStopped, PodService, withoutStopMark } from './pod-service.ts';
+import { OwnContainer } from './own-container.ts';
+import { isProjected } from './pod-content.ts';
+import { PodService } from './pod-service.ts';
+import { describeLostNode, isRunning } from './pod-standing.ts';
+import { Relay, type RelayPlace } from './relay.ts';
 import type { PodSession } from './session.ts';
+import { isStopped, withoutStopMark } from './stop-mark.ts';
+import { readWorkloadState } from './workload-state.ts';
 
 const MAX_FILE_BYTES = 1024 ** 2;
 
-/** One pod of a StatefulSet, whether it exists or not. Scripts run in a helper pod, and connections use port-forwards. */
-export class PodHost implements Host, Container {
+/**
+ * One pod of a StatefulSet, whether it exists or not. Scripts run in the container of the server while that runs and has
+ * a shell, and otherwise in a helper pod. Connections use port-forwards.
+ */
+export class PodHost implements Host, Container, Orchestrator {
   readonly container: Container = this;
+  readonly orchestrator: Orchestrator = this;
   readonly target: string;
   /** The container that runs the server. It is the first one until `serveFrom` says otherwise. */
   private containerName: string | null = null;
   private helper: Helper | null = null;
-  /** Set if scripts run in the server's own container. */
-  private readonly shell: ServerShell | null;
+  private own: OwnContainer | null = null;
+  /** It mounts no volume. */
+  private networkHelper: Helper | null = null;
+  private readonly relays = new Map<RelayPlace, Relay>();
 
   constructor(
     readonly session: PodSession,
     readonly name: string,
   ) {
     this.target = `k8s://${session.namespace}/${name}`;
-    this.shell = session.options.avoidsHelpers === true ? new ServerShell(name) : null;
     session.hosts.add(this);
   }
 
@@ -55,13 +68,14 @@ export class PodHost implements Host, Container {
     const found = await workload.api.get('pods', this.name);
     if (found === null && !workload.podNames.includes(this.name))
       throw new UsageError(`the StatefulSet ${workload.name} has no pod ${this.name}`, 'Check the name');
-    const pod = found ?? workload.podFromTemplate(this.name);
+    const pod = found ?? (await workload.draftPod(this.name));
     const containers = pod.spec.containers.map((each) => ({ ...each, image: withoutStopMark(each.image) }));
     return { ...pod, spec: { ...pod.spec, containers } };
   }
 
   /** Chooses the container of the server, and returns its service. */
   async serveFrom(container: string, needsAddress: boolean): Promise<Service> {
+    if (this.containerName !== container) this.closeOwn();
     this.containerName = container;
     const forget = (): Promise<void> => this.session.resetForwards(this.name);
     return new PodService(
@@ -76,9 +90,7 @@ export class PodHost implements Host, Container {
 
   async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
     try {
-      if (this.shell !== null) return await this.runInServer(this.shell, script, args, options);
-      if (options.asLoginUser !== true) await (await this.session.workload()).confirmLease();
-      return await (await this.openHelper()).run(script, args, options);
+      return await this.runSomewhere(script, args, options);
     } catch (error) {
       // Whoever reads the output must not wait for ever.
       if (options.output?.writableEnded === false) options.output.destroy();
@@ -88,23 +100,29 @@ export class PodHost implements Host, Container {
 
   async forward(address: string): Promise<string> {
     const pod = await this.findPodAt(address);
-    if (pod !== null) return (await this.session.forwardTo(pod, splitAddress(address).port)).address();
-    throw new HostError(this.name, 'forwarding', `${address} is not a pod of the same StatefulSet`, '');
+    if (pod === null)
+      throw new HostError(this.name, 'forwarding', `${address} is not a pod of the same StatefulSet`, '');
+    const { port } = splitAddress(address);
+    const lost = await this.findLostAddress(pod, port);
+    return lost === null ? (await this.session.forwardTo(pod, port)).address() : (await this.openRelay()).forward(lost);
   }
 
   async reach(address: string, timeoutMs: number, options: ReachOptions = {}): Promise<Reach> {
     const pod = await this.findPodAt(address);
-    if (pod !== null) return (await this.session.forwardTo(pod, splitAddress(address).port)).reach(timeoutMs);
-    if (options.toForward === true) return 'silent';
-    const answer = await tryConnection(this, address, timeoutMs);
-    if (answer !== null) return answer;
-    const hint = 'Name an image that has nc with --helper-image';
-    throw new HostError(this.name, 'forwarding', `the helper pod of ${this.name} cannot try a connection`, hint);
+    if (pod === null) return options.toForward === true ? 'silent' : this.reachFromInside(address, timeoutMs);
+    const { port } = splitAddress(address);
+    const lost = await this.findLostAddress(pod, port);
+    if (lost !== null) return this.reachFromInside(lost, timeoutMs);
+    const forwarded = await (await this.session.forwardTo(pod, port)).reach(timeoutMs);
+    // A port-forward that fails says nothing about the server. Its kubelet may have ended a moment ago.
+    const isOpenQuestion = forwarded === 'silent' && options.toForward !== true && pod !== this.name;
+    return isOpenQuestion ? this.reachFromInside(address, timeoutMs) : forwarded;
   }
 
   async close(): Promise<void> {
-    this.shell?.close();
-    await this.helper?.remove().finally(() => (this.helper = null));
+    this.closeOwn();
+    await Promise.all([...this.relays.values()].map((relay) => relay.close()));
+    await Promise.all([this.helper?.remove(), this.networkHelper?.remove()]).finally(() => (this.helper = null));
     await this.session.leave(this);
   }
 
@@ -137,15 +155,17 @@ export class PodHost implements Host, Container {
     const { pod, container } = await this.lookAtServer();
     const found = await (await this.session.content()).readFile(pod, container, file);
     if (found.kind === 'file') return found;
-    // The server's own container has its Secrets mounted.
-    const isInReach = (found.kind === 'denied' && this.shell !== null) || (await this.isLasting(file));
-    if (!isInReach) return found;
-    return (await unlessRejected(MissingProgramError, this.readWithScript(file))) ?? found;
+    if (await this.isLasting(file))
+      return (await unlessRejected(MissingProgramError, this.readWithScript(this, file))) ?? found;
+    if (found.kind !== 'denied' && isProjected(pod, container, file)) return found;
+    // Only the server's own container shows the files of its image, and those that another program has written.
+    const own = await this.openOwn();
+    return ((await own.canRead()) ? await unlessFailed(this.readWithScript(own, file)) : null) ?? found;
   }
 
-  private async readWithScript(file: string): Promise<ContainerFile> {
+  private async readWithScript(place: Pick<Host, 'run'>, file: string): Promise<ContainerFile> {
     const script = shellScript('hosts/shell/read-place.sh');
-    const { stdout } = await this.run(script, [file, String(MAX_FILE_BYTES + 1)], { maxBytes: 2 * MAX_FILE_BYTES });
+    const { stdout } = await place.run(script, [file, String(MAX_FILE_BYTES + 1)], { maxBytes: 2 * MAX_FILE_BYTES });
     const [kind, rest] = [stdout.slice(0, stdout.indexOf('\n')), stdout.slice(stdout.indexOf('\n') + 1)];
     if (kind === 'file') return { kind, content: Buffer.from(rest, 'base64') };
     return kind === 'directory' ? { kind, names: rest.split('/').slice(0, -1) } : { kind: 'missing' };
@@ -163,17 +183,91 @@ export class PodHost implements Host, Container {
     return `${formatKubectl(this.session.options, this.session.namespace)} ${rest}`;
   }
 
-  private async runInServer(shell: ServerShell, script: string, args: readonly string[], options: HostRunOptions) {
-    const { api } = await this.session.workload();
-    const container = this.containerName === null ? [] : [`--container=${this.containerName}`];
-    const words = ['exec', '--stdin', `--namespace=${api.namespace}`, ...container, this.name, '--'];
-    try {
-      return await shell.run((command) => spawnKubectl(api.context, [...words, ...command]), script, args, options);
-    } catch (error) {
-      if (!(error instanceof HostError) || (await api.may('create', 'pods/exec', this.name))) throw error;
-      const hint = `Ask for the right to create pods/exec in the namespace ${api.namespace}`;
-      throw new HostError(this.name, 'refused', `you may not run commands in the pod ${this.name}`, hint);
+  async readWorkload(): Promise<WorkloadState> {
+    return readWorkloadState(await this.session.workload());
+  }
+
+  async needsHelper(): Promise<boolean> {
+    return !this.avoidsHelpers && !(await (await this.openOwn()).canRead());
+  }
+
+  async findHelperObstacle(): Promise<InspectorError | null> {
+    return (await this.openHelper()).findObstacle();
+  }
+
+  async fence(isOff: boolean): Promise<string> {
+    const [workload, { container }] = await Promise.all([this.session.workload(), this.lookAtServer()]);
+    return fencePod(workload, this.name, container.name, isOff);
+  }
+
+  async unfence(): Promise<void> {
+    await unfencePod(await this.session.workload(), this.name);
+  }
+
+  /**
+   * Opens the way to the pods that may run on lost nodes, so that its start does not count towards the time of a call.
+   * @throws {HostError} `unreachable`, if this pod is on such a node itself.
+   */
+  async checkNodes(): Promise<void> {
+    const lost = await (await this.session.workload()).findPodsOnLostNodes();
+    const own = lost.find(({ metadata }) => metadata.name === this.name);
+    if (own !== undefined) throw outOfReach(this.name, describeLostNode(own));
+    if (lost.some(isRunning) && isRunning(await this.look())) await unlessFailed(this.openRelay());
+  }
+
+  /** The address of another pod that was last seen running on a lost node. Its name may be gone from the DNS. */
+  private async findLostAddress(name: string, port: number): Promise<string | null> {
+    if (name === this.name) return null;
+    const lost = await (await this.session.workload()).findPodsOnLostNodes();
+    const [ip] = addressesOf(lost.find((pod) => pod.metadata.name === name && isRunning(pod)) ?? null);
+    return ip === undefined ? null : joinAddress(ip, port);
+  }
+
+  private async reachFromInside(address: string, timeoutMs: number): Promise<Reach> {
+    const answer = await tryConnection((await this.openRelay()).place, address, timeoutMs);
+    if (answer !== null) return answer;
+    const hint = 'Name an image that has nc with --helper-image';
+    throw new HostError(this.name, 'forwarding', `the helper pod of ${this.name} cannot try a connection`, hint);
+  }
+
+  /** The server's own container is preferred, because a NetworkPolicy may let only that through. */
+  private async openRelay(): Promise<Relay> {
+    const own = await this.openOwn();
+    const mayStay = this.avoidsHelpers || (await own.hasNetcat());
+    const place = mayStay ? own : await this.openNetworkHelper();
+    const relay = this.relays.get(place) ?? new Relay(place);
+    this.relays.set(place, relay);
+    return relay;
+  }
+
+  private async openNetworkHelper(): Promise<Helper> {
+    const [workload, subject] = await Promise.all([this.session.workload(), this.describeServer()]);
+    this.networkHelper ??= new Helper(workload, this.name, this.session.helperImage, subject, false);
+    await this.networkHelper.open();
+    return this.networkHelper;
+  }
+
+  private get avoidsHelpers(): boolean {
+    return this.session.options.avoidsHelpers === true;
+  }
+
+  private async runSomewhere(script: string, args: readonly string[], options: HostRunOptions): Promise<HostResult> {
+    if (options.asLoginUser !== true) await (await this.session.workload()).confirmLease();
+    if (!(await this.needsHelper())) {
+      const result = await resultOrError((await this.openOwn()).run(script, args, options));
+      if (!(result instanceof InspectorError)) return result;
+      // The server may just have ended. A stream that was begun cannot be repeated.
+      const mayRepeat = result instanceof HostError && !this.avoidsHelpers && (options.input ?? options.output) == null;
+      if (!mayRepeat) throw result;
     }
+    return (await this.openHelper()).run(script, args, options);
+  }
+
+  private async openOwn(): Promise<OwnContainer> {
+    if (this.own !== null) return this.own;
+    const [workload, { pod, container }] = await Promise.all([this.session.workload(), this.lookAtServer()]);
+    const directory = this.avoidsHelpers ? null : (mainDirectory(lastingMounts(pod, container)) ?? null);
+    return (this.own ??= new OwnContainer(workload, this.name, container.name, directory));
   }
 
   private async lookAtServer(): Promise<{ pod: Pod; container: ContainerSpec }> {
@@ -184,8 +278,22 @@ export class PodHost implements Host, Container {
   }
 
   private async openHelper(): Promise<Helper> {
-    const workload = await this.session.workload();
-    return (this.helper ??= new Helper(workload, this.name, this.session.helperImage, () => this.lookAtServer()));
+    const [workload, subject] = await Promise.all([this.session.workload(), this.describeServer()]);
+    return (this.helper ??= new Helper(workload, this.name, this.session.helperImage, subject));
+  }
+
+  private async describeServer(): Promise<HelpedServer> {
+    const content = await this.session.content();
+    return {
+      look: () => this.lookAtServer(),
+      readVariables: (pod, container) => content.readVariables(pod, container),
+      readLabel: async () => (await this.openOwn()).readLabel(),
+    };
+  }
+
+  private closeOwn(): void {
+    this.own?.close();
+    this.own = null;
   }
 
   private async findPodAt(address: string): Promise<string | null> {

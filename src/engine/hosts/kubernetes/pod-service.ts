@@ -1,8 +1,4 @@
-// A StatefulSet cannot stop one pod, and scaling it down would change its spec, may delete claims, and cannot leave
-// only its last pod running. So a server is stopped by giving its container, in the pod alone, an image name that is not
-// valid. The kubelet ends the container and cannot start it, the controller sees nothing to correct, and the pod keeps
-// its node, its address and its volumes. The pod itself shows that it is stopped, and deleting it starts it again.
-import { randomBytes } from 'node:crypto';
+// Stops and starts the server in a pod with the stop mark.
 import { PartialError, RefusedError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import type { Forecast } from '../../model/forecast.ts';
@@ -13,14 +9,13 @@ import type { Host } from '../host.ts';
 import { reasonInLog } from '../server-log.ts';
 import { SERVICE_LIMITS } from '../service-waits.ts';
 import type { Service } from '../service.ts';
-import { unless } from './api.ts';
-import { forecastPod } from './forecast.ts';
+import { forecastPod, mayCreatePod } from './forecast.ts';
 import type { Helper } from './helper.ts';
 import { type Pod, STATE, statusOf, whyUnschedulable } from './objects.ts';
+import { START_FAULTS } from './pod-standing.ts';
+import { type ImageChange, imagePatch, isStopped, stopOf, withoutStopMark, withStopMark } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
-/** Its first part names one stop. The second changes while that stop is awaited. */
-const STOP_MARK = /(#stopped-by-raft-inspector-\w+)-\w+$/;
 /** The kubelet looks at a failing pod only every ten seconds, unless the pod changes. */
 const NUDGE_MS = 400;
 /** For this long after a change, the status of a pod may still describe the time before. */
@@ -29,39 +24,11 @@ const STALE_MS = 3000;
 const CONTROLLER_MS = 1500;
 /** The kubelet waits up to five minutes before it starts a container that keeps failing. */
 const START_MS = 360_000;
+/** The longest pause between two attempts of the scheduler is ten seconds. */
+const SCHEDULER_MS = 12_000;
 const CRASH_MS = 30_000;
+const ON_DELETE = { spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null } } };
 const POLLING = { intervalMs: 100, maxIntervalMs: 250 } as const;
-const START_FAULTS = ['ImagePullBackOff', 'ErrImageNeverPull', 'CreateContainerConfigError'];
-
-export function withoutStopMark(image: string): string {
-  return image.replace(STOP_MARK, '');
-}
-
-/** The kubelet tries each new name at once. It reports a name that it has tried twice only as a crash loop. */
-function withStopMark(image: string): string {
-  const random = (): string => randomBytes(3).toString('hex');
-  return `${withoutStopMark(image)}${stopIn(image) ?? `#stopped-by-raft-inspector-${random()}`}-${random()}`;
-}
-
-function stopIn(image: string): string | undefined {
-  return STOP_MARK.exec(image)?.[1];
-}
-
-function imageOf({ spec }: Pod, container: string): string {
-  return spec.containers.find(({ name }) => name === container)?.image ?? '';
-}
-
-export function isMarkedStopped({ metadata }: Pod): boolean {
-  return metadata.annotations?.[STATE] !== undefined;
-}
-
-/** Once the kubelet has confirmed a stop, the annotation names it. */
-export function isStopped(pod: Pod | null, container: string): boolean {
-  if (pod === null || pod.metadata.deletionTimestamp !== undefined) return false;
-  const stop = stopIn(imageOf(pod, container));
-  const isRunning = statusOf(pod, container)?.state?.running !== undefined;
-  return stop !== undefined && pod.metadata.annotations?.[STATE] === stop && !isRunning;
-}
 
 export class PodService implements Service {
   readonly kind = 'pod';
@@ -94,6 +61,8 @@ export class PodService implements Service {
       if (pod === null) await this.createPod(withStopMark);
       else if (pod.metadata.deletionTimestamp !== undefined) return false;
       else await this.continueStop(pod);
+      // The claim of a pod that waits for a node may have been given up.
+      if (pod !== null && whyUnschedulable(pod) !== null) await this.workload.createClaims(this.host.name);
       return false;
     };
     await this.reach('stop', step, 2 * SERVICE_LIMITS.stopMs);
@@ -138,7 +107,7 @@ export class PodService implements Service {
         return false;
       }
       if (pod.metadata.deletionTimestamp !== undefined) return false;
-      if (!STOP_MARK.test(imageOf(pod, this.container))) return this.hasStarted(pod, earlier);
+      if (stopOf(pod, this.container) === undefined) return this.hasStarted(pod, earlier);
       await this.setImage(pod, withoutStopMark, null);
       this.releasedAt = performance.now();
       return false;
@@ -155,16 +124,18 @@ export class PodService implements Service {
 
   async release(): Promise<void> {
     const pod = await this.look();
-    if (pod !== null && STOP_MARK.test(imageOf(pod, this.container))) await this.setImage(pod, withoutStopMark, null);
+    if (pod !== null && stopOf(pod, this.container) !== undefined) await this.setImage(pod, withoutStopMark, null);
   }
 
   async forecast(): Promise<Forecast> {
-    const pod = await this.look();
-    const tryStop = (): Promise<unknown> =>
-      pod === null
-        ? this.workload.api.create('pods', this.fromTemplate(withStopMark), true)
-        : this.workload.api.patch('pods', this.host.name, this.imagePatch(pod, withStopMark), true);
-    return forecastPod(this.workload, { name: this.host.name, container: this.container, pod }, tryStop);
+    // The scheduler may not have seen a new claim or node yet.
+    const hasNode = async (): Promise<boolean> => {
+      const pod = await this.look();
+      return pod === null || whyUnschedulable(pod) === null || this.workload.lacksClaim(this.host.name);
+    };
+    await waitUntil(hasNode, { ...POLLING, timeoutMs: SCHEDULER_MS });
+    const subject = { name: this.host.name, container: this.container, pod: await this.look() };
+    return forecastPod(this.workload, subject);
   }
 
   async forecastUpgrade(isNewVersion: boolean): Promise<void> {
@@ -175,10 +146,13 @@ export class PodService implements Service {
     if (isOutdated && spec.updateStrategy?.type !== 'OnDelete')
       throw new RefusedError(
         'wrong-program',
-        `Kubernetes is rolling out a change of ${name} by itself, in its own order`,
+        this.workload.isHeldByPartition(this.host.name)
+          ? `the partition of the rolling update of ${name} keeps the ${this.title} on its old template`
+          : `Kubernetes is rolling out a change of ${name} by itself, in its own order`,
         `Set the updateStrategy of ${name} to OnDelete, then run the same command again`,
+        { next: [this.workload.api.patchCommand('statefulset', name, ON_DELETE)] },
       );
-    if (isNewVersion && !isOutdated && !STOP_MARK.test(imageOf(pod, this.container)))
+    if (isNewVersion && !isOutdated && stopOf(pod, this.container) === undefined)
       throw new RefusedError(
         'wrong-program',
         `${this.title} already has the template of ${name}, so a restart would not change its version`,
@@ -218,7 +192,7 @@ export class PodService implements Service {
    * not get that far while an init container runs, but since Kubernetes 1.34 it says which spec its report is about.
    */
   private async continueStop(pod: Pod): Promise<void> {
-    const stop = stopIn(imageOf(pod, this.container));
+    const stop = stopOf(pod, this.container);
     const { reason, message = '' } = statusOf(pod, this.container)?.state?.waiting ?? {};
     const isCurrent = (pod.status?.observedGeneration ?? -1) >= (pod.metadata.generation ?? 0);
     const isConfirmed =
@@ -247,17 +221,15 @@ export class PodService implements Service {
     const isHeldBack =
       !this.needsAddress && reason === 'CrashLoopBackOff' && performance.now() - this.releasedAt > STALE_MS;
     if (isHeldBack) await this.workload.refresh();
-    if (isHeldBack && !this.workload.isOutdated(pod)) await this.deletePod(pod);
+    const mayRenew =
+      isHeldBack && !this.workload.isOutdated(pod) && (await mayCreatePod(this.workload, this.host.name));
+    if (mayRenew) await this.deletePod(pod);
     else if (this.mayNudge) for (const value of ['starting', null]) await this.annotate(pod, value);
     return false;
   }
 
-  private imagePatch(pod: Pod, change: (image: string) => string): object {
-    return { spec: { containers: [{ name: this.container, image: change(imageOf(pod, this.container)) }] } };
-  }
-
-  private setImage(pod: Pod, change: (image: string) => string, state: string | null): Promise<void> {
-    return this.annotate(pod, state, this.imagePatch(pod, change));
+  private setImage(pod: Pod, change: ImageChange, state: string | null): Promise<void> {
+    return this.annotate(pod, state, imagePatch(pod, this.container, change));
   }
 
   /** The uid keeps the change from reaching a pod that has taken the place of this one. */
@@ -276,20 +248,8 @@ export class PodService implements Service {
     await this.workload.api.delete('pods', name, { preconditions: { uid } });
   }
 
-  private fromTemplate(change: (image: string) => string): Pod {
-    const pod = this.workload.podFromTemplate(this.host.name);
-    const containers = pod.spec.containers.map((each) =>
-      each.name === this.container ? { ...each, image: change(each.image) } : each,
-    );
-    return { ...pod, spec: { ...pod.spec, containers } };
-  }
-
   private async createPod(change = withoutStopMark): Promise<void> {
-    const { api } = this.workload;
-    await Promise.all([this.workload.confirmLease(), this.workload.refresh(), this.helper.remove()]);
-    for (const { claim } of this.workload.claimsOf(this.host.name))
-      if ((await api.get('persistentvolumeclaims', claim.metadata.name)) === null)
-        await api.create('persistentvolumeclaims', claim).catch(unless([409], null));
-    await api.create('pods', this.fromTemplate(change)).catch(unless([409], null));
+    await this.helper.remove();
+    await this.workload.createPod(this.host.name, this.container, change);
   }
 }

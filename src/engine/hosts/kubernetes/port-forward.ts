@@ -1,8 +1,10 @@
 import net from 'node:net';
 import { sleep } from '../../system/wait.ts';
 import { HostError, type Reach } from '../host.ts';
-import { type Api, SEE_ROLE } from './api.ts';
+import { SEE_ROLE } from './api.ts';
 import { type Daemon, startDaemon } from './kubectl.ts';
+import { isNodeLost, isRunning } from './pod-standing.ts';
+import type { Workload } from './workload.ts';
 
 const START_MS = 20_000;
 
@@ -21,7 +23,7 @@ export class PortForward {
   private listening: Promise<net.Server> | null = null;
 
   constructor(
-    private readonly api: Api,
+    private readonly workload: Workload,
     private readonly pod: string,
     private readonly port: number,
   ) {}
@@ -63,9 +65,12 @@ export class PortForward {
   }
 
   private async start(timeoutMs: number): Promise<Tunnel | Reach> {
-    const { api, pod } = this;
-    const statuses = (await api.get('pods', pod))?.status?.containerStatuses ?? [];
-    if (!statuses.some(({ state }) => state?.running !== undefined)) return 'closed';
+    const { pod } = this;
+    const { api } = this.workload;
+    const found = await api.get('pods', pod);
+    // What a lost node has last reported may no longer be true.
+    if (found !== null && isNodeLost(found, await this.workload.nodeOf(found)) === true) return 'silent';
+    if (!isRunning(found)) return 'closed';
     const words = ['port-forward', `--namespace=${api.namespace}`, '--address=127.0.0.1', pod, `:${this.port}`];
     const daemon = await startDaemon(api.context, words, START_MS);
     const port = Number(/127\.0\.0\.1:(\d+)/.exec(daemon.greeting ?? '')?.[1]);

@@ -34,8 +34,8 @@ export class PodSession {
   }
 
   async forwardTo(pod: string, port: number): Promise<PortForward> {
-    const { api } = await this.workload();
-    const forward = this.forwards.get(`${pod}:${port}`) ?? new PortForward(api, pod, port);
+    const workload = await this.workload();
+    const forward = this.forwards.get(`${pod}:${port}`) ?? new PortForward(workload, pod, port);
     this.forwards.set(`${pod}:${port}`, forward);
     return forward;
   }

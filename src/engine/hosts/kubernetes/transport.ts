@@ -1,11 +1,13 @@
 import { UsageError } from '../../errors.ts';
 import type { Host } from '../host.ts';
 import type { Transport, TransportOptions } from '../transport.ts';
+import { unless } from './api.ts';
 import { findContext, formatKubectl } from './kubectl.ts';
 import { takeLease } from './lease.ts';
 import { PodHost } from './pod-host.ts';
 import { recordOf } from './record.ts';
 import { PodSession } from './session.ts';
+import type { Workload } from './workload.ts';
 
 const NAME = '[a-z\\d](?:[a-z\\d.-]*[a-z\\d])?';
 const TARGET = new RegExp(`^k8s://(${NAME})/((${NAME})-\\d+)$`);
@@ -68,16 +70,22 @@ export async function openStatefulSet(
     context,
   );
   try {
-    const { podNames } = await session.workload();
-    if (podNames.length === 0)
-      throw new UsageError(
-        `the StatefulSet ${name} is scaled to zero`,
-        'Scale it back to its usual size, then run the same command again. Its pods need not become ready',
-      );
+    const workload = await session.workload();
+    const { podNames } = workload;
+    if (podNames.length === 0) throw await scaledToZero(workload);
     const hosts = podNames.map((pod) => new PodHost(session, pod));
     return { hosts, statefulSet: `${session.namespace}/${name}`, context: context.name ?? undefined };
   } catch (error) {
     await session.close();
     throw error;
   }
+}
+
+async function scaledToZero(workload: Workload): Promise<UsageError> {
+  const { replicas } = (await workload.findLeftClaims().catch(unless([403], []))).at(-1) ?? {};
+  return new UsageError(
+    `the StatefulSet ${workload.name} is scaled to zero`,
+    'Scale it back to its usual size, then run the same command again. Its pods need not become ready',
+    { next: replicas === undefined ? [] : [workload.scaleCommand(replicas)] },
+  );
 }

@@ -165,6 +165,8 @@ async function forecastContainer(
   cluster: ExpectedCluster | undefined,
 ): Promise<Partial<Forecast>> {
   if (change === 'restart') return {};
+  const barrier = await server.host.orchestrator?.findHelperObstacle();
+  if (barrier != null) return { obstacles: [barrier] };
   const { changes } = await draftSettings(server, installedServer(server), change, issuing, cluster);
   const problems = await findUnwritable(server.data.host, otherWrites(server, change, false));
   const unchangeable = changes.size === 0 ? [] : [fixedSettingsError(server, changes)];

@@ -2,7 +2,7 @@ import { RefusedError, UsageError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
 import type { ContainerSpec, Pod } from '../../../hosts/kubernetes/objects.ts';
 import { PodHost } from '../../../hosts/kubernetes/pod-host.ts';
-import { isMarkedStopped } from '../../../hosts/kubernetes/pod-service.ts';
+import { isMarkedStopped } from '../../../hosts/kubernetes/stop-mark.ts';
 import { extendService } from '../../../hosts/service.ts';
 import { commandText } from '../../../model/command.ts';
 import { CLEAR_FORECAST } from '../../../model/forecast.ts';
@@ -27,6 +27,7 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   const { spec, kind } = await chooseContainer(host, pod, hints);
   const { learnsNewAddresses } = productNamed(kind.profile.kind).membership;
   const service = await host.serveFrom(spec.name, learnsNewAddresses);
+  await host.checkNodes();
   const { runAsUser, runAsGroup, fsGroup } = { ...pod.spec.securityContext, ...spec.securityContext };
   const owner = runAsUser ? `${runAsUser}:${fsGroup ?? runAsGroup ?? 0}` : null;
   const readAt = async (podIP: string): Promise<HostServer> =>

@@ -1,0 +1,140 @@
+// Reads what Kubernetes reports about a StatefulSet. A fact that needs a right which the operator lacks is left out.
+import type { ShellCommand } from '../../model/command.ts';
+import { printable } from '../../model/control-characters.ts';
+import type { PodState, ServiceState, WorkloadState } from '../../model/workload.ts';
+import { unless } from './api.ts';
+import { type Claim, matchesLabels, type Node, type PersistentVolume, type Pod } from './objects.ts';
+import { isRunning, judgePod, measureProbes } from './pod-standing.ts';
+import { formatQuantity, parseQuantity } from './quantity.ts';
+import { stopOf } from './stop-mark.ts';
+import type { Workload } from './workload.ts';
+
+const SERVICE_NAME = 'kubernetes.io/service-name';
+
+export async function readWorkloadState(workload: Workload): Promise<WorkloadState> {
+  await workload.refresh();
+  const [pods, leftClaims, services] = await Promise.all([
+    Promise.all(workload.podNames.map((name) => readPodState(workload, name))),
+    workload.findLeftClaims().catch(unless([403], null)),
+    readServices(workload).catch(unless([403], null)),
+  ]);
+  return {
+    title: `the StatefulSet ${workload.name}`,
+    pods,
+    leftClaims,
+    services,
+    scaleTo: (replicas) => workload.scaleCommand(replicas),
+  };
+}
+
+async function readPodState(workload: Workload, name: string): Promise<PodState> {
+  const { api } = workload;
+  const readClaim = ({ claim }: { claim: Claim }) =>
+    api.get('persistentvolumeclaims', claim.metadata.name).catch(unless([403], claim));
+  const [pod, ...found] = await Promise.all([api.get('pods', name), ...workload.claimsOf(name).map(readClaim)]);
+  const claims = found.filter((claim) => claim !== null);
+  const { standing, reason } = judgePod(pod, await workload.nodeOf(pod));
+  const isWell = standing === 'ready';
+  const volumes = isWell ? [] : await Promise.all(claims.map((claim) => readVolume(workload, claim)));
+  const failure = standing === 'unready' && pod !== null ? await readProbeFailure(workload, pod) : null;
+  return {
+    name,
+    standing,
+    reason: failure ?? reason,
+    node: pod?.spec.nodeName ?? null,
+    wasRunning: isRunning(pod),
+    probeMs: measureProbes(pod ?? workload.podFromTemplate(name)),
+    repair: standing === 'unschedulable' ? await findUncordon(workload, volumes) : findRelease(workload, pod, standing),
+    enlarge: enlargeCommand(workload, claims),
+    replaceVolume: isWell
+      ? []
+      : [...replaceClaims(workload, claims, volumes), ...replacePod(workload, name, pod, claims)],
+  };
+}
+
+async function readVolume({ api }: Workload, { spec }: Claim): Promise<PersistentVolume | null> {
+  return spec.volumeName === undefined
+    ? null
+    : api.get('persistentvolumes', spec.volumeName).catch(unless([403], null));
+}
+
+/** Only an event has the output of a probe. */
+async function readProbeFailure({ api }: Workload, { metadata }: Pod): Promise<string | null> {
+  const fieldSelector = `involvedObject.uid=${metadata.uid},reason=Unhealthy`;
+  const events = await api.list('events', { fieldSelector }).catch(unless([403], []));
+  const last = events.toSorted((a, b) => (a.lastTimestamp ?? '').localeCompare(b.lastTimestamp ?? '')).at(-1);
+  return last?.message === undefined ? null : printable(last.message.replaceAll(/\s+/g, ' ').trim()).slice(0, 400);
+}
+
+function findRelease(workload: Workload, pod: Pod | null, standing: PodState['standing']): ShellCommand | null {
+  const isHeld = standing === 'stuck' && pod?.metadata.deletionTimestamp !== undefined;
+  return isHeld ? workload.releaseCommand(pod.metadata.name) : null;
+}
+
+/** A drained node is the usual reason why the only node that reaches a volume takes no pod. */
+async function findUncordon({ api }: Workload, volumes: readonly (PersistentVolume | null)[]) {
+  if (volumes.length === 0 || volumes.includes(null)) return null;
+  const nodes = await api.list('nodes').catch(unless([403], []));
+  const fitting = nodes.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume)));
+  const [cordoned] = fitting;
+  const areAllCordoned = fitting.every(({ spec }) => spec.unschedulable === true);
+  return cordoned !== undefined && areAllCordoned ? api.command('uncordon', cordoned.metadata.name) : null;
+}
+
+/** An operator other than `In` counts as fitting, because the scheduler has the last word. */
+function reaches({ metadata: { labels = {} } }: Node, { spec }: PersistentVolume): boolean {
+  const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [{}];
+  return terms.some(({ matchExpressions = [] }) =>
+    matchExpressions.every(({ key, operator, values = [] }) => operator !== 'In' || values.includes(labels[key] ?? '')),
+  );
+}
+
+function enlargeCommand({ api }: Workload, claims: readonly Claim[]): ShellCommand | null {
+  const lines = claims.flatMap(({ metadata, spec }) => {
+    const bytes = parseQuantity(spec.resources?.requests?.storage);
+    if (bytes === null || spec.volumeName === undefined) return [];
+    const changes = { spec: { resources: { requests: { storage: formatQuantity(2 * bytes) } } } };
+    return api.patchCommand('pvc', metadata.name, changes).line;
+  });
+  return lines.length === 0 ? null : { line: lines.join(' && ') };
+}
+
+/** The volume is kept first, because most storage classes delete it together with its claim. */
+function replaceClaims(
+  { api }: Workload,
+  claims: readonly Claim[],
+  volumes: readonly (PersistentVolume | null)[],
+): ShellCommand[] {
+  if (claims.length === 0) return [];
+  const keep = claims.flatMap(({ metadata: { name, uid }, spec: { volumeName } }, at) => {
+    if (volumes[at]?.spec.persistentVolumeReclaimPolicy === 'Retain') return [];
+    const retain = { spec: { persistentVolumeReclaimPolicy: 'Retain' } };
+    if (volumeName !== undefined) return [api.patchCommand('pv', volumeName, retain)];
+    // A claim that could not be read comes from the template, and has no uid.
+    const lookUp = `"$(${api.command('get', 'pvc', name, '--output=jsonpath={.spec.volumeName}').line})"`;
+    return uid === undefined ? [api.patchCommand('pv', { unquoted: lookUp }, retain)] : [];
+  });
+  return [...keep, api.command('delete', 'pvc', ...claims.map(({ metadata }) => metadata.name), '--wait=false')];
+}
+
+/** A pod with the stop mark and without a node takes the new claim as it is, and so cannot found an empty cluster. */
+function replacePod({ api }: Workload, name: string, pod: Pod | null, claims: readonly Claim[]): ShellCommand[] {
+  if (pod === null || claims.length === 0) return [];
+  const isHeld = pod.spec.nodeName === undefined && pod.spec.containers.some((each) => stopOf(pod, each.name));
+  return isHeld ? [] : [api.command('delete', 'pod', name, '--force')];
+}
+
+/** The Services that select the pods, also by labels that the servers add themselves. */
+async function readServices({ api, object }: Workload): Promise<ServiceState[]> {
+  const own = object.spec.template.metadata?.labels ?? {};
+  const [services, slices] = await Promise.all([api.list('services'), api.list('endpointslices')]);
+  return services.flatMap(({ metadata: { name }, spec: { selector = {} } }) => {
+    const isWider = Object.keys(selector).length > 0 && matchesLabels(own, selector);
+    const isNarrower = matchesLabels(selector, object.spec.selector.matchLabels ?? own);
+    if (name !== object.spec.serviceName && !isWider && !isNarrower) return [];
+    const endpoints = slices.flatMap((slice) =>
+      slice.metadata.labels?.[SERVICE_NAME] === name ? (slice.endpoints ?? []) : [],
+    );
+    return [{ name, readyEndpoints: endpoints.filter(({ conditions }) => conditions?.ready !== false).length }];
+  });
+}
