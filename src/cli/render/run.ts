@@ -48,6 +48,7 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     ...(isIdle && situation !== 'conflict' ? [] : lossLines(report, style)),
     ...labelled(style, 'Edits', edits.length === 0 ? null : [...edits, EDITS_STAY]),
     ...noteLines(report.risks, style),
+    ...(isIdle ? missingPodLines(report, style) : []),
     ...storedValueLines(report, style),
     ...labelled(style, 'Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad),
     ...labelled(style, 'Blocked', isLeftToOperator ? null : obstacleLines(obstacles), style.bad),
@@ -79,6 +80,15 @@ function noteLines(notes: readonly string[], style: Style): string[] {
   return notes.flatMap((note, at) =>
     labelled(isBlockCommand(note) ? unwrapped(style) : style, at === 0 ? 'Note' : '', note, style.caution),
   );
+}
+
+function missingPodLines({ missingPods = [] }: RunReport, style: Style): string[] {
+  const commands = missingPods.flatMap((pod) => pod.commands);
+  if (commands.length === 0) return [];
+  const advice =
+    `Run the same command again when the nodes of ${showList(missingPods.map(({ pod }) => pod))} are back. If they are lost ` +
+    'for good, make sure that they are off, and first run these commands. They keep the old volumes, and give the pods empty ones.';
+  return [...labelled(style, 'Pods', advice, style.caution), ...labelled(unwrapped(style), '', commands)];
 }
 
 export function storedValueLines({ storedValues }: Pick<RunReport, 'storedValues'>, style: Style): string[] {
@@ -137,6 +147,7 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* labelled(style, 'Source', source);
   yield* lossLines(report, style);
   yield* noteLines([...report.risks, ...(isShort ? [shortage] : [])], style);
+  yield* missingPodLines(report, style);
   yield* storedValueLines(report, style);
   yield* labelled(style, 'Report', path.join(caseDir, 'report.html'));
   if (report.situation === 'recover' || report.situation === 'restore')

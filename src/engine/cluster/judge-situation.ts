@@ -21,6 +21,7 @@ export async function judgeSituation<Server>(
     product: describeProduct(product),
     hosts: view.hosts,
     missing: view.failures.filter(mayBeLost),
+    workload: view.workload,
     backup: null,
     run: NO_RUN,
     flags: { keep: null, replace: [], selfAddress: null, overrides: [] },

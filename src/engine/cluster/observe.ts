@@ -7,6 +7,7 @@ import { isDenied, mayPass, resultOrError, unlessUnreachable } from '../live/fai
 import type { ConfiguredIdentity } from '../live/join-rules.ts';
 import type { MemberList } from '../live/member-list.ts';
 import { withConnection } from '../live/with-connection.ts';
+import type { WorkloadState } from '../model/workload.ts';
 import { withinTimeLimit } from '../system/time-limit.ts';
 import { type Clock, retry } from '../system/wait.ts';
 import { type Fact, observed, unknown } from './fact.ts';
@@ -18,6 +19,7 @@ import {
   type ClusterView,
   hasMissedRequest,
   type HostFacts,
+  mayBeLost,
   type ObservedHost,
   provenCluster,
 } from './view.ts';
@@ -35,6 +37,10 @@ export interface Probes<Server> {
   readIdentity(server: Server): Promise<ConfiguredIdentity>;
   isRunning(server: Server): Promise<boolean>;
   hasFiles(server: Server): Promise<boolean>;
+  /** Whether `hasFiles` would have to mount the volume of the server a second time. */
+  needsHelper?(server: Server): Promise<boolean> | undefined;
+  /** What the orchestrator of this server reports about all of them. */
+  readWorkload?(server: Server): Promise<WorkloadState> | undefined;
   /** A server that does not answer is a result, and not an error. */
   ask(server: Server, timeoutMs: number): Promise<EndpointState>;
   open(servers: readonly Server[], options?: Pick<Connection, 'memberMs'>): Promise<LiveCluster>;
@@ -76,7 +82,11 @@ export async function observeCluster<Server>(
   const first = results.flatMap((result) => (result instanceof InspectorError ? [] : [result]));
   if (depth === 'identity' || first.some(({ denial }) => denial !== undefined)) return { hosts: first, failures };
   const hosts = await settle(first, servers.length, probes);
-  return { hosts: depth === 'repair' ? await confirmFollowers(hosts, probes) : hosts, failures };
+  const [confirmed, workload] = await Promise.all([
+    depth === 'repair' ? confirmFollowers(hosts, probes) : hosts,
+    hosts[0] && probes.readWorkload?.(hosts[0].server),
+  ]);
+  return { hosts: confirmed, failures, workload };
 }
 
 async function observeHost<Server>(
@@ -88,15 +98,17 @@ async function observeHost<Server>(
   const [identity, answer, hadFiles] = await Promise.all([
     probes.readIdentity(server),
     probes.isRunning(server).then((isRunning) => (isRunning ? ask() : STOPPED)),
-    depth === 'repair' && probes.hasFiles(server),
+    depth === 'repair' ? listUnlessMounting(server, probes) : null,
   ]);
   const lookForFiles = async (): Promise<Fact<boolean>> => {
     // A server that has just started may have created its files since they were counted.
-    if (depth === 'repair') return observed(hadFiles || (answersAsMember(answer) && (await probes.hasFiles(server))));
-    // The volume of a pod is read by a helper, which takes seconds and further rights.
+    if (hadFiles !== null) return observed(hadFiles || (answersAsMember(answer) && (await probes.hasFiles(server))));
+    // A helper takes seconds and further rights.
     if (depth === 'identity' || provenCluster(answer) !== null) return NOT_ASKED;
     const found = await resultOrError(probes.hasFiles(server));
-    return found instanceof InspectorError ? unknown(found.message) : observed(found);
+    if (!(found instanceof InspectorError)) return observed(found);
+    if (depth === 'repair' || mayBeLost(found)) throw found;
+    return unknown(found.message);
   };
   return {
     ...probes.describe(server),
@@ -106,6 +118,11 @@ async function observeHost<Server>(
     files: await lookForFiles(),
     ...answer,
   };
+}
+
+/** Null if only a helper could tell, which a server that serves does not get. */
+async function listUnlessMounting<Server>(server: Server, probes: Probes<Server>): Promise<boolean | null> {
+  return (await probes.needsHelper?.(server)) === true ? null : probes.hasFiles(server);
 }
 
 async function askIdentity<Server>(server: Server, probes: Probes<Server>): Promise<Answer> {

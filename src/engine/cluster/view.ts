@@ -4,6 +4,7 @@ import type { Contents } from '../live/cluster.ts';
 import type { EndpointState } from '../live/endpoint-state.ts';
 import type { ConfiguredIdentity } from '../live/join-rules.ts';
 import type { MemberList } from '../live/member-list.ts';
+import type { WorkloadState } from '../model/workload.ts';
 import type { Fact } from './fact.ts';
 
 /** The hosts of a cluster at one moment. `ClusterAnswers` adds the facts that are read only on demand. */
@@ -11,6 +12,8 @@ export interface ClusterView<Server> {
   readonly hosts: readonly ObservedHost<Server>[];
   /** Why each of the other hosts could not be observed. That says nothing about its server. */
   readonly failures: readonly InspectorError[];
+  /** What their orchestrator reports. Absent if they have none, or if only their identities were asked for. */
+  readonly workload?: WorkloadState | undefined;
 }
 
 /** A host that could be reached, and the state of its server. */

@@ -74,6 +74,49 @@ export const HOST_UNREACHABLE: Cause = {
   returns: 'recover',
 };
 
+export const NODE_LOST: Cause = {
+  id: 'node-lost',
+  summary: 'Kubernetes has lost contact with the node of the pod',
+  check: 'The node has stopped reporting. Its containers may still run and serve',
+  repair:
+    'Bring back the node or its kubelet. If it is lost for good, switch the machine off, and let recover run say how to go on',
+  returns: 'recover',
+};
+
+export const POD_UNSCHEDULABLE: Cause = {
+  id: 'pod-unschedulable',
+  summary: 'No node takes the pod',
+  check: 'The pod is pending, and the scheduler gives the reason',
+  repair:
+    'Make room on a node that can reach its volume. If that node or zone is lost for good, let recover run say how to go on',
+  returns: 'recover',
+};
+
+export const POD_STUCK: Cause = {
+  id: 'pod-stuck',
+  summary: 'The pod neither starts nor goes away',
+  check: 'It waits for a finalizer, an image, a ConfigMap or a Secret',
+  repair: 'Supply what it waits for. Remove a finalizer only if its owner is not about to finish',
+  returns: 'restart',
+};
+
+export const SCALED_DOWN: Cause = {
+  id: 'scaled-down',
+  summary: 'The StatefulSet has fewer replicas than the cluster has voters',
+  check: 'The claims of the other pods are still there, or the members include those pods',
+  repair: 'Scale it back. To make a cluster smaller, remove each member before its pod',
+  returns: 'itself',
+};
+
+export const PODS_UNREADY: Cause = {
+  id: 'pods-unready',
+  summary: 'The cluster works, but no pod is ready, so its Services send no client to it',
+  check: 'The readiness probe of every pod fails',
+  repair:
+    'Correct what the probe reports. After a restore, it may use a password or a token that the restored data does not have',
+  returns: 'itself',
+};
+
 export const MAJORITY_LOST: Cause = {
   id: 'majority-lost',
   summary: 'No leader can be elected, because too many voters are lost',

@@ -20,6 +20,7 @@ export interface HostRow {
 }
 
 export type RunStep =
+  | 'fence'
   | 'stop'
   | 'backup'
   | 'plan'
@@ -67,6 +68,16 @@ export interface OldVoters {
   readonly voters: readonly OldVoter[];
 }
 
+/** A pod whose node is lost, or whose volume no node can reach. */
+export interface MissingPod {
+  readonly pod: string;
+  readonly node: string | null;
+  /** What Kubernetes says about it. */
+  readonly reason: string;
+  /** The commands that give it a new, empty volume on another node, and keep the old volume. */
+  readonly commands: readonly string[];
+}
+
 /** Writes on a host that the cluster does not get, or is not proven to have. */
 export interface GivenUpWrites {
   readonly host: string;
@@ -104,6 +115,8 @@ export interface RunReport {
   readonly risks: readonly string[];
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
   readonly oldVoters?: (OldVoters & { readonly warning: readonly string[] }) | null;
+  /** Set if pods cannot be reached. */
+  readonly missingPods?: readonly MissingPod[] | undefined;
   /** What has to be corrected before anything is changed. */
   readonly obstacles?: readonly { readonly message: string; readonly hint: string }[];
   /** The settings files that the run is going to change. */

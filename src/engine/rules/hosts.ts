@@ -18,6 +18,17 @@ export const RUNNING = {
         'A host that is about to join cannot connect to the peer address of any member, or the servers that have to elect a leader cannot connect to each other.',
       remedy: 'Repair the network between the hosts, and run the command again.',
     },
+    'scaled-down': {
+      cause:
+        'The cluster would be rebuilt, and its StatefulSet was scaled down, so the claims of voters were not read.',
+      remedy: 'Scale it back with the printed command. An override gives up whatever only those claims hold.',
+    },
+    'nodes-unreachable': {
+      cause:
+        'The cluster would be rebuilt, and a majority of its voters was last seen running on nodes that Kubernetes has lost contact with.',
+      remedy:
+        'Bring back the nodes or their kubelets. Otherwise switch those machines off, and attest that with the override.',
+    },
     'ambiguous-server': {
       cause: 'A server would be stopped, and it is not certain which member it is.',
       remedy: 'Give each server its own name, id and address, or stop the right one yourself.',
@@ -43,9 +54,9 @@ export const RUNNING = {
     },
     'pod-blocked': {
       cause:
-        "No node takes the pod of a server, an admission policy forbids the change of its image that stops it, or its chart's scripts would delete its data.",
+        "No node takes the pod of a server, a finalizer holds it, a policy or a webhook forbids its stop or its start, a quota has no room for the helper pods, or its chart's scripts would delete its data.",
       remedy:
-        'Give the pod a node and a volume, exempt the namespace from the policy, or turn that feature of the chart off.',
+        'Run the command that is printed. Otherwise give the pod a node, exempt the namespace from the policy, or turn that feature of the chart off.',
     },
     'installer-owned': {
       cause: 'k3s, RKE2 or OpenShift manages the server. It writes the settings and changes the members itself.',

@@ -19,6 +19,8 @@ export const OVERRIDES = {
     'forced-recovery',
     'not-authorized',
     'peers-unreachable',
+    'scaled-down',
+    'nodes-unreachable',
   ],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],

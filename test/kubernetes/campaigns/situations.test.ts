@@ -188,15 +188,14 @@ describe('operations on a StatefulSet', function () {
     await operator.assertNothingLeft();
   });
 
-  it("refuses Bitnami's own disaster recovery, and names the claims of a set that was scaled down", async () => {
+  it("refuses Bitnami's own disaster recovery", async () => {
     const operator = await Operator.deploy(bed(), 'bitnami');
     const { workload } = operator;
     await workload.kubectl('set', 'env', `statefulset/${workload.name}`, 'ETCD_DISASTER_RECOVERY=yes');
     await workload.kubectl('scale', `statefulset/${workload.name}`, '--replicas=1');
     await workload.kubectl('delete', 'pods', '--all');
-    const { error, data, said } = await operator.run('recover run');
+    const { error, said } = await operator.run('recover run', '--override', 'scaled-down');
     assert.match(error?.message ?? '', /^pod-blocked: the pod \S+-0 would replace its data/, said);
-    assert.match(data.risks.join('\n'), /was scaled down, so data-\S+-1 and data-\S+-2 were not read/);
   });
 
   it('recovers beside a sidecar with the same image, an init container that waits, and a LimitRange', async () => {

@@ -12,6 +12,7 @@ import { describeAmount, isForeign, isUnused } from './judge.ts';
 import { groupClusters, type ServingCluster } from './members.ts';
 import { forecastDecision } from './obstacles.ts';
 import { findOldVoters } from './old-voters.ts';
+import { guardRebuild } from './unseen-voters.ts';
 import { withCluster } from './with-cluster.ts';
 
 const MAX_DEFAULTS_BYTES = 64 * 2 ** 20;
@@ -89,8 +90,8 @@ function choose(notes: Deliberation): Draft {
   const wanted =
     notes.kept === null ? withoutEmptyClusters(notes, serving) : onlyKeptCluster(notes, notes.kept, serving);
   const [only] = wanted;
-  if (only === undefined) return fromDisks(notes);
-  if (wanted.length === 1) return withCluster(notes, only);
+  if (only === undefined) return guardRebuild(notes, fromDisks(notes));
+  if (wanted.length === 1) return guardRebuild(notes, withCluster(notes, only));
   const each = wanted.map(
     ({ hosts, list, contents }) =>
       `one on ${showList(names(hosts))} (${list.clusterId}, ${describeAmount(list.commitIndex, contents?.revision)})`,

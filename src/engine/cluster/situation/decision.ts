@@ -34,7 +34,7 @@ export type DiskRelation = 'member' | 'blank' | 'damaged' | 'removed' | 'copy' |
 
 /** What a conflict is about, and the hosts that it concerns. */
 export interface Dispute {
-  readonly about: 'clusters' | 'histories' | 'states' | 'election' | 'loss';
+  readonly about: 'clusters' | 'histories' | 'states' | 'election' | 'loss' | 'scale' | 'nodes';
   readonly hosts: readonly string[];
 }
 

@@ -9,6 +9,7 @@ import type { VoterAnswer } from '../../model/other-voters.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
 import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { WorkloadState } from '../../model/workload.ts';
 import type { Fact } from '../fact.ts';
 import type { HistoryComparison } from '../history.ts';
 import type { PickOutcome } from '../pick/pick-outcome.ts';
@@ -97,6 +98,7 @@ export interface CourseFacts {
   readonly hosts: readonly HostFacts[];
   /** The hosts that do not answer at all. */
   readonly missing: readonly (InspectorError & { readonly host: string })[];
+  readonly workload?: WorkloadState | undefined;
   readonly backup: BackupFacts | null;
   readonly run: RunFacts;
   readonly flags: {

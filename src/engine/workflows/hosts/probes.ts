@@ -20,6 +20,8 @@ export function hostProbes(access: ClusterAccess): Probes<HostServer> {
     readIdentity: configuredIdentity,
     isRunning: ({ service }) => service.isRunning(),
     hasFiles: async ({ data }) => (await measureData(data)).files > 0,
+    needsHelper: ({ host }) => host.orchestrator?.needsHelper(),
+    readWorkload: ({ host }) => host.orchestrator?.readWorkload(),
     ask: (server, timeoutMs) => access.ask(server, timeoutMs),
     open: (servers, options) => access.open(servers, options),
   };

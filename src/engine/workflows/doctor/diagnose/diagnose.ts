@@ -4,8 +4,10 @@ import { describeWrites } from '../../../cluster/verdicts.ts';
 import { type MemberList, nameOf, toleranceOf } from '../../../live/member-list.ts';
 import * as causes from '../../../model/causes.ts';
 import { type Command, formatCommand, type ToolCommand, withFlags } from '../../../model/command.ts';
+import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
 import type { Fault, Patient } from './facts.ts';
+import { faultOfCheck } from './pod-fault.ts';
 import { remedyCommand } from './remedy.ts';
 import { findFault, leftoversOf } from './server-fault.ts';
 import { isAboutTls } from '../log/scan.ts';
@@ -21,6 +23,8 @@ export interface DiagnosisFacts {
   readonly situation: Fact<Decision>;
   /** The preview of `recover run` on all hosts of the cluster. */
   readonly recover: ToolCommand<'recover run'>;
+  /** The checks that the orchestrator of the hosts has answered, if they have one. */
+  readonly ofWorkload?: readonly DoctorCheck[];
 }
 
 export interface Verdict {
@@ -31,7 +35,14 @@ export interface Verdict {
 type Ill = Fault & { readonly patient: Patient };
 
 /** A server with one of these cannot simply be started to vote again. */
-const LOSSES: readonly Cause[] = [causes.DATA_LOST, causes.NEVER_JOINED, causes.DATA_DAMAGED, causes.HOST_UNREACHABLE];
+const LOSSES: readonly Cause[] = [
+  causes.DATA_LOST,
+  causes.NEVER_JOINED,
+  causes.DATA_DAMAGED,
+  causes.HOST_UNREACHABLE,
+  causes.NODE_LOST,
+  causes.POD_UNSCHEDULABLE,
+];
 
 const CAUSE_OF_DISPUTE: Partial<Record<Dispute['about'], Cause>> = {
   clusters: causes.OTHER_CLUSTER,
@@ -58,9 +69,14 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const general = cluster.fault?.cause;
   // Different data comes first, because any other repair would spread one of the versions.
   if (general === causes.OTHER_CLUSTER || general === causes.DIVERGED) return ofCluster(facts);
+  const scaled = faultOfCheck(facts.ofWorkload ?? [], causes.SCALED_DOWN);
+  if (scaled !== null && (cluster.fault !== null || first !== undefined))
+    return { diagnosis: toDiagnosis(scaled, []), next: [...(scaled.command ? [scaled.command] : []), recover] };
+  const ofNodes = findLostNodes(facts, all);
+  if (ofNodes !== null) return ofNodes;
   const ofSituation = findDispute(facts) ?? findLostMajority(facts, all);
   if (ofSituation !== null) return { diagnosis: ofSituation, next: [withReplacements(recover, all)] };
-  if (first === undefined) return ofCluster(facts);
+  if (first === undefined) return findUnready(facts) ?? ofCluster(facts);
   if (general === causes.MAJORITY_LOST && all.every(isHearsay) && patients.length < countVoters(facts))
     return ofCluster(facts);
 
@@ -96,6 +112,25 @@ function findDispute({ situation }: DiagnosisFacts): Diagnosis | null {
   return cause === undefined ? null : toDiagnosis({ cause, evidence: [summary] }, [...(dispute?.hosts ?? [])]);
 }
 
+/** A majority on nodes that do not report is not known to be lost. */
+function findLostNodes({ situation, recover }: DiagnosisFacts, all: readonly Ill[]): Verdict | null {
+  if (!situation.isKnown || situation.value.dispute?.about !== 'nodes') return null;
+  const { dispute, summary, conflict } = situation.value;
+  const others = all.filter((each) => !dispute.hosts.includes(hostOf(each)));
+  const evidence = [summary, ...others.map((each) => `${hostOf(each)} has another fault: ${each.cause.summary}`)];
+  // A sealed server may only need its keys to follow a leader on those nodes.
+  const unsealing = others.flatMap(({ cause, command }) => (cause === causes.SEALED ? (command ?? []) : []));
+  return {
+    diagnosis: toDiagnosis({ cause: causes.NODE_LOST, evidence, repair: conflict?.hint }, [...dispute.hosts]),
+    next: [...inOneLine(unsealing), recover],
+  };
+}
+
+function findUnready({ cluster, ofWorkload = [] }: DiagnosisFacts): Verdict | null {
+  const fault = cluster.fault === null ? faultOfCheck(ofWorkload, causes.PODS_UNREADY) : null;
+  return fault && { diagnosis: toDiagnosis(fault, []), next: [] };
+}
+
 /** Names the lost majority if the cluster has to be rebuilt, and no repair of a server could make that needless. */
 function findLostMajority(facts: DiagnosisFacts, all: readonly Ill[]): Diagnosis | null {
   const { situation, patients } = facts;
@@ -123,7 +158,8 @@ function urgency(ill: Ill): number {
   const { cause } = ill;
   if (isHearsay(ill)) return isAboutTls(cause) ? 4 : 2;
   if (cause === causes.SEALED || cause === causes.STOPPED) return 1;
-  return cause.returns === 'restart' || cause.returns === 'itself' ? 0 : 3;
+  const hasCommand = cause === causes.POD_UNSCHEDULABLE && ill.command != null;
+  return cause.returns === 'restart' || cause.returns === 'itself' || hasCommand ? 0 : 3;
 }
 
 /** A running server also logs the faults of the servers and clients that call it. */

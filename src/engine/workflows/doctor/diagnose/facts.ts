@@ -6,6 +6,7 @@ import type { Command } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { MemberReport } from '../../../model/member-report.ts';
 import type { Cause, RepairSite } from '../../../model/troubles.ts';
+import type { PodState } from '../../../model/workload.ts';
 import type { ServerFacts } from '../host/server-checks.ts';
 
 export interface PlannedRepair extends Pick<HostDecision, 'action' | 'relation'>, Pick<Decision, 'renewsLog'> {
@@ -34,6 +35,8 @@ export interface Patient {
   readonly data: Pick<MemberReport, 'clusterId' | 'memberId' | 'confState'> | null;
   /** What `recover run` would do with it. Absent if the situation is unknown. */
   readonly course?: PlannedRepair | undefined;
+  /** What its orchestrator reports, if it has one. */
+  readonly pod?: PodState | undefined;
   /** The id that its settings or its files give it. */
   readonly id?: string | null;
   /** The setting that names its cluster, with its value, such as `region global`. */

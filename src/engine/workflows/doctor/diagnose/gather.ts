@@ -6,6 +6,7 @@ import { judgeSituation } from '../../../cluster/judge-situation.ts';
 import { observeCluster } from '../../../cluster/observe.ts';
 import type { Decision } from '../../../cluster/situation/decision.ts';
 import type { ClusterView, HostFacts } from '../../../cluster/view.ts';
+import { awaitProbes, hasReadyPod } from '../../../cluster/workload.ts';
 import { InspectorError, UnreachableError, UnreadableError } from '../../../errors.ts';
 import { HostError } from '../../../hosts/host.ts';
 import { commandOn } from '../../../hosts/transports.ts';
@@ -14,10 +15,11 @@ import type { LiveMember, MemberList } from '../../../live/member-list.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
 import { notKnown } from '../../../model/doctor-check.ts';
 import type { RepairSite } from '../../../model/troubles.ts';
+import type { WorkloadState } from '../../../model/workload.ts';
 import { CONFIG_FLAGS } from '../../../places/from.ts';
 import { addressOf, parseHost } from '../../../system/route.ts';
 import { withinTimeLimit } from '../../../system/time-limit.ts';
-import { sleep } from '../../../system/wait.ts';
+import { REAL_CLOCK, sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { hostProbes } from '../../hosts/probes.ts';
@@ -27,6 +29,7 @@ import type { FoundServers } from '../../hosts/usable-servers.ts';
 import { type ExaminedHost, examineFound, type RemoteHostReport, unusableHost } from '../host/examine-remote.ts';
 import { holdsNoEntry, type MemberData, reportOf, unreadableData } from '../host/member-checks.ts';
 import { findCourse, type Patient } from './facts.ts';
+import { withPodFixes } from './pod-fault.ts';
 import { remedyTest } from './remedy.ts';
 import { findFault } from './server-fault.ts';
 
@@ -48,9 +51,12 @@ type Examined = Placed & ExaminedHost;
 
 export interface HostExamination extends Pick<Hosts, 'servers'> {
   /** @param list The members, which show whose data has to be read. */
-  finish(
-    list: MemberList | null,
-  ): Promise<{ patients: Patient[]; reports: RemoteHostReport[]; situation: Fact<Decision> }>;
+  finish(list: MemberList | null): Promise<{
+    patients: Patient[];
+    reports: RemoteHostReport[];
+    situation: Fact<Decision>;
+    workload: WorkloadState | undefined;
+  }>;
 }
 
 /** Begins with what is needed even if all is well, so that the cluster can be sampled meanwhile. */
@@ -81,18 +87,36 @@ export function beginExamination(hosts: Hosts): HostExamination {
           (isWell && withoutData[at]) || examineFound(found.host, found, { measures: false, access, reads }),
         );
       };
-      const [examined, situation] = await Promise.all([
+      const [examined, situation, workload] = await Promise.all([
         Promise.all(placed.map(examine)),
         unlessLate(judgeSituation(view, product, answers), unknown('the disks were not read in time')),
+        settleWorkload(view, list),
       ]);
       const { patients, reports } = await describeHosts(hosts, examined, list);
+      const podOf = (host: string) => workload?.pods.find(({ name }) => name === host);
       return {
-        patients: patients.map((each) => ({ ...each, course: findCourse(situation, each.host) })),
-        reports,
+        patients: patients.map((each) => ({
+          ...each,
+          course: findCourse(situation, each.host),
+          pod: podOf(each.host),
+          checks: withPodFixes(each.checks, podOf(each.host)),
+        })),
+        reports: reports.map((each) => ({ ...each, checks: withPodFixes(each.checks, podOf(each.host)) })),
         situation,
+        workload,
       };
     },
   };
+}
+
+/** A cluster that has just got its leader is not yet known to its probes. */
+async function settleWorkload({ workload, hosts }: ClusterView<HostServer>, list: MemberList | null) {
+  const orchestrator = hosts[0]?.server.host.orchestrator;
+  if (workload === undefined || orchestrator === undefined || list?.leader == null) return workload;
+  return unlessLate(
+    awaitProbes(workload, () => orchestrator.readWorkload(), hasReadyPod, REAL_CLOCK),
+    workload,
+  );
 }
 
 const NOT_OBSERVED = notKnown('data', 'the server could not be observed');

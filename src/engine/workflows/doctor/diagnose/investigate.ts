@@ -1,4 +1,5 @@
 import { unknown } from '../../../cluster/fact.ts';
+import type { ListedMember } from '../../../cluster/identify.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { OTHER_HISTORY } from '../../../model/causes.ts';
@@ -16,6 +17,7 @@ import { parseHost } from '../../../system/route.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback } from '../cluster/host-commands.ts';
 import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts';
+import { checkWorkload } from '../cluster/workload-checks.ts';
 import type { RemoteHostReport } from '../host/examine-remote.ts';
 import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type Verdict } from './diagnose.ts';
@@ -48,12 +50,14 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     patients: examined = [],
     reports = [],
     situation = unknown('no host was named'),
+    workload,
   } = (await hosts?.finish(list)) ?? {};
   const failing = found instanceof NoListError ? [] : (found.failing ?? []);
   const patients = examined.map((each) => ({
     ...each,
     failsRequests: failing.includes(each.server?.state?.endpoint ?? ''),
   }));
+  const ofWorkload = workload === undefined ? [] : checkWorkload(workload, listVoters(list, patients));
   const recover = recoverAll(list, patients, subject);
   const cluster =
     found instanceof NoListError
@@ -70,6 +74,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     patients,
     situation,
     recover,
+    ofWorkload,
   });
   const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
   const isDisputed = ({ host }: Patient): boolean =>
@@ -89,8 +94,14 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   return {
     ...verdict,
     hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),
-    checks: found instanceof NoListError ? [] : reconcileClusterChecks(found.checks, diagnosed),
+    checks: found instanceof NoListError ? [] : reconcileClusterChecks([...found.checks, ...ofWorkload], diagnosed),
   };
+}
+
+function listVoters(list: MemberList | null, patients: readonly Patient[]): ListedMember[] {
+  const recorded = patients.flatMap(({ data, isBlank }) => (isBlank ? [] : (data?.confState ?? [])));
+  const members = list?.members ?? recorded.toSorted((a, b) => (b.index ?? 0) - (a.index ?? 0))[0]?.members ?? [];
+  return members.filter(({ role }) => role === 'voter');
 }
 
 function nextInCluster(

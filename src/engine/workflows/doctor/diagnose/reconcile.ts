@@ -21,7 +21,7 @@ export interface Diagnosed {
 
 const FOLLOW = 'Follow the diagnosis';
 /** These checks of the cluster notice that a server is missing, and can only guess why. */
-const SYMPTOMS = ['margin', 'endpoints', 'term'];
+const SYMPTOMS = ['margin', 'endpoints', 'term', 'pods', 'services'];
 /** These checks of a host also fail when the cluster has dropped a running server because of another fault. */
 const SYMPTOMS_ON_HOST = ['serving', 'identity'];
 

@@ -9,6 +9,7 @@ import { describeAlternative } from '../log/explain.ts';
 import { isAboutTls, REPEATS, type Sighting } from '../log/scan.ts';
 import { findConflict } from './compare-servers.ts';
 import type { Fault, Patient } from './facts.ts';
+import { findPodFault } from './pod-fault.ts';
 
 /**
  * The checks whose failure keeps a server from serving. Those that can be repaired without touching the data come first,
@@ -64,8 +65,11 @@ function findOwnFault(patient: Patient, list: MemberList | null, all: readonly P
   const { server, member, obstacle, checks } = patient;
   const hasLeader = list?.leader != null;
   if (hasLeader && member?.healthy === true) return server && fromLogAlone(patient, server);
+  const areAllWell = hasLeader && list.members.every(({ healthy }) => healthy);
+  const ofPod = areAllWell && server === null ? null : findPodFault(patient.pod);
+  if (ofPod !== null) return ofPod;
   if (server === null) {
-    if (obstacle === 'other' || (hasLeader && list.members.every(({ healthy }) => healthy))) return null;
+    if (obstacle === 'other' || areAllWell) return null;
     const cause = obstacle === 'unreachable' ? causes.HOST_UNREACHABLE : causes.BAD_SETTINGS;
     return { cause, evidence: checks.map(({ detail }) => detail) };
   }

@@ -219,6 +219,7 @@ function whatWasDone(run: RunReport): string {
     ...say('apply', (on) => `The member${on} was made a cluster of one.`),
     ...say('restore', (on) => `The snapshot ${run.source ?? ''} was restored${on}.`),
     ...say('start', (on) => `The service was started${on}.`),
+    ...say('fence', (_, hosts) => `${hosts} could not be reached, and got the stop mark.`),
     ...say('restart-clients', (on) => `Programs that cache the data were restarted${on}.`),
     ...say('set-aside', (on) => `The old data${on} was set aside, and not deleted.`),
     ...say('join', (_, hosts) => `${hosts || 'The other members'} joined the cluster.`),
@@ -264,6 +265,9 @@ function whatRemains(run: RunReport): string {
     parts.push(`Run the same command again${when}.`);
   }
   parts.push(...run.risks.map(sentence));
+  for (const { pod, commands } of run.missingPods ?? [])
+    if (commands.length > 0)
+      parts.push(`If the node of ${pod} is off and lost for good, give it a new volume: ${commands.join(' && ')}`);
   if ((['apply', 'restore', 'set-aside'] as const).some((step) => doneEvents(run, step).length > 0))
     parts.push(
       'The earlier data is still on the hosts. Never start a server on it, and delete it only when it is no longer needed.',

@@ -9,6 +9,7 @@ const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
   rehearse: 'rehearse on a copy',
   apply: 'apply the plan',
   restore: 'restore the snapshot',
+  fence: 'keep the old member from starting',
   start: 'start the service',
   verify: 'verify the result',
   'restart-clients': 'restart the clients',

@@ -23,6 +23,7 @@ export function gatherFacts(sources: Sources): CourseFacts {
     installer: survey.hosts[0]?.server.owner?.title,
     hosts: survey.hosts.map(({ server: _server, ...facts }) => facts),
     missing: survey.missing,
+    workload: survey.workload,
     backup: describeBackup(sources),
     run: describeRun(sources.runCase.journal, sources),
     flags: {

@@ -11,6 +11,7 @@ import { RUN_FILE } from '../report/run-record.ts';
 import type { Course } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
+import { describeMissingPods, listMissingPods } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { describeReturningVoters } from './returning-voters.ts';
 import { describeStoredValues } from './stored-values.ts';
@@ -33,7 +34,10 @@ export function previewCourse(
   const missing = survey.missing.map(({ host }) => host);
   const isChanging = course.situation !== 'conflict';
   const givenUp = previewGivenUp(course);
-  const oldVoters = describeOldVoters(course);
+  const missingPods = listMissingPods(survey);
+  // The advice for pods takes the place of that for machines.
+  const arePods = missingPods.length > 0;
+  const oldVoters = arePods ? [] : describeOldVoters(course);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return {
@@ -47,7 +51,13 @@ export function previewCourse(
     source: course.source,
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
     givenUp,
-    risks: [...course.risks, ...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])],
+    risks: [
+      ...course.risks,
+      ...oldVoters,
+      ...describeMissingPods(missingPods, course.source !== null),
+      ...(isChanging && !arePods ? describeMissing(missing, isUnexplained) : []),
+    ],
+    ...(arePods && isChanging && { missingPods }),
     oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
@@ -151,6 +161,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     givenUp,
     risks: state === 'undone' ? [] : [...new Set([...remainingRisks(journal, state, last), ...notChecked])],
     oldVoters: last.oldVoters ?? null,
+    missingPods: state === 'partial' ? last.missingPods : undefined,
     storedValues: describeStoredValues(journal.caseDir),
     hosts,
     caseDir: journal.caseDir,

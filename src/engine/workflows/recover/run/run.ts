@@ -21,6 +21,7 @@ import {
 } from './earlier-run.ts';
 import { withFirstLoss } from './first-loss.ts';
 import { growCluster } from './grow.ts';
+import { awaitReadyPods, fenceMissing, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
@@ -96,12 +97,14 @@ class Run {
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
     const isRebuild = first.course.source !== null;
+    const isHealthy = !hasWork && first.course.situation === 'healthy';
+    const pods = isHealthy ? await awaitReadyPods(first.survey, false) : undefined;
     if (isConfirmed && isRebuild && this.runCase.promisesNoLoss) throw hostsChanged(first.course);
     if (!isFinal && hasWork) this.runCase.promisesNoLoss = !isRebuild;
     // The case stays free while the operator reads the preview.
     if (!isFinal) this.runCase.close();
     return {
-      preview: first.preview,
+      preview: withPodStates(first.preview, first.survey, pods),
       conflict: first.course.conflict,
       obstacles: first.forecast.obstacles,
       hasWork,
@@ -111,7 +114,7 @@ class Run {
       execute: async () => {
         try {
           if (first.course.conflict !== null) throw first.course.conflict;
-          if (!hasWork) return withoutChange(first);
+          if (!hasWork) return withPodStates(withoutChange(first), first.survey, pods);
           return await this.execute(isFinal ? first : await this.assessAgain(first));
         } finally {
           await this.release();
@@ -227,15 +230,17 @@ class Run {
     const steps = new Steps(runCase, options, this.lock, publish);
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
+      if (source !== undefined) await fenceMissing(steps, survey);
       if (source !== undefined) await rebuildCluster(steps, course, source, pick);
       const health = await growCluster(steps, course);
+      const pods = await awaitReadyPods(survey, true);
       const state = judgeOutcome(health, preview.voters.wanted);
       if (state === 'done') {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
       await publish();
-      const report = incidentReport(journal, state, health);
+      const report = withPodStates(incidentReport(journal, state, health), survey, pods);
       await keepReport(report, options.tool);
       return report;
     } catch (error) {

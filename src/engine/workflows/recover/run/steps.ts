@@ -50,7 +50,7 @@ export class Steps {
   /** @param work Returns what it did, or why it did nothing. */
   async take(
     step: RunStep,
-    host: SurveyedHost | null,
+    host: { readonly name: string } | null,
     work: () => Promise<string | { skipped: string }>,
   ): Promise<void> {
     this.lock?.check();

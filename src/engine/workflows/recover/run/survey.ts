@@ -3,6 +3,7 @@ import { findBlindSpot, mayBeLost } from '../../../cluster/view.ts';
 import { UnreachableError, UsageError } from '../../../errors.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import { showList } from '../../../model/measure-words.ts';
+import type { WorkloadState } from '../../../model/workload.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { findServer } from '../../hosts/platforms.ts';
 import type { Move } from '../../../cluster/situation/decision.ts';
@@ -22,6 +23,7 @@ export interface Survey {
   readonly hosts: readonly SurveyedHost[];
   /** The hosts that do not answer at all. */
   readonly missing: readonly HostError[];
+  readonly workload?: WorkloadState | undefined;
 }
 
 /**
@@ -62,7 +64,7 @@ export async function surveyHosts(
   const servers = options.hosts.map(
     (host) => missing.find((error) => error.host === host.name) ?? findServer(host, options.hints),
   );
-  const { hosts, failures } = await observeCluster<HostServer>(servers, hostProbes(options.access), {
+  const { hosts, failures, workload } = await observeCluster<HostServer>(servers, hostProbes(options.access), {
     depth: 'repair',
     onHost,
   }).finally(() => {
@@ -77,7 +79,7 @@ export async function surveyHosts(
     throw new UnreachableError(`none of the hosts can be reached: ${first.message}`, first.hint);
   refuseMixedProducts(hosts);
   refuseRepeatedServer(hosts);
-  return { hosts, missing: allMissing };
+  return { hosts, missing: allMissing, workload };
 }
 
 function refuseMixedProducts(hosts: readonly SurveyedHost[]): void {

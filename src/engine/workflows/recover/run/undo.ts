@@ -141,7 +141,8 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
     const touched = hosts.filter(({ name }) => preview.hosts.some(({ host }) => host === name));
     const lock = isLocked ? null : await lockHosts(touched, `${operatorName()}, recover undo`);
     try {
-      return { ...preview, state: 'undone', hosts: await putBack(journal, preview, touched, { hints, isLocked }) };
+      const options = { hints, isLocked, fenced: hosts.filter(({ name }) => isFenced(journal, name)) };
+      return { ...preview, state: 'undone', hosts: await putBack(journal, preview, touched, options) };
     } finally {
       await lock?.release();
     }
@@ -150,11 +151,15 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
   }
 }
 
+function isFenced({ events }: RunJournal, name: string): boolean {
+  return events.some(({ step, host }) => step === 'fence' && host === name);
+}
+
 async function putBack(
   journal: RunJournal,
   preview: RunUndoReport,
   hosts: readonly Host[],
-  { hints, isLocked }: Pick<UndoRunOptions, 'hints' | 'isLocked'>,
+  { hints, isLocked, fenced }: Pick<UndoRunOptions, 'hints' | 'isLocked'> & { readonly fenced: readonly Host[] },
 ) {
   const servers = await settleAll(hosts.map((host) => findServer(host, hints)));
   const rows = preview.hosts.flatMap((row) =>
@@ -182,6 +187,7 @@ async function putBack(
   const started = await settleAll(rows.map(async ({ row, server }) => row.isStarted && startAgain(server)));
   // A caller that holds the lock has stopped servers itself, and starts them when their data is back.
   if (isLocked !== true) await settleAll(rows.map(async ({ server }) => server.service.release?.()));
+  await settleAll(fenced.map(async ({ orchestrator }) => orchestrator?.unfence()));
   // The revision has gone back by the bump, and programs that have seen the raised one would wait for it.
   if (journal.all('starting').length > 0 && journal.all('rebuild').some(({ rebuild }) => rebuild.isKubernetes))
     await settleAll(servers.map(async (server) => (await findDependents(server)).restart()));
