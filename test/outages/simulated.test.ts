@@ -4,6 +4,7 @@ import path from 'node:path';
 import { build } from 'esbuild';
 import { ROOT } from '../helpers/cli.ts';
 import type { Promised } from './simulated/checks.ts';
+import { drawPodStory } from './simulated/pods.ts';
 import { simulate } from './simulated/simulate.ts';
 import { parseStory } from './story.ts';
 
@@ -17,6 +18,7 @@ interface PlantedFault {
   readonly right: string;
   readonly wrong: string;
   readonly breaks: Promised;
+  readonly inPods?: true;
 }
 
 const FAULTS: readonly PlantedFault[] = [
@@ -48,6 +50,22 @@ const FAULTS: readonly PlantedFault[] = [
     wrong:
       'return observed(hosts.find((each) => findClashes([member], each.identity).length > 0) ?? null); const subject =',
     breaks: 'right-server',
+  },
+  {
+    title: 'a majority on silent nodes is called lost',
+    file: 'situation/unseen-voters.ts',
+    right: 'unseen.length < quorum',
+    wrong: 'true',
+    breaks: 'serving-majority',
+    inPods: true,
+  },
+  {
+    title: 'the claims of a set that was scaled down are ignored',
+    file: 'situation/unseen-voters.ts',
+    right: 'shortfall === null',
+    wrong: 'true',
+    breaks: 'unread-claims',
+    inPods: true,
   },
 ];
 
@@ -88,6 +106,13 @@ describe('simulated outages', () => {
     );
   });
 
+  it(`keeps its promises for ${SEEDS} seeds in a StatefulSet`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { title, trail, violation } = await simulate(seed, drawPodStory(seed));
+      assert.equal(violation, null, [title, ...trail, violation?.message].join('\n'));
+    }
+  });
+
   it('replays a seed exactly', async () => {
     assert.deepEqual(await simulate(7192), await simulate(7192));
   });
@@ -112,8 +137,9 @@ describe('simulated outages', () => {
     it(`notices if ${fault.title}`, async () => {
       const faulty = await plant(fault);
       let seed = 1;
-      while (seed <= SEEDS_FOR_A_FAULT && (await faulty(seed)).violation?.promise !== fault.breaks) seed++;
+      const story = () => (fault.inPods ? drawPodStory(seed) : undefined);
+      while (seed <= SEEDS_FOR_A_FAULT && (await faulty(seed, story())).violation?.promise !== fault.breaks) seed++;
       assert.ok(seed <= SEEDS_FOR_A_FAULT, `no seed breaks ${fault.breaks}`);
-      assert.equal((await simulate(seed)).violation, null);
+      assert.equal((await simulate(seed, story())).violation, null);
     });
 });

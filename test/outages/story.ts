@@ -28,17 +28,30 @@ export const EVENTS = {
 
 export type EventKind = keyof typeof EVENTS;
 
-export interface StoryEvent {
-  readonly kind: EventKind;
+/** Only the simulator plays these. `test/kubernetes/campaigns` has them on real nodes. */
+export const POD_EVENTS = {
+  kubelet: 'the kubelet is stopped, and its pod goes on',
+  power: 'the node loses its power, and Kubernetes keeps its last report',
+  isolate: 'the node is cut off from the control plane and from all nodes that are not cut off too',
+  zone: 'the node is deleted, and no other reaches the volume',
+  scale: 'the StatefulSet is scaled to this many pods',
+} as const;
+
+export type PodEventKind = keyof typeof POD_EVENTS;
+
+export interface StoryEvent<More = never> {
+  readonly kind: EventKind | More;
   /** Hosts are counted from 1. It is 0 for the events of clients. */
   readonly host: number;
   /** The other host of `clone` and `rename`, or 0. */
   readonly other: number;
 }
 
-export interface Story {
+export interface Story<More = never> {
   readonly size: number;
-  readonly events: readonly StoryEvent[];
+  readonly events: readonly StoryEvent<More>[];
+  /** Set if the members are the pods of a StatefulSet. */
+  readonly inPods?: boolean;
 }
 
 const ACCIDENTS: readonly EventKind[] = [
@@ -91,17 +104,19 @@ export function drawStory(seed: number): Story {
 }
 
 /** For example `3/lag:3,crash:1,clone:2:3,busy`. */
-export function formatStory({ size, events }: Story): string {
+export function formatStory({ size, events }: Story<PodEventKind>): string {
   return `${size}/${events.map(({ kind, host, other }) => [kind, host, other].filter(Boolean).join(':')).join(',')}`;
 }
 
-export function parseStory(text: string): Story {
+export function parseStory(text: string, inPods = false): Story {
   const [size = '', events = ''] = text.split('/');
+  const known = Object.keys({ ...EVENTS, ...(inPods && POD_EVENTS) });
   return {
     size: Number(size),
+    inPods,
     events: events.split(',').map((event) => {
       const [kind = '', host = '0', other = '0'] = event.split(':');
-      if (!(kind in EVENTS)) throw new Error(`${kind} is not one of the events ${Object.keys(EVENTS).join(', ')}`);
+      if (!known.includes(kind)) throw new Error(`${kind} is not one of the events ${known.join(', ')}`);
       return { kind: kind as EventKind, host: Number(host), other: Number(other) };
     }),
   };

@@ -11,6 +11,7 @@ export type Promised =
   | 'stated-loss'
   | 'last-copy'
   | 'serving-majority'
+  | 'unread-claims'
   | 'right-server'
   | 'equal-members'
   | 'agreement'
@@ -71,7 +72,10 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
     hostsWith(decision, 'start').includes(name) && !atRisk.some(({ host }) => host === name);
   if (repair === causes.STOPPED.repair) agree(servers.every(isPlainStart));
   if (cause === causes.MAJORITY_LOST.id) agree(situation === 'recover' || situation === 'conflict');
-  if (dispute !== null && dispute.about !== 'election' && dispute.about !== 'loss') agree(DISPUTED.includes(cause));
+  if (dispute?.about === 'scale') agree(cause === causes.SCALED_DOWN.id);
+  else if (dispute?.about === 'nodes') agree(cause === causes.NODE_LOST.id);
+  else if (dispute !== null && dispute.about !== 'election' && dispute.about !== 'loss')
+    agree(DISPUTED.includes(cause));
 }
 
 /** Takes note of the world before a run. The returned function checks it afterwards, and returns the writes given up. */
@@ -84,6 +88,12 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
     serving.length > 0 && !serving.some(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
   // A new log restarts a cluster of one on all of its data. The preview says so, and it needs --confirm.
   demand(!stopsAll || wasChosen || decision.renewsLog, 'serving-majority', 'a cluster that serves is stopped');
+  const isScaledDown = world.machines.some(({ pod }) => pod === 'scaled-away');
+  demand(
+    !isScaledDown || decision.source === null,
+    'unread-claims',
+    'it is rebuilt, although claims of voters are unread',
+  );
   return (health) => {
     const members = world.machines.filter(({ leader }) => leader !== null);
     const left = acknowledgedOn(world, health === null ? world.reachable : members);

@@ -19,6 +19,7 @@ import type { HostAction } from '../../../src/engine/model/run-report.ts';
 import type { Cause } from '../../../src/engine/model/troubles.ts';
 import { logRules } from '../../../src/engine/products/etcd/log-messages.ts';
 import { productNamed } from '../../../src/engine/products/index.ts';
+import { checkWorkload } from '../../../src/engine/workflows/doctor/cluster/workload-checks.ts';
 import { diagnose, type Verdict } from '../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { findCourse, type Patient } from '../../../src/engine/workflows/doctor/diagnose/facts.ts';
 import { scanLastRun } from '../../../src/engine/workflows/doctor/log/scan.ts';
@@ -29,12 +30,17 @@ export async function runDoctor(world: World): Promise<Verdict> {
   const product = productNamed(world.product);
   const view = await observeWorld(world, 'diagnosis');
   const situation = await judgeSituation(view, product, new ClusterAnswers(view.hosts, product, probesOf(world)));
-  const [leader, rival] = world.leaders;
+  const [leader, rival] = seenLeaders(world);
   const list = leader === undefined || rival !== undefined ? null : listMembers(world, leader);
-  const patients = world.machines.map((machine) => ({
-    ...examineHost(world, machine, view, list),
-    course: findCourse(situation, machine.name),
-  }));
+  const { workload } = view;
+  const patients = world.machines
+    .filter(({ pod }) => pod !== 'scaled-away')
+    .map((machine) => ({
+      ...examineHost(world, machine, view, list),
+      course: findCourse(situation, machine.name),
+      pod: workload?.pods.find(({ name }) => name === machine.name),
+    }));
+  const voters = list?.members ?? world.founders.map(({ id }) => ({ id, name: null, addresses: [] }));
   const cause = await findClusterFault(world);
   const recover = command('recover run');
   return diagnose({
@@ -43,11 +49,17 @@ export async function runDoctor(world: World): Promise<Verdict> {
     patients,
     situation,
     recover,
+    ofWorkload: workload === undefined ? [] : checkWorkload(workload, voters),
   });
 }
 
+/** The leaders that a server within reach follows. */
+function seenLeaders({ leaders, reachable }: World): Machine[] {
+  return leaders.filter((each) => reachable.some(({ leader }) => leader === each));
+}
+
 async function findClusterFault(world: World): Promise<Cause | null> {
-  const [leader, rival] = world.leaders;
+  const [leader, rival] = seenLeaders(world);
   if (leader === undefined) return causes.NO_LEADER;
   if (rival !== undefined) return causes.OTHER_CLUSTER;
   const { verdict } = await checkHealth(world, leader);
@@ -100,13 +112,14 @@ export async function previewRun(
   failedStarts: readonly string[],
 ): Promise<Decided> {
   const product = productNamed(world.product);
-  const { hosts, failures } = await observeWorld(world, 'repair');
+  const { hosts, failures, workload } = await observeWorld(world, 'repair');
   const history = { rejoin: null, mayHoldOldData: false, isRenewed: false, isGivenUp: false, failedStart: 'no leader' };
   const run = { ...NO_RUN, hosts: new Map(failedStarts.map((name) => [name, history])) };
   const facts = {
     product: describeProduct(product),
     hosts,
     missing: failures.filter(mayBeLost),
+    workload,
     backup: null,
     run,
     flags,
@@ -122,6 +135,8 @@ export async function executeRun(
   const on = (...actions: HostAction[]): Machine[] =>
     world.machines.filter(({ name }) => hostsWith(decision, ...actions).includes(name));
   const planFor = ({ name }: Machine) => decision.hosts.find(({ host }) => host === name)!;
+  for (const machine of world.machines)
+    machine.isFenced = machine.pod !== 'reported' && (machine.isFenced || decision.source !== null);
   const joiners = on('rejoin', 'join');
   const starters = on('start', 'recover');
   for (const { name, disk, kept } of on('start'))

@@ -1,9 +1,10 @@
 // Plays the events of a story in the simulated world.
-import type { EventKind, Story } from '../story.ts';
+import type { EventKind, PodEventKind, Story } from '../story.ts';
+import { listPodActions } from './pods.ts';
 import { append, compact, type Disk, lastOf, type Machine, membersOf, type World } from './world.ts';
 
 /** Returns whether a log was compacted, after which two logs need not overlap. */
-export function playStory(world: World, { events }: Story): { isCompacted: boolean } {
+export function playStory(world: World, { events }: Story<PodEventKind>): { isCompacted: boolean } {
   const { machines, chance } = world;
   const isCompacted = chance.chance(0.2);
   world.write(2);
@@ -101,7 +102,7 @@ function listActions(world: World, old: ReadonlyMap<Machine, Disk>) {
       world.start(machine);
     },
   };
-  return actions;
+  return { ...actions, ...listPodActions(world) };
 }
 
 function force(world: World, machine: Machine): void {

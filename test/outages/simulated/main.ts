@@ -1,18 +1,28 @@
-// npm run test:outages -- [--seeds 1-20000] [--story 3/lag:3,force:3] [--product vault]
+// npm run test:outages -- [--seeds 1-20000] [--story 3/lag:3,force:3] [--product vault] [--pods]
 import { parseArgs } from 'node:util';
 import { parseStory } from '../story.ts';
+import { drawPodStory } from './pods.ts';
 import { type Outcome, simulate } from './simulate.ts';
 import type { ProductName } from './world.ts';
 
 const { values } = parseArgs({
-  options: { seeds: { type: 'string', default: '1-20000' }, story: { type: 'string' }, product: { type: 'string' } },
+  options: {
+    seeds: { type: 'string', default: '1-20000' },
+    story: { type: 'string' },
+    product: { type: 'string' },
+    pods: { type: 'boolean' },
+  },
 });
 const [from = 1, to = from] = values.seeds.split('-').map(Number);
-const story = values.story === undefined ? undefined : parseStory(values.story);
+const story = values.story === undefined ? undefined : parseStory(values.story, values.pods);
 
 const outcomes: Omit<Outcome, 'trail'>[] = [];
 for (let seed = from; seed <= to; seed++) {
-  const { trail, ...outcome } = await simulate(seed, story, values.product as ProductName | undefined);
+  const { trail, ...outcome } = await simulate(
+    seed,
+    story ?? (values.pods ? drawPodStory(seed) : undefined),
+    values.product as ProductName | undefined,
+  );
   const { title, violation } = outcome;
   if (from === to) console.log([title, ...trail].join('\n  '));
   if (violation !== null) console.log(`${violation.promise}: ${title}: ${violation.message}`);

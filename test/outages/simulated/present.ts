@@ -14,12 +14,16 @@ import type { LogEntry, MemberReading } from '../../../src/engine/model/reading.
 import { productNamed } from '../../../src/engine/products/index.ts';
 import { hostOf } from '../../../src/engine/system/route.ts';
 import { disk as describeDisk } from '../../engine/workflows/recover/build.ts';
+import { reportWorkload } from './pods.ts';
 import { type Disk, type Entry, lastOf, type Machine, type Member, membersOf, type World } from './world.ts';
 
 export function observeWorld(world: World, depth: ObserveOptions<Machine>['depth']): Promise<ClusterView<Machine>> {
   const find = (machine: Machine): Machine | InspectorError =>
-    machine.isOn ? machine : new HostError(machine.name, 'unreachable', `${machine.name} does not answer`, 'Check it');
-  return observeCluster<Machine>(world.machines.map(find), probesOf(world), { depth });
+    world.reachable.includes(machine)
+      ? machine
+      : new HostError(machine.name, 'unreachable', `${machine.name} does not answer`, 'Check it');
+  const named = world.machines.filter(({ pod }) => pod !== 'scaled-away');
+  return observeCluster<Machine>(named.map(find), probesOf(world), { depth });
 }
 
 export function probesOf(world: World): CostlyProbes<Machine> {
@@ -34,6 +38,7 @@ export function probesOf(world: World): CostlyProbes<Machine> {
     },
     isRunning: async ({ isRunning }) => isRunning,
     hasFiles: async ({ disk }) => disk !== null,
+    readWorkload: () => (world.inPods ? Promise.resolve(reportWorkload(world)) : undefined),
     ask: async (machine) => ask(world, machine),
     open: async ([machine]) => connect(world, machine!),
     disks: new DiskReader(async (host) => ({ ...(await readDisk(world, host.server)), host })),
@@ -44,7 +49,11 @@ export function probesOf(world: World): CostlyProbes<Machine> {
     askOthersFrom:
       async () =>
       async ({ voters }) =>
-        voters.map(({ id }) => ({ id, life: 'silent', address: null, detail: '' })),
+        voters.map(({ id, addresses }) => {
+          const peer = world.machines.find(({ address }) => addresses.includes(address));
+          const answers = peer?.isRunning === true && peer.pod === 'ran' && !peer.isIsolated;
+          return { id, life: answers ? 'unidentified' : 'silent', address: peer?.address ?? null, detail: '' };
+        }),
   };
 }
 

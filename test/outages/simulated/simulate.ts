@@ -5,7 +5,7 @@ import type { CourseFacts } from '../../../src/engine/cluster/situation/facts.ts
 import { InspectorError, RefusedError } from '../../../src/engine/errors.ts';
 import { formatCommand } from '../../../src/engine/model/command.ts';
 import { Prng } from '../../sim/prng.ts';
-import { drawStory, type EventKind, formatStory, type Story } from '../story.ts';
+import { drawStory, type EventKind, formatStory, type PodEventKind, type Story } from '../story.ts';
 import {
   acknowledgedOn,
   areEqual,
@@ -18,6 +18,7 @@ import {
 } from './checks.ts';
 import { executeRun, previewRun, runDoctor } from './commands.ts';
 import { playStory } from './events.ts';
+import { bringBack, switchOffLostNodes } from './pods.ts';
 import { listMembers } from './present.ts';
 import { type Machine, type ProductName, World } from './world.ts';
 
@@ -25,9 +26,18 @@ const PRODUCTS: readonly ProductName[] = ['etcd', 'consul', 'vault', 'nomad'];
 const ROUNDS = 8;
 const NO_FLAGS: Flags = { keep: null, replace: [], selfAddress: null, overrides: [] };
 /** Only these can make a second history. */
-const FORKING: readonly EventKind[] = ['force', 'restore', 'rollback', 'clone', 'nolog', 'wipe'];
+const FORKING: readonly (EventKind | PodEventKind)[] = ['force', 'restore', 'rollback', 'clone', 'nolog', 'wipe'];
 /** One of these alone leaves nothing in doubt. */
-const HARMLESS: readonly EventKind[] = ['lag', 'cut', 'off', 'wipe', 'slow', 'rename', 'remove', 'halfadd'];
+const HARMLESS: readonly (EventKind | PodEventKind)[] = [
+  'lag',
+  'cut',
+  'off',
+  'wipe',
+  'slow',
+  'rename',
+  'remove',
+  'halfadd',
+];
 
 type Flags = CourseFacts['flags'];
 
@@ -46,15 +56,21 @@ export interface Outcome {
   violation: { promise: Promised; message: string } | null;
 }
 
-export async function simulate(seed: number, story = drawStory(seed), product = PRODUCTS[seed % 4]!): Promise<Outcome> {
-  const world = new World(product, story.size, Prng.fromSeed(String(seed)).split('world'));
+export async function simulate(
+  seed: number,
+  story: Story<PodEventKind> = drawStory(seed),
+  product = PRODUCTS[seed % 4]!,
+): Promise<Outcome> {
+  const world = new World(product, story.size, Prng.fromSeed(String(seed)).split('world'), story.inPods);
   const { isCompacted } = playStory(world, story);
   const operator = new Operator(world, story, `${product} ${seed} ${formatStory(story)}`);
   const { outcome } = operator;
   try {
     await operator.repair();
+    // What was out of reach comes back after the repair, and must not split the cluster.
+    if (bringBack(world)) await operator.repairAfterReturn();
     const faults = story.events.filter(({ kind, host }) => host > 0 && kind !== 'start');
-    if (faults.length === 1 && story.size > 1) {
+    if (faults.length === 1 && story.size > 1 && story.inPods !== true) {
       demand(outcome.questions.length === 0, 'no-needless-alarm', 'a single fault has led to a question');
       const isPlain = HARMLESS.includes(faults[0]!.kind) && !isCompacted;
       demand(
@@ -76,7 +92,7 @@ class Operator {
 
   constructor(
     private readonly world: World,
-    private readonly story: Story,
+    private readonly story: Story<PodEventKind>,
     title: string,
   ) {
     this.outcome = {
@@ -122,6 +138,12 @@ class Operator {
     demand(false, 'ends', `it is not repaired after ${ROUNDS} rounds`);
   }
 
+  async repairAfterReturn(): Promise<void> {
+    demand(this.world.leaders.length <= 1, 'serving-majority', 'the pods that have returned serve a second cluster');
+    this.outcome.isRepaired = false;
+    await this.repair();
+  }
+
   private reconnect(): boolean {
     const cut = this.world.machines.filter(({ isCut }) => isCut);
     for (const machine of cut) machine.isCut = false;
@@ -154,6 +176,7 @@ class Operator {
   /** Executes a preview, or answers its question first. Returns false if only a backup can help. */
   private async follow({ decision, forecast }: Decided, flags: Flags): Promise<boolean> {
     const refusal = decision.conflict ?? forecast.obstacles[0];
+    if (refusal !== undefined && this.prefersReturn(refusal, decision)) return bringBack(this.world);
     if (refusal !== undefined) {
       const answered = this.answer(refusal, decision, flags);
       if (answered === null) return false;
@@ -173,6 +196,14 @@ class Operator {
     return true;
   }
 
+  /** An operator scales back, and starts kubelets if told to. Half of the others switch the lost nodes off instead. */
+  private prefersReturn({ hint }: InspectorError, { dispute }: Decision): boolean {
+    if (dispute?.about !== 'nodes') return dispute?.about === 'scale';
+    if (!hint.includes('--override') || this.world.chance.chance(0.5)) return true;
+    switchOffLostNodes(this.world);
+    return false;
+  }
+
   private answer(refusal: InspectorError, { dispute }: Decision, flags: Flags): Flags | null {
     const { world, outcome } = this;
     const rule = refusal instanceof RefusedError ? refusal.rule : 'no-source';
@@ -188,7 +219,7 @@ class Operator {
     }
     if (rule === 'hosts-disagree')
       demand(
-        this.story.events.some(({ kind }) => FORKING.includes(kind)),
+        this.story.inPods === true || this.story.events.some(({ kind }) => FORKING.includes(kind)),
         'no-needless-alarm',
         'there is only one history',
       );

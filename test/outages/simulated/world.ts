@@ -46,6 +46,12 @@ export class Machine {
   isOn = true;
   isRunning = false;
   isCut = false;
+  /** What Kubernetes knows of it. With `ran` and `did-not-run`, that is the last report of a lost node. */
+  pod: 'reported' | 'ran' | 'did-not-run' | 'pending' | 'scaled-away' = 'reported';
+  /** Whether it reaches only the other isolated machines. */
+  isIsolated = false;
+  /** Whether its pod has the stop mark. */
+  isFenced = false;
   /** How many requests it is going to miss. */
   misses = 0;
   leader: Machine | null = null;
@@ -102,6 +108,7 @@ export class World {
     readonly product: ProductName,
     size: number,
     readonly chance: Prng,
+    readonly inPods = false,
   ) {
     this.isEtcd = product === 'etcd';
     this.hasDatabase = this.isEtcd || product === 'vault';
@@ -112,7 +119,7 @@ export class World {
   }
 
   get reachable(): Machine[] {
-    return this.machines.filter(({ isOn }) => isOn);
+    return this.machines.filter(({ isOn, pod }) => isOn && pod === 'reported');
   }
 
   get leaders(): Machine[] {
@@ -175,7 +182,8 @@ export class World {
       const theirs = membersOf(peer.disk!);
       const isAlone = theirs.length === 1 && theirs[0]!.id === id;
       const isTaken = peer.leader !== null && peer.leader !== own;
-      return own.isCut || peer.isCut || isAlone || isTaken ? [] : peer;
+      const isApart = own.isCut || peer.isCut || own.isIsolated !== peer.isIsolated;
+      return isApart || isAlone || isTaken ? [] : peer;
     });
   }
 
