@@ -178,7 +178,7 @@ export interface Questions {
   connection: { about: { host: string }; answer: InspectorError | null };
   /** The credentials that the cluster will ask for and the operator has not given, or null. */
   credentials: {
-    about: { host: string; data: 'disk' | 'backup' | 'live'; removesMembers: boolean };
+    about: { host: string; data: 'disk' | 'backup' | 'live'; removesMembers: boolean; rival?: string | null };
     answer: MissingCredentials | null;
   };
   /** What stands in the way of building and installing the new data, or of an election among the old members. */

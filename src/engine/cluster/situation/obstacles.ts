@@ -59,7 +59,7 @@ function whoseCredentials({ hosts, facts }: Deliberation, decision: Decision): A
   }
   const [restored] = hostsWith(decision, 'restore');
   if (restored !== undefined && facts.backup !== null)
-    return [{ host: restored, data: 'backup', removesMembers: false }];
+    return [{ host: restored, data: 'backup', removesMembers: false, rival: decision.rival }];
   const host = hostsWith(decision, 'recover', 'start').find((name) => decision.ranked?.includes(name));
   return host === undefined ? [] : [{ host, data: 'disk', removesMembers: false }];
 }

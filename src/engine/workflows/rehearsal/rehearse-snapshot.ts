@@ -1,6 +1,7 @@
 import crypto from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
+import type { RestoreRequest } from '../../disk/restore-recipe.ts';
 import { CheckFailedError, InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import {
@@ -45,6 +46,9 @@ export interface SnapshotRehearsalOptions extends RehearsalServerOptions {
   /** The operator's own commands, which are pointed at the restored server. */
   readonly checks?: readonly string[] | undefined;
   readonly progress?: Progress | undefined;
+  readonly newLogin?: RestoreRequest['newLogin'];
+  /** Is called once the server serves. */
+  readonly whileServing?: (copy: RunningCopy) => Promise<void>;
 }
 
 const CALL_MS = 60_000;
@@ -125,6 +129,7 @@ class Trial {
     const { seal } = running;
     if (seal !== null) await this.phase('unseal', async () => [null, await seal.unseal()]);
     this.isServing = true;
+    await this.options.whileServing?.(running);
     await this.phase('check', async () => [null, await this.check(copy, running, rules)]);
     const unread = this.checks.filter(({ isUnread }) => isUnread === true).map(({ name }) => name);
     const proven = this.isStateKnown ? 'serves the state of the snapshot' : 'runs on the snapshot and the log after it';
@@ -198,6 +203,7 @@ class Trial {
       addresses: [rules?.address ?? UNUSED_ADDRESS],
       // A bump hides the history, whose hash is what proves the state.
       bumpRevision: 0,
+      newLogin: options.newLogin,
       overrides: [UNVERIFIED],
       now: this.startedAt,
       act: true,

@@ -75,6 +75,7 @@ export interface Replay {
   /** The state machine, if the product has several. */
   readonly machine: string | null;
   readonly base: Replayed;
+  readonly log: ReplayedLog;
   readonly report: ReplayReport;
   readonly asOf: StateAsOf;
   readonly findings: readonly Finding[];
@@ -110,6 +111,7 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
     product,
     machine: snapshot.origin.machine ?? null,
     base,
+    log,
     findings,
     asOf: describeState(sources, stream, rules, to),
     report: {

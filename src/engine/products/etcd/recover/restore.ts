@@ -6,7 +6,7 @@ import type { Recipe, Regrowth, RestoreRequest } from '../../../disk/restore-rec
 import { badSnapshotError, checkLine } from '../../../disk/target-kit.ts';
 import { UsageError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { editBolt } from '../../../formats/bbolt/write/edit.ts';
+import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { varintField } from '../../../formats/protobuf-writer.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
@@ -54,7 +54,7 @@ const EARLIER_BUMP =
  */
 export function etcdRecipe(
   snapshot: SnapshotFileReport,
-  { into, name = 'default', addresses, bumpRevision, now, act }: RestoreRequest,
+  { into, name = 'default', addresses, bumpRevision, now, act, newLogin }: RestoreRequest,
   from: string,
 ): Recipe<RestoredEtcd> {
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
@@ -93,7 +93,10 @@ export function etcdRecipe(
       ...(isKubernetes ? { kubernetes: { revision: revision === null ? 'may-go-back' : 'bumped' } } : {}),
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
     },
-    build: (directory) => buildEtcd(from, snapshot, identity, directory),
+    async build(directory) {
+      const edits = newLogin && (await (await import('../users.ts')).passwordEdits(from, newLogin, newLogin.binary));
+      return buildEtcd(from, snapshot, identity, directory, edits ?? []);
+    },
     check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
 }
@@ -178,6 +181,7 @@ async function buildEtcd(
   report: SnapshotFileReport,
   identity: EtcdIdentity,
   into: string,
+  edits: readonly BucketEdit[],
 ): Promise<RestoredEtcd> {
   if (report.index === null) throw badSnapshotError(report, 'does not say which entry it has applied');
   const { memberId, clusterId } = etcdIds(identity.peerUrls, identity.token);
@@ -198,6 +202,7 @@ async function buildEtcd(
       ? [{ bucket: 'meta', kind: 'set' as const, items: [['confState', confStateJson(memberId)] as const] }]
       : []),
     ...(identity.revision === null ? [] : bumpEdits(identity.revision)),
+    ...edits,
   ]);
   writeSnapFile(path.join(snapDirectory, snapName(position)), position, confState, v2StoreJson(member, [], version));
   writeSegment(path.join(walDirectory, segmentName(0, position.index)), {
