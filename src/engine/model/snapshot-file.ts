@@ -5,9 +5,10 @@ import type { CheckLine } from './check-line.ts';
 export interface SnapshotNeed {
   /**
    * Vault needs `unseal-keys`, or the key service of its `auto-unseal`. Nomad may need a `key-service`, or the `keystore`
-   * of a server. Kubernetes needs each `encryption-key` of its API servers.
+   * of a server. Kubernetes needs each `encryption-key` of its API servers. An etcd with authentication needs the
+   * `login` of one of its users.
    */
-  kind: 'unseal-keys' | 'auto-unseal' | 'key-service' | 'keystore' | 'encryption-key';
+  kind: 'unseal-keys' | 'auto-unseal' | 'key-service' | 'keystore' | 'encryption-key' | 'login';
   /** The type of the seal or of the encryption, such as `shamir`, `awskms` or `aescbc`. */
   provider?: string;
   /** The name of an encryption key, and the number of live values that are encrypted with it. */

@@ -1,6 +1,6 @@
 import { CorruptDataError } from '../../../errors.ts';
 import type { Progress } from '../../../model/reading.ts';
-import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { SnapshotFileReport, SnapshotNeed } from '../../../model/snapshot-file.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { trustedConfState, readEtcdDb, readSnapshotStatus, type EtcdDb, membersByRole } from '../disk/db/index.ts';
 import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
@@ -131,6 +131,11 @@ function firstProblem(db: EtcdDb): { message: string; byteOffset: number | null 
   return db.findings.find((finding) => finding.severity === 'error') ?? null;
 }
 
+const LOGIN: SnapshotNeed = {
+  kind: 'login',
+  detail: 'the password that a user with the root role had when it was taken, or a client certificate of that user',
+};
+
 function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const state = { revision: db.revision, keys: db.liveKeys, hash: db.hash };
   const fields = {
@@ -145,7 +150,7 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
   const usedBytes = db.bolt.highWater * db.bolt.pageSize;
   list.pass('state', `revision ${db.revision}, ${totalRows} rows, ${usedBytes} bytes in use`);
   const totalKeys = countsLiveKeys(db) && db.liveKeys !== null ? db.liveKeys : totalRows;
-  const needs = db.scan?.encryptionKeys ?? readEncryptionKeys(db.bolt);
+  const needs = [...(db.scan?.encryptionKeys ?? readEncryptionKeys(db.bolt)), ...(db.authEnabled ? [LOGIN] : [])];
   return {
     ...fields,
     ...(needs.length === 0 ? {} : { needs }),
