@@ -38,7 +38,8 @@ member, or restores a backup. Without --execute, it only shows what it would do.
 asks for them, and makes the repair once you have confirmed it.
 
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
-Replaying an etcd log needs etcd on this machine. The logs of hosts that --replace names are left out.
+Replaying an etcd log needs etcd on this machine. The logs of hosts that --replace names are left out. Restored data has the
+users and tokens of the backup, so your credentials are checked against it first.
 
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
 kept in a case directory on this machine. With --host, a full copy of the data is kept there too, unless you add
@@ -67,6 +68,7 @@ and 9 if there is no data to recover from.`;
     replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
     'target-members': choices.count(1, 'Number of voters to end with (default: as many as before)'),
     'self-address': choices.text('<address>', 'New peer address of the survivor, if its settings do not show it'),
+    'reset-password': choices.toggle('etcd: give the user in ETCDCTL_USER that password in the restored data'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
     binary: choices.text('<file>', 'Server program for rehearsal and replay (default: $ETCD_BINARY etc., then PATH)'),
     'machine-module': rehearsalFlags['machine-module'],
@@ -90,6 +92,8 @@ and 9 if there is no data to recover from.`;
     this.checkOverrides(OVERRIDES['recover run']);
     if (flags.snapshot !== undefined && flags.repo !== undefined)
       throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
+    if (flags['reset-password'] === true && (flags.snapshot ?? flags.repo) === undefined)
+      throw new UsageError('--reset-password applies only to a restore', 'Name a backup with --snapshot or --repo');
     const named = await openHosts({ ...flags, lab: undefined });
     if (named !== null) return this.runOn(named, flags, false);
     if (this.globals.json || !CAN_ASK)
@@ -149,6 +153,7 @@ and 9 if there is no data to recover from.`;
       selfAddress: flags['self-address'],
       targetMembers: flags['target-members'],
       bumpRevision: flags['bump-revision'],
+      resetsPassword: flags['reset-password'],
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
       dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true || isContained(opened),

@@ -1,4 +1,5 @@
 import type { OthersQuestion, VoterAnswer } from '../model/other-voters.ts';
+import type { ReplicatedEntry } from '../model/reading.ts';
 import type { Route } from '../system/route.ts';
 import type { ClientListener } from './client-listener.ts';
 import type { ClusterKind } from './cluster.ts';
@@ -69,8 +70,23 @@ export interface CredentialFacts {
   readonly removesMembers: boolean;
   /** A copy on this machine of the data that the cluster is going to start on. */
   readonly dataDir: string | null;
-  /** The snapshot file that is going to be restored. */
-  readonly snapshot: string | null;
+  readonly backup?: BackupToRestore;
+  /** Where the server of a rehearsal serves a copy of that backup. */
+  readonly copyEndpoint?: string | undefined;
+}
+
+export interface BackupToRestore {
+  /** The unpacked snapshot. */
+  readonly file: string;
+  /** The value of `--binary`. */
+  readonly binary: string | undefined;
+  /** Whether the restored data is going to get the password of the connection. */
+  readonly resetsPassword: boolean;
+  /** The entries that are going to be replayed on the snapshot. */
+  entries(): Iterable<ReplicatedEntry>;
+  /** Replays them, if the product does that beforehand, which can take long. The file exists until `work` has ended. */
+  withResult<T>(work: (file: string) => Promise<T>): Promise<T>;
+  readRecords(onRecord: (type: string, key: string, value: Uint8Array) => void): Promise<void>;
 }
 
 export interface MissingCredentials {

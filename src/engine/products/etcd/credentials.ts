@@ -1,24 +1,33 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { InspectorError } from '../../errors.ts';
-import { BoltFile } from '../../formats/bbolt/file.ts';
-import { ProtobufError, ProtobufReader } from '../../formats/protobuf.ts';
-import type { CredentialCheck, CredentialFacts } from '../../live/client-conventions.ts';
+import { InspectorError, RefusedError } from '../../errors.ts';
+import { ProtobufError } from '../../formats/protobuf.ts';
+import type {
+  BackupToRestore,
+  CredentialCheck,
+  CredentialFacts,
+  MissingCredentials,
+} from '../../live/client-conventions.ts';
 import type { Connection } from '../../live/connection.ts';
-import { FileSource } from '../../system/file-source.ts';
+import { resultOrError } from '../../live/failures.ts';
 import { findDataDir } from './disk/data-dir.ts';
+import { makesRevision } from './disk/member-writes.ts';
+import { decodeEtcdEntry } from './disk/requests.ts';
 import { EtcdCallError, EtcdClient } from './live/etcd-client.ts';
 import { denialCause } from './live/etcd-failures.ts';
 import { METHODS } from './live/methods.ts';
+import { acceptsPassword, type Login, readAuth, requireEtcd, type StoredAuth, type StoredUser } from './users.ts';
 
 const ASK_MS = 5000;
-const ROLES_FIELD = 3;
+const CHANGES_USERS = /^auth-(?:enable|disable|role-delete|user-(?!get|list))/;
 const HINT = 'Set ETCDCTL_USER=<name>:<password> to a user with the root role';
 
 /** With authentication on, only a user with the root role may change the members. */
 export const checkCredentials: CredentialCheck = async (facts) => {
-  const reason = facts.isServing ? await askServer(facts.connection) : askData(facts);
-  return reason === null ? null : { reason, hint: HINT, isCertain: true };
+  if (facts.backup !== undefined) return askBackup(facts.connection, facts.backup);
+  if (!facts.isServing) return askDisk(facts);
+  const reason = await askServer(facts.connection);
+  return reason === null ? null : certain(reason);
 };
 
 /** etcd checks the root role before the revision, and a revision in the future costs it no work. */
@@ -38,14 +47,83 @@ async function askServer(connection: Connection): Promise<string | null> {
   }
 }
 
-/** A password can only be checked by a cluster that has a leader. */
-function askData({ connection, dataDir, snapshot }: CredentialFacts): string | null {
+/** The log may have changed a password since the database was written, so only the role is checked. */
+function askDisk({ connection, dataDir }: CredentialFacts): MissingCredentials | null {
   const snapDir = dataDir === null ? null : findDataDir(dataDir)?.snapDir;
-  const file = snapDir == null ? snapshot : path.join(snapDir, 'db');
-  const name = connection.user?.name ?? commonName(connection.tls?.certificate ?? null);
-  if (file === null || mayChangeMembers(file, name)) return null;
-  const problem = connection.user == null ? 'no user is given' : `${name} is not a user with the root role`;
-  return `authentication is on in the data, and ${problem}, so the new cluster would not accept further members`;
+  const auth = snapDir == null ? null : tryReadAuth(path.join(snapDir, 'db'), connection);
+  return auth === null ? null : checkRole(auth, connection);
+}
+
+async function askBackup(connection: Connection, backup: BackupToRestore): Promise<MissingCredentials | null> {
+  const read = async (file: string) => tryReadAuth(file, connection);
+  const auth = await (changesUsers(backup) ? backup.withResult(read) : read(backup.file));
+  const { user: login = null } = connection;
+  if (auth === null) return doubt('the users in the backup cannot be read, so it is not known who may log in', HINT);
+  if (!auth.isEnabled)
+    return login === null
+      ? null
+      : doubt(
+          'authentication is off in the backup, so the restored cluster will serve clients that have no password',
+          'Turn it on after the restore with "etcdctl user add root" and "etcdctl auth enable"',
+        );
+  const missing = checkRole(auth, connection);
+  if (missing !== null || auth.user === null) return missing;
+  if (backup.resetsPassword) return checkReset(login, backup.binary);
+  return login === null ? null : checkPassword(auth.user, login.password, backup.binary);
+}
+
+function changesUsers(backup: BackupToRestore): boolean {
+  for (const entry of backup.entries()) {
+    const { kind, data } = entry;
+    if (kind === 'command' && !makesRevision(data, 0, data.length) && CHANGES_USERS.test(decodeEtcdEntry(entry).op))
+      return true;
+  }
+  return false;
+}
+
+function checkRole({ isEnabled, user }: StoredAuth, connection: Connection): MissingCredentials | null {
+  if (!isEnabled || user?.roles.includes('root') === true) return null;
+  const problem =
+    connection.user == null ? 'no user is given' : `${connection.user.name} is not a user with the root role`;
+  return certain(
+    `authentication is on in the data, and ${problem}, so the new cluster would not accept further members`,
+  );
+}
+
+async function checkPassword(user: StoredUser, password: string, binary: string | undefined) {
+  const ways =
+    `Set ETCDCTL_USER to the password that ${user.name} had then. ` +
+    'If it is lost, or if clients use the new one, add --reset-password to give the restored data the new one';
+  const isAccepted = await resultOrError(acceptsPassword(user, password, binary));
+  if (isAccepted instanceof InspectorError)
+    return doubt(
+      `it is not known whether ${user.name} had this password when the backup was made, because ${reasonOf(isAccepted)}`,
+      'Any version of etcd can check it. With a wrong password, the run would end after the first server is restored',
+    );
+  return isAccepted ? null : certain(`${user.name} had another password when the backup was made`, ways);
+}
+
+async function checkReset(login: Login | null, binary: string | undefined): Promise<MissingCredentials> {
+  if (login === null || login.password === '') return certain('--reset-password needs a user and a password');
+  const program = await resultOrError(requireEtcd(binary));
+  if (program instanceof InspectorError)
+    return certain(`the password cannot be reset, because ${reasonOf(program)}`, 'Any version of etcd can do it');
+  return doubt(
+    `in the restored data, ${login.name} gets the password that you have given`,
+    'The other users keep their passwords, and the backup is not changed',
+  );
+}
+
+function reasonOf(error: InspectorError): string {
+  return error instanceof RefusedError ? error.reason : error.message;
+}
+
+function certain(reason: string, hint = HINT): MissingCredentials {
+  return { reason, hint, isCertain: true };
+}
+
+function doubt(reason: string, hint: string): MissingCredentials {
+  return { reason, hint, isCertain: false };
 }
 
 /** A server that checks client certificates takes the common name as the user. */
@@ -54,19 +132,12 @@ function commonName(certificate: string | null): string | null {
   return /^CN=(.*)$/m.exec(new crypto.X509Certificate(certificate).subject ?? '')?.[1] ?? null;
 }
 
-/** It is true if the database cannot be read, because nothing is known then. */
-function mayChangeMembers(file: string, name: string | null): boolean {
+/** Null if the database cannot be read. */
+function tryReadAuth(file: string, { user, tls }: Connection): StoredAuth | null {
   try {
-    using source = FileSource.open(file, 'db');
-    const bolt = BoltFile.open(source);
-    if (bolt.bucket('auth')?.get('authEnabled')?.[0] !== 1) return true;
-    const user = name === null ? null : (bolt.bucket('authUsers')?.get(name) ?? null);
-    if (user === null) return false;
-    for (const fields = new ProtobufReader(user); fields.next();)
-      if (fields.field === ROLES_FIELD && fields.text === 'root') return true;
-    return false;
+    return readAuth(file, user?.name ?? commonName(tls?.certificate ?? null));
   } catch (error) {
     if (!(error instanceof InspectorError || error instanceof ProtobufError)) throw error;
-    return true;
+    return null;
   }
 }

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import type { CredentialFacts, MissingCredentials } from '../../live/client-conventions.ts';
 import type { Connection } from '../../live/connection.ts';
+import { checkTokenInBackup, checkTokenInCopy } from './backup-token.ts';
 import { APIS, type HashicorpKind, openApi, parseAnswer } from './live/api.ts';
 
 const ASK_MS = 5000;
@@ -22,19 +23,24 @@ const MAY_REMOVE = {
 
 const REMOVAL_RIGHT = { consul: 'operator = "write"', nomad: 'the type management', vault: `update on ${REMOVE_PEER}` };
 
-/** A token can only be checked by a cluster that has a leader. Without one, only a missing token is known. */
+/** A token is checked by a cluster that has a leader, or against a backup. Otherwise only a missing one is known. */
 export async function checkCredentials(
   kind: HashicorpKind,
   facts: CredentialFacts,
 ): Promise<MissingCredentials | null> {
   const { title, tokenVariable } = APIS[kind];
-  const { settings, connection, isServing, removesMembers } = facts;
+  const { settings, connection, isServing, removesMembers, backup, copyEndpoint } = facts;
   if (isServing) {
     if (!removesMembers || (await mayRemove(kind, connection)) !== false) return null;
     const hint = `Use a token with ${REMOVAL_RIGHT[kind]}`;
     return { reason: `the token may not remove the old member from ${title}`, hint, isCertain: true };
   }
-  if (connection.token != null || (kind !== 'vault' && settings.get('acl.enabled') !== 'true')) return null;
+  if (connection.token != null) {
+    if (backup !== undefined) return checkTokenInBackup(kind, connection.token, backup, settings);
+    // Consul and Nomad are rehearsed without ACLs.
+    return kind === 'vault' && copyEndpoint !== undefined ? checkTokenInCopy(connection.token, copyEndpoint) : null;
+  }
+  if (kind !== 'vault' && settings.get('acl.enabled') !== 'true') return null;
   if (kind === 'consul' && settings.get('acl.default-policy') !== 'deny') return null;
   return {
     reason: `${title} asks for a token, and none is given, so the new cluster could not be checked`,

@@ -147,7 +147,7 @@ function usesRaft(settings: ReadonlyMap<string, string>): boolean {
 
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
   for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);
-  for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled']))
+  for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled', 'authoritative-region']))
     settings.set(`server.${name}`, value);
   for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy']))
     settings.set(`acl.${name}`, value);

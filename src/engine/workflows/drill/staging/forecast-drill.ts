@@ -57,7 +57,7 @@ async function checkKeys(cluster: LiveCluster): Promise<void> {
 /** Asks the product what the recovery would ask it. The killed members vanish with the old configuration. */
 async function checkCredentials(server: HostServer, access: ClusterAccess): Promise<Partial<Forecast>> {
   const check = await server.product.client.loadCredentialCheck?.();
-  const facts = { settings: server.settings, isServing: true, removesMembers: false, dataDir: null, snapshot: null };
+  const facts = { settings: server.settings, isServing: true, removesMembers: false, dataDir: null };
   const missing = (await check?.({ ...facts, connection: await access.connection([server]) })) ?? null;
   if (missing === null) return CLEAR_FORECAST;
   const { reason, hint, isCertain } = missing;

@@ -89,6 +89,11 @@ export async function chooseReplay(
   }
 }
 
+/** A login is left out, because the run checks it and says what it has found. */
+export function describeNeeds({ needs = [] }: SnapshotFileReport): string[] {
+  return needs.filter(({ kind }) => kind !== 'login').map(({ detail }) => `The snapshot needs ${detail}.`);
+}
+
 /** Says what a restore keeps and loses. @param floor The highest index that the disks prove committed. */
 export function describeRestoreCourse(
   backup: RunBackup & { readonly snapshot: SnapshotFileReport },
@@ -103,7 +108,7 @@ export function describeRestoreCourse(
   const gap = dropped === null ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
   const findings = [fetched, replay].flatMap((each) => each?.findings ?? []);
   const risks = [
-    ...(snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`),
+    ...describeNeeds(snapshot),
     ...findings.map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
   ];

@@ -23,6 +23,7 @@ import { forecastRebuild } from './forecast-rebuild.ts';
 import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
+import { checkAgainstBackup } from './logins.ts';
 import type { HostsPick } from './ranking.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -132,9 +133,15 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     return this.sources.options.access.findBarrier(this.host(host).server);
   }
 
-  async credentials({ host, data, removesMembers }: About<'credentials'>): Promise<AnswerTo<'credentials'>> {
-    const { options, snapshot } = this.sources;
+  async credentials({
+    host,
+    data,
+    removesMembers,
+    rival = null,
+  }: About<'credentials'>): Promise<AnswerTo<'credentials'>> {
+    const { options } = this.sources;
     const { server } = this.host(host);
+    if (data === 'backup') return checkAgainstBackup(server, this.sources, this.replays.get(rival));
     const check = await server.product.client.loadCredentialCheck?.();
     const missing = await check?.({
       settings: server.settings,
@@ -142,7 +149,6 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       isServing: data === 'live',
       removesMembers,
       dataDir: data === 'disk' ? (this.diskOf(host).place?.directory ?? null) : null,
-      snapshot: data === 'backup' ? (snapshot?.path ?? null) : null,
     });
     return missing ?? null;
   }

@@ -35,6 +35,8 @@ export interface RunOptions {
   /** The number of voters at full strength, if it differs from that of the old cluster. */
   readonly targetMembers?: number | undefined;
   readonly bumpRevision?: number | undefined;
+  /** Whether restored data gets the password of the operator's user. */
+  readonly resetsPassword?: boolean | undefined;
   readonly overrides?: readonly string[] | undefined;
   /** The keys of an encrypted member of the embedded engine. */
   readonly keys?: OpenOptions['keys'];

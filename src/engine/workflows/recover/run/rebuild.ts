@@ -8,8 +8,10 @@ import { installData } from '../../../hosts/data.ts';
 import { listData } from '../../../hosts/data/listing.ts';
 import type { PartialCopy } from '../../../hosts/data/partial-copy.ts';
 import { HostError } from '../../../hosts/host.ts';
+import type { MissingCredentials } from '../../../live/client-conventions.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { mayPass } from '../../../live/failures.ts';
+import { isDenied, mayPass } from '../../../live/failures.ts';
+import type { RunningCopy } from '../../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
@@ -31,10 +33,12 @@ import { newPlanFile } from '../case/case-files.ts';
 import { keepEvidence } from '../case/keep-evidence.ts';
 import { planText } from '../plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../restore/restore.ts';
+import { describeNeeds } from './backup.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
 import { type HostsPick, lossAfterStop, planRecovery } from './ranking.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
+import { checkAgainstCopy, chooseNewLogin, refuseMisfit, withLoginHint } from './logins.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
 import type { RunOptions } from './options.ts';
@@ -126,6 +130,8 @@ function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }:
           ? await verifyRestore(cluster, 'revision' in from ? from.revision : null)
           : (await verifyInCase(steps.runCase.directory, plan, cluster, asking)).checks;
       return summariseChecks(checks, source, steps);
+    } catch (error) {
+      throw plan === null && isDenied(error) ? withLoginHint(error, source.server) : error;
     } finally {
       await cluster.close();
     }
@@ -301,6 +307,7 @@ export async function restoreFor(
     isIdConfigured: id !== null,
     addresses: address === null ? [] : [address],
     bumpRevision: options.bumpRevision ?? null,
+    newLogin: await chooseNewLogin(host.server, options),
     overrides: options.overrides ?? [],
     now: new Date(),
     act,
@@ -318,7 +325,7 @@ async function buildRestored(
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
-  await steps.take('rehearse', null, () => rehearseRestore(steps, course));
+  await steps.take('rehearse', null, () => rehearseRestore(steps, course, source));
   let report!: RestoreReport;
   await steps.take('plan', null, async () => {
     // A run that was interrupted here has not used what it built.
@@ -342,18 +349,25 @@ async function buildRestored(
   };
 }
 
-async function rehearseRestore({ options, runCase }: Steps, { replay }: Course) {
+async function rehearseRestore({ options, runCase }: Steps, { replay }: Course, { server }: SurveyedHost) {
   const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
   if (rehearsal === undefined) return { skipped: 'it was turned off' };
   const hint = 'No server was stopped, and no data was changed. To restore without a rehearsal, add --skip-rehearsal';
   const request = { ...rehearsal, file, scratch: runCase.directory, overrides, progress, ...(keys && { keys }) };
   const openReplay = replay && (() => Promise.resolve(replay));
-  const { verdict, detail } = await rehearseSnapshot({ ...request, openReplay }).catch((error: unknown) => {
-    const isFull = error instanceof RefusedError && error.rule === 'no-space';
-    throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
-  });
+  const newLogin = await chooseNewLogin(server, options);
+  let missing = null as MissingCredentials | null;
+  const whileServing = async (copy: RunningCopy) => void (missing = await checkAgainstCopy(server, options, copy));
+  const { verdict, detail } = await rehearseSnapshot({ ...request, openReplay, newLogin, whileServing }).catch(
+    (error: unknown) => {
+      const isFull = error instanceof RefusedError && error.rule === 'no-space';
+      throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
+    },
+  );
   if (verdict === 'fail') throw new CheckFailedError(`the rehearsal on this machine failed: ${detail}`, hint);
-  return verdict === 'pass' ? detail : { skipped: detail };
+  refuseMisfit(missing, options);
+  const found = missing === null ? detail : `${detail}; ${missing.reason}`;
+  return verdict === 'pass' ? found : { skipped: found };
 }
 
 export function describeAlarms({ alarms }: RestoreReport): string[] {
@@ -368,8 +382,7 @@ export function describeRestoreEffects({ server: { product } }: SurveyedHost): s
 }
 
 function describeRestore(report: RestoreReport): string[] {
-  const needs = (report.snapshot.needs ?? []).map(({ detail }) => `The snapshot needs ${detail}.`);
-  return [...describeAlarms(report), ...needs];
+  return [...describeAlarms(report), ...describeNeeds(report.snapshot)];
 }
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {
