@@ -1,0 +1,105 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { productNamed } from '../../src/engine/products/index.ts';
+import { startEtcd } from '../../src/engine/products/etcd/server.ts';
+import type { HostServer } from '../../src/engine/workflows/hosts/find-server.ts';
+import { restoreSnapshot, verifyForRestore } from '../../src/engine/workflows/recover/restore/restore.ts';
+import { checkAgainstBackup } from '../../src/engine/workflows/recover/run/logins.ts';
+import type { RunOptions } from '../../src/engine/workflows/recover/run/options.ts';
+import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
+import { sampled } from '../helpers/scope.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+
+const program = (minor: Parameters<typeof etcdBinaries>[0], name = 'etcd') => path.join(etcdBinaries(minor), name);
+
+function etcdctl(endpoint: string, ...words: string[]): string {
+  const flags = ['--endpoints', endpoint, '--dial-timeout=60s', '--command-timeout=60s'];
+  return execFileSync(program('3.5', 'etcdctl'), [...flags, ...words], { encoding: 'utf8', stdio: 'pipe' });
+}
+
+describe('the password in a backup of etcd', () => {
+  let [root, open, guarded] = ['', '', ''];
+
+  before(async function () {
+    skipWithout(this, etcdBinariesMissing());
+    root = temporaryDirectory('raft-inspector-passwords-');
+    [open, guarded] = [path.join(root, 'open.db'), path.join(root, 'guarded.db')];
+    const server = await startEtcd({ binary: program('3.5'), dataDir: path.join(root, 'first'), name: 'first' });
+    try {
+      for (const words of ['put key kept', 'user add root:old', 'user add reader:own', 'user grant-role root root'])
+        etcdctl(server.clientUrl, ...words.split(' '));
+      etcdctl(server.clientUrl, 'snapshot', 'save', open);
+      etcdctl(server.clientUrl, 'auth', 'enable');
+      etcdctl(server.clientUrl, '--user=root:old', 'snapshot', 'save', guarded);
+    } finally {
+      await server.kill();
+    }
+  });
+  after(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  async function check(file: string, login: string, more: Partial<RunOptions> = {}) {
+    const [name = '', password = ''] = login.split(':');
+    const access = { connection: async () => ({ endpoints: [], tls: null, user: { name, password } }) };
+    const options = { snapshot: file, binary: program('3.5'), access, ...more } as RunOptions;
+    const server = { product: productNamed('etcd'), settings: new Map() } as unknown as HostServer;
+    return checkAgainstBackup(
+      server,
+      { snapshot: await verifyForRestore({ file, overrides: [] }), options },
+      undefined,
+    );
+  }
+
+  it('is named as a need only if authentication is on, and an open backup gets a warning', async () => {
+    const needsOf = async (file: string) =>
+      (await verifyForRestore({ file, overrides: [] })).needs?.map(({ kind }) => kind);
+    assert.deepEqual([await needsOf(guarded), await needsOf(open)], [['login'], undefined]);
+    const warning = await check(open, 'root:new');
+    assert.equal(warning?.isCertain, false);
+    assert.match(warning.reason, /authentication is off/);
+  });
+
+  it('is unknown without etcd, and is reset only for a user with the root role', async () => {
+    const binary = path.join(root, 'missing');
+    const unknown = await check(guarded, 'root:new', { binary });
+    assert.equal(unknown?.isCertain, false);
+    assert.match(unknown.reason, /not known/);
+    for (const [login, more] of [
+      ['root:new', { binary }],
+      ['root:', {}],
+      ['reader:new', {}],
+      ['nobody:new', {}],
+    ] as const)
+      assert.equal((await check(guarded, login, { ...more, resetsPassword: true }))?.isCertain, true, login);
+  });
+
+  const minors = (['3.4', '3.3', '3.5', '3.6', '3.7'] as const).filter(
+    (minor) => minor < '3.6' || fs.existsSync(program(minor)),
+  );
+  for (const minor of sampled(minors, 1))
+    it(`is checked and reset by etcd ${minor}`, async () => {
+      const [binary, before] = [program(minor), fs.readFileSync(guarded)];
+      assert.equal(await check(guarded, 'root:old', { binary }), null);
+      const refusal = await check(guarded, 'root:new', { binary });
+      assert.equal(refusal?.isCertain, true);
+      assert.match(refusal.hint, /--reset-password/);
+
+      const into = path.join(root, minor);
+      const member = { name: 'n1', id: undefined, addresses: ['http://127.0.0.1:1'], bumpRevision: null };
+      const newLogin = { name: 'root', password: 'new', binary };
+      await restoreSnapshot({ file: guarded, into, ...member, overrides: [], now: new Date(), act: true, newLogin });
+      const server = await startEtcd({ binary: program('3.5'), dataDir: into, name: 'n1' });
+      try {
+        const read = (...user: string[]) => etcdctl(server.clientUrl, ...user, 'get', 'key', '--print-value-only');
+        assert.equal(read('--user=root:new'), 'kept\n');
+        assert.throws(() => read('--user=root:old'), /authentication failed/);
+        assert.throws(() => read('--user=reader:own'), /permission denied/);
+        assert.throws(() => read(), /user name is empty/);
+      } finally {
+        await server.kill();
+      }
+      assert.ok(fs.readFileSync(guarded).equals(before));
+    });
+});
