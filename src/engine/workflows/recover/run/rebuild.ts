@@ -38,6 +38,7 @@ import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
 import { type HostsPick, lossAfterStop, planRecovery } from './ranking.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
+import { withFirstTime } from './first-loss.ts';
 import { checkAgainstCopy, chooseNewLogin, refuseMisfit, withLoginHint } from './logins.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
@@ -231,7 +232,7 @@ async function prepareRecovery(
     ),
   );
   const pick = { ...previewed, ...pickAmong(disks, previewed?.facts) };
-  const loss = lossAfterStop(course, previewed, pick);
+  const loss = withFirstTime(lossAfterStop(course, previewed, pick), pick, runCase.directory);
   const isWorse = loss.verdict !== course.loss.verdict && loss.verdict !== 'none';
   if (pick.outcome.report.source !== source.name || isWorse)
     throw new DriftError(
