@@ -145,7 +145,9 @@ async function keptContent(listing: Listing, change: HostJournal): Promise<Conte
 export function contentOf(listing: Listing, directory: string, mirror: string | null): Content {
   const root = rootOf(listing);
   const main = listing.files.find((file) => isMainFile(file.path));
-  const owner = listing.owner ?? main?.owner ?? root?.owner ?? '0:0';
+  const inherited = root?.owner ?? '0:0';
+  const first = inherited.startsWith('0:') ? listing.data.firstOwner : null;
+  const owner = listing.owner ?? main?.owner ?? first ?? inherited;
   const { only } = listing.data;
   const belongs = (below: string): boolean =>
     only === null || only.some((part) => isBelow(below, part) || isBelow(part, below));

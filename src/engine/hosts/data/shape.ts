@@ -10,6 +10,8 @@ export interface HostData {
   readonly only: readonly string[] | null;
   /** The user that the server runs as, who owns new directories. Null if that is root or unknown. */
   readonly owner: string | null;
+  /** The `uid:gid` for the first files in a directory that belongs to root, if the server is not run by root. */
+  readonly firstOwner?: string | null;
   /** Compresses the files on their way, if the host has gzip. That is slower than a fast network. */
   readonly prefersCompression?: boolean;
 }
