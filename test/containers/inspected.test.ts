@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
+import { volumeFlags } from '../../src/engine/hosts/containers/helper.ts';
 import {
   findNeighbours,
   hasProcess,
   type Inspected,
   isStopped,
   parseInspected,
+  pathOnMachine,
   publishedAt,
 } from '../../src/engine/hosts/containers/inspected.ts';
+import { resolveHere } from '../../src/engine/hosts/containers/this-machine.ts';
 import { containerTargets, flagsOfTargets } from '../../src/engine/hosts/containers/transport.ts';
 import { kindInContainer } from '../../src/engine/workflows/hosts/find/contained.ts';
 import { startOf, whyUnchangeable } from '../../src/engine/workflows/hosts/find/container.ts';
@@ -65,6 +68,31 @@ describe('the description of a container', () => {
     const published = container({ NetworkSettings: { Ports } });
     assert.deepEqual(publishedAt(published, 2379), { host: '127.0.0.1', port: 12_379 });
     assert.equal(publishedAt(published, 2380), null);
+  });
+
+  it('leads to the part of a volume that the container sees, as newer engines describe it', () => {
+    const mount = { Type: 'volume', Name: 'one', Source: '/volumes/one', Destination: '/data', RW: true };
+    for (const changes of [
+      { Mounts: [mount], HostConfig: { Mounts: [{ Target: '/data/', VolumeOptions: { Subpath: 'n1' } }] } },
+      { Mounts: [{ ...mount, SubPath: 'n1' }] },
+      {
+        Mounts: [mount],
+        Config: { CreateCommand: ['podman', 'run', '--mount=type=volume,src=one,dst=/data,subpath=n1'] },
+      },
+    ]) {
+      const found = container(changes);
+      assert.equal(pathOnMachine(found.Mounts[0]!, '/data/etcd'), '/volumes/one/n1/etcd');
+      assert.deepEqual(volumeFlags({ name: 'podman' }, found), ['--volume=/volumes/one/n1:/data']);
+    }
+    assert.equal(pathOnMachine(container({ Mounts: [mount] }).Mounts[0]!, '/data/etcd'), '/volumes/one/etcd');
+  });
+
+  it('resolves other names on a machine without getent', async () => {
+    const { PATH } = process.env;
+    process.env['PATH'] = '/nonexistent';
+    const resolved = await resolveHere(['localhost', '192.0.2.1']).finally(() => (process.env['PATH'] = PATH));
+    assert.ok(resolved['localhost']?.some((address) => address === '127.0.0.1' || address === '::1'));
+    assert.deepEqual(resolved['192.0.2.1'], ['192.0.2.1']);
   });
 
   it('shows why it must not be stopped', () => {

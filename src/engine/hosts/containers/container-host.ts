@@ -3,6 +3,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { isLoopback, isWildcard } from '../../live/client-listener.ts';
+import { type ShellCommand, shellCommand } from '../../model/command.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { joinAddress, splitAddress } from '../../system/route.ts';
 import { readNetwork } from '../addresses.ts';
@@ -23,9 +24,9 @@ import { tether } from '../tether.ts';
 import type { Transport, TransportOptions } from '../transport.ts';
 import { tryConnection } from '../try-connection.ts';
 import { type Engine, findEngineOf } from './engine.ts';
-import { Helper, insideNetworkOf } from './helper.ts';
+import { Helper, insideNetworkOf, volumeFlags } from './helper.ts';
 import { addressesOf, findNeighbours, hasProcess, type Inspected, isStopped, publishedAt } from './inspected.ts';
-import { localAddresses, reachPublished, THIS_MACHINE } from './this-machine.ts';
+import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './this-machine.ts';
 
 /** How the machine gets to an address that the container uses. */
 type Way =
@@ -157,14 +158,18 @@ export class ContainerHost implements Host, Container {
 
   async readNetwork(names: readonly string[]): Promise<{ own: string[]; resolved: Record<string, string[]> }> {
     const [own, all] = await Promise.all([this.look(), (await this.engine()).inspectAll()]);
-    const outside = await readNetwork(this.machine, names);
+    const outside = this.isLocal
+      ? { own: [], resolved: await resolveHere(names) }
+      : await readNetwork(this.machine, names);
     const resolve = (name: string): string[] => {
       const meant = net.isIP(name) === 0 ? findNeighbours(own, all, name) : [];
-      return meant.length > 0 ? meant.flatMap(addressesOf) : (outside.resolved[name] ?? []);
+      if (meant.length > 0) return meant.flatMap(addressesOf);
+      const added = addedAddress(own, name);
+      return added === undefined ? (outside.resolved[name] ?? []) : [added];
     };
     return {
       // A server may be known by the address of its machine. All containers on this machine would share that.
-      own: [...addressesOf(own), ...(this.isLocal ? [] : outside.own)],
+      own: [...addressesOf(own), ...outside.own],
       resolved: Object.fromEntries(names.map((name) => [name, resolve(name)])),
     };
   }
@@ -176,6 +181,24 @@ export class ContainerHost implements Host, Container {
   formatCommand(words: readonly string[]): string {
     const line = [this.program, 'exec', '-it', this.containerName, ...words].map(shellQuote).join(' ');
     return this.isLocal ? line : this.remote.formatCommand(this.machine.target, line).replace(' ', ' -t ');
+  }
+
+  /** What the operator types on this machine to have the engine do something with the container. */
+  engineCommand(verb: string): ShellCommand {
+    return this.onMachine([this.program, verb, this.containerName]);
+  }
+
+  /** The same for a command that runs as root on the volumes. Its paths are those that scripts use. */
+  async volumeCommand(words: readonly string[]): Promise<ShellCommand> {
+    if (!this.isLocal) return this.onMachine(words);
+    const volumes = volumeFlags(await this.engine(), await this.look());
+    const flags = ['--rm', '--user=0', '--network=none', '--security-opt=label=disable', ...volumes];
+    return this.onMachine([this.program, 'run', ...flags, this.image, ...words]);
+  }
+
+  private onMachine(words: readonly string[]): ShellCommand {
+    const { line } = shellCommand(...words);
+    return { line: this.isLocal ? line : this.remote.formatCommand(this.machine.target, line) };
   }
 
   /** From now on, scripts run only in a helper of this name. @throws {HostError} If the name is taken. */
@@ -257,6 +280,12 @@ function addedAddress({ HostConfig }: Inspected, name: string): string | undefin
     entry.startsWith(`${name}:`) ? entry.slice(name.length + 1) : [],
   );
   return addresses.find((address) => net.isIP(address) !== 0);
+}
+
+/** The machine whose routing rules govern a server. Null for a pod, and for a container on the operator's machine. */
+export function machineOf(host: Host): Host | null {
+  if (host instanceof ContainerHost) return host.isLocal ? null : host.machine;
+  return host.container === undefined ? host : null;
 }
 
 export function containerTarget(machine: string | null, container: string): string {

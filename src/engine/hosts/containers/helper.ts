@@ -7,7 +7,7 @@ import { type Host, HostError, type HostResult, type HostRunOptions } from '../h
 import { LINE_RUNNER, runScript, type ScriptCall } from '../script.ts';
 import { tether } from '../tether.ts';
 import { type Engine, reasonOf } from './engine.ts';
-import { type Inspected, isLasting } from './inspected.ts';
+import { type Inspected, isLasting, pathOnMachine } from './inspected.ts';
 
 /** Its value is the holder of the lock, or empty. */
 export const HELPER_LABEL = 'raft-inspector.holder';
@@ -25,9 +25,13 @@ function runWords(flags: readonly string[], image: string, script: string): stri
 }
 
 /** With `--volumes-from`, Podman would apply the options U and Z again, which change owners and labels. */
-function volumeFlags(engine: Engine, { Id, Mounts }: Inspected): string[] {
+export function volumeFlags(engine: Pick<Engine, 'name'>, { Id, Mounts }: Inspected): string[] {
   if (engine.name === 'docker') return [`--volumes-from=${Id}`];
-  return Mounts.filter(isLasting).map(({ Name, Source, Destination }) => `--volume=${Name || Source}:${Destination}`);
+  return Mounts.filter(isLasting).map((mount) => {
+    const { Name, Source, SubPath, Destination } = mount;
+    const source = SubPath === '' ? Name || Source : pathOnMachine(mount);
+    return `--volume=${source}:${Destination}`;
+  });
 }
 
 function helperFailure(server: string, stderr: string, hint: string): HostError {

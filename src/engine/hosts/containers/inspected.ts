@@ -40,14 +40,18 @@ const INSPECTED = z.object({
     WorkingDir: text,
     Env: listOf(z.string()),
     Labels: recordOf(z.string()),
+    CreateCommand: listOf(z.string()),
   }),
   HostConfig: z.object({
     AutoRemove: z.boolean().default(false),
     NetworkMode: text,
     ExtraHosts: listOf(z.string()),
+    Mounts: listOf(z.object({ Target: text, VolumeOptions: z.object({ Subpath: text }).nullish() })),
     RestartPolicy: z.object({ Name: text }).nullish(),
   }),
-  Mounts: listOf(z.object({ Type: text, Name: text, Source: text, Destination: z.string(), RW: z.boolean() })),
+  Mounts: listOf(
+    z.object({ Type: text, Name: text, Source: text, SubPath: text, Destination: z.string(), RW: z.boolean() }),
+  ),
   NetworkSettings: z.object({
     Ports: recordOf(listOf(z.object({ HostIp: text, HostPort: text }))),
     Networks: recordOf(NETWORK),
@@ -66,7 +70,25 @@ const SCHEDULERS: Readonly<Record<string, string>> = {
 
 /** Returns null if the text is not a list of containers. */
 export function parseInspected(output: string): Inspected[] | null {
-  return z.array(INSPECTED).safeParse(tryParseJson(output)).data ?? null;
+  return z.array(INSPECTED).safeParse(tryParseJson(output)).data?.map(withSubPaths) ?? null;
+}
+
+/**
+ * The source of a mount is the whole volume, even if the container sees only a directory of it. Docker names that
+ * directory in another place. Podman names it in the mount since 5.4, and the command that created it may do so too.
+ */
+function withSubPaths(container: Inspected): Inspected {
+  const asked = [
+    ...container.HostConfig.Mounts.map(({ Target, VolumeOptions }) => [Target, VolumeOptions?.Subpath]),
+    ...container.Config.CreateCommand.map((word) => [
+      /(?:^|[=,])(?:target|dst|dest|destination)=([^,]+)/.exec(word)?.[1],
+      /(?:^|[=,])(?:volume-)?subpath=([^,]+)/.exec(word)?.[1],
+    ]),
+  ];
+  const find = (mount: Mount): string | undefined =>
+    asked.find(([target, subPath]) => target && subPath && path.posix.resolve('/', target) === placeOf(mount))?.[1];
+  const Mounts = container.Mounts.map((mount) => ({ ...mount, SubPath: mount.SubPath || (find(mount) ?? '') }));
+  return { ...container, Mounts };
 }
 
 /** A container that waits for its next restart has no process, but is not stopped either. */
@@ -95,6 +117,11 @@ export function mountAt({ Mounts }: Inspected, file: string): Mount | undefined 
 
 export function placeOf({ Destination }: Mount): string {
   return path.posix.resolve('/', Destination);
+}
+
+/** Where the machine has what the container sees at a path of this mount. */
+export function pathOnMachine(mount: Mount, inside = placeOf(mount)): string {
+  return path.posix.join(mount.Source, mount.SubPath, path.posix.relative(placeOf(mount), inside));
 }
 
 /** A stopped container has only the addresses that were chosen for it. */

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import net from 'node:net';
 import os from 'node:os';
+import { stoppableLookup } from '../../live/lookup.ts';
 import { probePort } from '../../live/probes.ts';
 import { splitAddress } from '../../system/route.ts';
 import { type Host, HostError, type Reach } from '../host.ts';
@@ -9,6 +10,7 @@ import { tether } from '../tether.ts';
 
 const NAME = 'this machine';
 const START_MS = 60_000;
+const LOOKUP_MS = 30_000;
 /** The time in which the proxy of a published port closes a connection that the container has refused. */
 const PROXY_MS = 100;
 
@@ -29,6 +31,20 @@ export const THIS_MACHINE: Host = {
 
 export function localAddresses(): string[] {
   return Object.values(os.networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
+}
+
+/** Resolves names as this machine does, which may have no getent. */
+export async function resolveHere(names: readonly string[]): Promise<Record<string, string[]>> {
+  const lookup = stoppableLookup(AbortSignal.timeout(LOOKUP_MS));
+  const resolve = (name: string): Promise<string[]> =>
+    net.isIP(name) === 0
+      ? new Promise((done) =>
+          lookup(name, { all: true }, (_error, found) =>
+            done(Array.isArray(found) ? [...new Set(found.map(({ address }) => address))] : []),
+          ),
+        )
+      : Promise.resolve([name]);
+  return Object.fromEntries(await Promise.all(names.map(async (name) => [name, await resolve(name)] as const)));
 }
 
 /** A published port accepts every connection, and closes it at once if nothing listens in the container. */
