@@ -72,22 +72,12 @@ export interface Installation {
   /** The programs that run it as a part of something else, and keep control of it. */
   readonly installers?: readonly ClusterInstaller[];
   /** What the entry points of the official images add to the command of a server, for it and for each fork. */
-  readonly images?: readonly {
-    /** The programs that name such an image. */
-    readonly programs: readonly string[];
-    readonly flags: ServerCommand['flags'];
-    readonly configDirectory: string;
-    /** The variable whose text it stores as a file in that directory. */
-    readonly configVariable: string;
-  }[];
-  /**
-   * Why a container with these settings must not be stopped and started, because its own scripts would then destroy data.
-   * @param preStop The command that runs before each stop.
-   */
-  findContainerHazard?(
+  readonly images?: readonly ServerImage[];
+  /** Why a container with these settings must not be stopped and started, because its own scripts would destroy data. */
+  readonly findContainerHazard?: (
     settings: ReadonlyMap<string, string>,
-    preStop: readonly string[],
-  ): { reason: string; hint: string } | null;
+    hook?: StopHook,
+  ) => Promise<ContainerHazard | null>;
   /** Whether these are the settings of such a server, when no command line names the program. */
   recognises(settings: ReadonlyMap<string, string>): boolean;
   /** Whether the program is a Raft member with these settings, and not only a client or an agent. */
@@ -100,6 +90,44 @@ export interface Installation {
   readonly versionArguments: readonly string[];
   /** How a new value, or the removal of a setting, is written in a configuration file that has these settings now. */
   inFile(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileSetting;
+}
+
+export interface ServerImage {
+  /** The programs that name such an image. */
+  readonly programs: readonly string[];
+  /** The variable whose text the entry point stores as a file in the directory of the configuration. */
+  readonly configVariable: string;
+  describeStart(entry: EntryPoint): ImageStart;
+}
+
+export interface EntryPoint {
+  readonly environment: ReadonlyMap<string, string>;
+  /** Null if the script cannot be read. */
+  readScript(): string | null;
+}
+
+export interface ImageStart {
+  /** A value is null if it is not known whether the image honours `variable`. */
+  readonly flags: readonly { readonly name: string; readonly value: string | null; readonly variable?: string }[];
+  readonly configDirectory: string;
+  /** What else may set the server's addresses, and could not be worked out. */
+  readonly unread: readonly string[];
+  /** The `user[:group]` that runs the server if the container starts as root. Null if that is root. */
+  readonly user: string | null;
+}
+
+/** The command that runs before each stop of a container. */
+export interface StopHook {
+  readonly words: readonly string[];
+  /** Null if the script cannot be read. */
+  readScript(file: string): Promise<string | null>;
+}
+
+export interface ContainerHazard {
+  readonly reason: string;
+  readonly hint: string;
+  /** Set if it does not keep the member from being replaced. It is what the operator should know then. */
+  readonly ifReplaced?: string;
 }
 
 export type FileValue = string | number | boolean | readonly string[];
@@ -140,6 +168,8 @@ export interface ServerProgram {
    */
   readonly configFiles: 'merged' | 'exclusive' | 'self-contained';
   readonly grammar: Grammar;
+  /** The flag whose value is the text of a configuration. Such texts are read after the files. */
+  readonly inlineFlag: string | null;
   /** Whether the flags of a list add to the list in the files, instead of replacing it. */
   readonly appendsLists: boolean;
   /** Whether this is the server that is meant when a pod runs several known programs. */
@@ -195,6 +225,7 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
     variablePrefix: null,
     configFiles: 'merged',
     grammar: 'yaml',
+    inlineFlag: null,
     appendsLists: false,
     hasPriorityInPod: false,
     addImpliedSettings: () => {},
@@ -205,6 +236,17 @@ export function serverProgram(name: string, differences: Partial<ServerProgram>)
 /** Returns the value of the first of `names` that is set and not empty. */
 export function firstSetting(settings: ReadonlyMap<string, string>, ...names: readonly string[]): string | null {
   return names.map((name) => settings.get(name) ?? '').find((value) => value !== '') ?? null;
+}
+
+const UNREAD = 'unread-settings';
+
+/** Records sources of settings that could not be read, so that a default is not mistaken for a fact. */
+export function addUnread(settings: Settings, sources: readonly string[]): void {
+  if (sources.length > 0) settings.set(UNREAD, joinItems([...new Set([...listUnread(settings), ...sources])]));
+}
+
+export function listUnread(settings: ReadonlyMap<string, string>): string[] {
+  return splitItems(settings.get(UNREAD));
 }
 
 /** Writes a list as the value of a setting. A backslash keeps a comma inside an item from ending it. */

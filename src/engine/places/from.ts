@@ -3,7 +3,7 @@ import { UsageError } from '../errors.ts';
 import { isRecord } from '../model/is-record.ts';
 import { withoutCredentials } from '../model/secrets.ts';
 import { readPermitted } from '../system/permission.ts';
-import { firstSetting, type Grammar, joinItems, type Settings, splitItems } from '../model/host-rules.ts';
+import { addUnread, firstSetting, type Grammar, joinItems, type Settings, splitItems } from '../model/host-rules.ts';
 import { readPodLaunch } from './from/containers.ts';
 import {
   addSettings,
@@ -202,7 +202,7 @@ export async function fromLaunch(
   files: ServerFiles,
 ): Promise<TracedSettings> {
   const { program, locate } = launch;
-  const given = launch.flags.filter(({ value }) => value !== '');
+  const given = launch.flags.filter(({ name, value }) => value !== '' && name !== program?.inlineFlag);
   const flags: Settings = new Map(given.map(({ name, value }) => [name, value]));
   const named = given.filter(({ name }) => CONFIG_FLAGS.includes(name));
   // If the program is unknown, as in an environment file, its flags show which kind of configuration it has.
@@ -267,8 +267,10 @@ async function mergeFilesAndFlags(
       // A flag for the data directory overrides the files, so they are not needed to find the data. But the other
       // settings of a file with a mistake in it must not be dropped unnoticed.
       if (!flags.has('data-dir') || error instanceof GrammarError) throw error;
+      addUnread(settings, [resolved(value) ?? 'a file whose name is not known']);
     }
   }
+  await addInlineSettings(settings, launch);
   completed(settings, configurations.join(', '));
   refuseMissing(launch, flags);
   const lists = LISTS.filter((name) => flags.has(name)).map((name): [string, string] => {
@@ -278,6 +280,17 @@ async function mergeFilesAndFlags(
   });
   for (const [name, value] of [...flags, ...switchSettings(launch), ...lists]) settings.set(name, value);
   return { settings, configurations };
+}
+
+/** A text that is not valid may only lack the value of a variable, so it counts as unread. */
+async function addInlineSettings(settings: Settings, { program, flags, file }: Launch): Promise<void> {
+  for (const { name, value } of flags.filter((flag) => flag.name === program?.inlineFlag))
+    try {
+      addSettings(settings, await parseDocument(value, file, program?.grammar ?? null), file);
+    } catch (error) {
+      if (!(error instanceof GrammarError)) throw error;
+      addUnread(settings, [`a value of -${name}`]);
+    }
 }
 
 function switchSettings({ flags }: Launch): [string, string][] {

@@ -7,6 +7,7 @@ import {
   serverProgram,
   typedValue,
 } from '../../model/host-rules.ts';
+import { findBitnamiHazard } from './bitnami.ts';
 import { INSTALLERS } from './installers/index.ts';
 
 const QUOTA = 'quota-backend-bytes';
@@ -35,22 +36,6 @@ function rancherProgram(name: string): ServerProgram {
           settings.set(QUOTA, flag.value.slice(QUOTA.length + 1));
     },
   });
-}
-
-/** Both features of Bitnami's chart end with its entry point deleting the data directory, and what was set aside in it. */
-function findBitnamiHazard(settings: ReadonlyMap<string, string>, preStop: readonly string[]) {
-  const turnOff = (value: string): string =>
-    `Set ${value}=false in the chart, and delete the pods so that they get that setting. Then run the same command again`;
-  if (/^(?:yes|true|1)$/i.test(settings.get('disaster-recovery') ?? ''))
-    return {
-      reason: "would replace its data by the chart's last snapshot if it started without a majority",
-      hint: turnOff('disasterRecovery.enabled'),
-    };
-  if (!preStop.some((word) => word.endsWith('/bitnami/scripts/etcd/prestop.sh'))) return null;
-  return {
-    reason: 'removes its member whenever it is stopped, and then deletes its data at the next start',
-    hint: turnOff('removeMemberOnContainerTermination'),
-  };
 }
 
 const server: ServerProfile = {

@@ -10,6 +10,7 @@ import {
   type Settings,
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { CONSUL_IMAGE, VAULT_IMAGES } from './images.ts';
 import { addListenerSettings } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 
@@ -37,21 +38,14 @@ const other: ServerProfile = {
 const consul: ServerProfile = {
   ...other,
   kind: 'consul',
-  programs: [serverProgram('consul', { subcommand: 'agent', grammar: 'hcl', appendsLists: true })],
+  programs: [serverProgram('consul', { subcommand: 'agent', grammar: 'hcl', appendsLists: true, inlineFlag: 'hcl' })],
   account: 'consul',
   usualDataDirs: ['/opt/consul', '/var/lib/consul'],
   usualPorts: [8300, 8301, 8500],
   installation: {
     manifests: [],
     usualSettings: ['/etc/consul.d', '/etc/consul', '/opt/consul/config'],
-    images: [
-      {
-        programs: ['consul'],
-        flags: [{ name: 'data-dir', value: '/consul/data' }],
-        configDirectory: '/consul/config',
-        configVariable: 'CONSUL_LOCAL_CONFIG',
-      },
-    ],
+    images: [CONSUL_IMAGE],
     recognises: (settings) => settings.get('server') === 'true',
     isMember: (settings) => settings.get('server') === 'true',
     // The agent's own services, checks and tokens stay where they are.
@@ -123,15 +117,7 @@ const vault: ServerProfile = {
   installation: {
     manifests: [],
     usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config', '/etc/openbao'],
-    images: [
-      { programs: ['vault'], flags: [], configDirectory: '/vault/config', configVariable: 'VAULT_LOCAL_CONFIG' },
-      {
-        programs: ['bao', 'openbao'],
-        flags: [],
-        configDirectory: '/openbao/config',
-        configVariable: 'BAO_LOCAL_CONFIG',
-      },
-    ],
+    images: VAULT_IMAGES,
     recognises: usesRaft,
     isMember: usesRaft,
     memberFiles: () => ['vault.db', 'raft', 'node-id'],

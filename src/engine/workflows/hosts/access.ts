@@ -5,6 +5,8 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import type { Connection, PemTexts } from '../../live/connection.ts';
 import { CLOSED, type EndpointState, endpointState, SILENT } from '../../live/endpoint-state.ts';
 import { probePort } from '../../live/probes.ts';
+import { listUnread } from '../../model/host-rules.ts';
+import { showList } from '../../model/measure-words.ts';
 import type { AskOthers, OtherVoter, VoterAnswer } from '../../model/other-voters.ts';
 import { addressOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { sleep } from '../../system/wait.ts';
@@ -20,6 +22,7 @@ export type OperatorCredentials = (product: HostServer['product']) => Connection
 /** The part of a `HostServer` that is needed to talk to it. */
 export interface ReachedServer extends Pick<HostServer, 'product' | 'settings' | 'foundIn'>, ServerFiles {
   readonly host: Gateway;
+  readonly service?: HostServer['service'];
 }
 
 /**
@@ -115,6 +118,8 @@ class HostAccess implements ClusterAccess {
         connection.route,
       );
       if (port === 'open') return await askEndpoint(server.product, connection, endpoint, timeoutMs);
+      const doubt = port === 'closed' ? describeUnread(server, endpoint) : null;
+      if (doubt !== null) return endpointState(endpoint, { ...SILENT, problem: `${doubt}. ${NAME_SETTINGS}` });
       const fault = connection.route.fault(addressOf(endpoint));
       return endpointState(
         endpoint,
@@ -131,6 +136,14 @@ class HostAccess implements ClusterAccess {
     const address = addressOf(endpoints[0] ?? '');
     // A refused connection shows that the way is open.
     const port = await probePort(address, AbortSignal.timeout(BARRIER_MS), route);
+    const doubt = port === 'closed' ? describeUnread(server, endpoints[0] ?? '') : null;
+    if (doubt !== null && (await server.service?.isRunning()) === true)
+      return new HostError(
+        server.host.name,
+        'refused',
+        `the server on ${server.host.name} runs, but ${doubt}`,
+        NAME_SETTINGS,
+      );
     const fault = port === 'silent' ? route.fault(address) : null;
     return fault?.fault === 'forwarding' ? fault : null;
   }
@@ -229,6 +242,15 @@ async function openEarly({ host, listensAt }: Destination): Promise<void> {
   const opened = host.reach(listensAt ?? '', TUNNEL_MS, { toForward: true }).catch(() => null);
   const waiting = new AbortController();
   await Promise.race([opened, sleep(FIRST_TUNNEL_MS, waiting.signal)]).finally(() => waiting.abort());
+}
+
+const NAME_SETTINGS = 'Name a file that has its addresses and ports with --from';
+
+/** A closed port says nothing about a server whose real port may be in the settings that were not read. */
+function describeUnread({ settings }: ReachedServer, endpoint: string): string | null {
+  const unread = listUnread(settings);
+  if (unread.length === 0) return null;
+  return `its address for clients is not known: ${showList(unread)} could not be read, and nothing listens at ${endpoint}`;
 }
 
 class NoListenerError extends UsageError {

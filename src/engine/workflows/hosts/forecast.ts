@@ -68,7 +68,8 @@ export async function forecastServer(
         : forecastIdentity(server, change, issuing, cluster),
     ),
   ]);
-  const all = mergeForecasts([nextStart?.drift ?? {}, ...parts]);
+  const drift = (change === 'join' ? nextStart?.driftAtJoin : undefined) ?? nextStart?.drift;
+  const all = mergeForecasts([drift ?? {}, ...parts]);
   return { ...all, obstacles: [...new Map(all.obstacles.map((error) => [error.message, error])).values()] };
 }
 

@@ -1,14 +1,23 @@
 import assert from 'node:assert/strict';
 import type { Container, ContainerFile, Host } from '../../../../src/engine/hosts/host.ts';
 import type { Service } from '../../../../src/engine/hosts/service.ts';
+import { addUnread, listUnread } from '../../../../src/engine/model/host-rules.ts';
 import { unresolved } from '../../../../src/engine/places/from/launch.ts';
+import { productNamed } from '../../../../src/engine/products/index.ts';
+import { accessThroughHosts } from '../../../../src/engine/workflows/hosts/access.ts';
+import type { HostServer } from '../../../../src/engine/workflows/hosts/find-server.ts';
+import { forecastPodScripts } from '../../../../src/engine/workflows/hosts/find/pod-hazard.ts';
 import {
   kindInContainer,
   readContainedServer,
   type StartedContainer,
 } from '../../../../src/engine/workflows/hosts/find/contained.ts';
 
-type Start = Pick<StartedContainer, 'image' | 'words'> & { name?: string; variables?: Record<string, string> };
+type Start = Pick<StartedContainer, 'image' | 'words'> & {
+  name?: string;
+  from?: string;
+  variables?: Record<string, string>;
+};
 
 const started = ({ name = 'server', variables = {}, ...rest }: Start): StartedContainer => ({
   ...rest,
@@ -30,6 +39,7 @@ async function settingsOf(start: Start, files: Record<string, string> = {}): Pro
   const { settings } = await readContainedServer(started(start), kindInContainer(started(start), {})!, {
     host,
     service: {} as Service,
+    from: start.from,
     findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner: null }),
   });
   return Object.fromEntries(settings);
@@ -74,16 +84,88 @@ describe('the settings of a server in a container', () => {
     await assert.rejects(settingsOf({ ...start, variables: { ETCD_DATA_DIR: secret } }), /\$\(SECRET\) is not known/);
   });
 
-  it("show the features of Bitnami's chart that delete data", () => {
-    const { installation } = kindInContainer(started({ image: 'bitnami/etcd:3.5', words: [] }), {})!;
-    const hintFor = (recovery: string, ...preStop: string[]): string | undefined =>
-      installation.findContainerHazard?.(new Map([['disaster-recovery', recovery]]), preStop)?.hint;
-    assert.match(hintFor('yes') ?? '', /disasterRecovery\.enabled=false/);
-    assert.match(
-      hintFor('no', '/opt/bitnami/scripts/etcd/prestop.sh') ?? '',
-      /removeMemberOnContainerTermination=false/,
+  it('include the texts of -hcl, which win over the files and lose to the flags', async () => {
+    const words = ['consul', 'agent', '-config-dir=/c', '-data-dir=/flag', '-hcl', 'ports { https = 8501 }'];
+    const settings = await settingsOf(
+      { image: 'consul', words: [...words, '-hcl=ports { http = -1 } data_dir = "/text" server = true'] },
+      { '/c/a.json': '{"ports": {"http": 8500}}' },
     );
-    assert.equal(hintFor('no', 'sleep', '5'), undefined);
+    const { port, isSecure } = productNamed('consul').client.readListener(new Map(Object.entries(settings)))!;
+    assert.deepEqual([port, isSecure, settings['data-dir'], settings['hcl']], [8501, true, '/flag', undefined]);
+  });
+
+  it('name what could not be read, if it may say how to reach the server', async () => {
+    const unreadWith = async (...flags: string[]): Promise<string[]> => {
+      const words = ['consul', 'agent', '-server', '-data-dir=/data', ...flags];
+      return listUnread(new Map(Object.entries(await settingsOf({ image: 'consul', words }))));
+    };
+    const secret = unresolved('$(SECRET)');
+    assert.deepEqual(await unreadWith(`-hcl=ports { http = ${secret} }`), ['a value of -hcl']);
+    assert.deepEqual(await unreadWith(`-http-port=${secret}`, '-config-file=/gone.hcl'), ['/gone.hcl', 'http-port']);
+    assert.deepEqual(await unreadWith(`-encrypt=${secret}`, `-hcl=acl { tokens { master = "${secret}" } }`), []);
+  });
+
+  it('make a closed port unknown while some were not read', async () => {
+    const host = { name: 'pod-0', reach: async () => 'closed' } as unknown as Host;
+    const access = accessThroughHosts(() => ({ endpoints: [], clusterId: null, tls: null }));
+    const serverWith = (...unread: string[]) => {
+      const settings = new Map<string, string>();
+      addUnread(settings, unread);
+      const service = { isRunning: async () => true } as Service;
+      return {
+        host,
+        service,
+        settings,
+        product: productNamed('consul'),
+        foundIn: '',
+        locate: String,
+      } as unknown as HostServer;
+    };
+    assert.equal((await access.ask(serverWith(), 1000)).state, 'closed');
+    assert.equal(await access.findBarrier(serverWith()), null);
+    const { state, problem } = await access.ask(serverWith('http-port'), 1000);
+    assert.equal(state, 'silent');
+    assert.match(problem ?? '', /not known: http-port could not be read.*--from/);
+    assert.match((await access.findBarrier(serverWith('http-port')))?.hint ?? '', /--from/);
+  });
+
+  it("follow Consul's variables only if the entry point does", async () => {
+    const variables = { CONSUL_DATA_DIR: '/state', CONSUL_CLIENT_INTERFACE: 'eth0' };
+    const start = { image: 'consul', words: ['docker-entrypoint.sh', 'agent', '-server'], variables };
+    const under = (script: string) => settingsOf(start, { '/usr/local/bin/docker-entrypoint.sh': script });
+    const newer = await under('[ -z "$CONSUL_DATA_DIR" ] && CONSUL_DATA_DIR=/consul/data');
+    const older = await under('CONSUL_DATA_DIR=/consul/data');
+    assert.deepEqual([newer['data-dir'], older['data-dir']], ['/state', '/consul/data']);
+    assert.equal(productNamed('consul').client.readListener(new Map(Object.entries(newer)))?.host, null);
+    await assert.rejects(settingsOf(start), /\$CONSUL_DATA_DIR in its entry point is not known/);
+    const named = await settingsOf({ ...start, from: '/own.hcl' }, { '/own.hcl': 'data_dir = "/state"' });
+    assert.equal(named['data-dir'], '/state');
+  });
+
+  it("show the features of Bitnami's chart that delete data, and what its hook really does", async () => {
+    const { installation } = kindInContainer(started({ image: 'bitnami/etcd:3.5', words: [] }), {})!;
+    const hook = ['/opt/bitnami/scripts/etcd/prestop.sh'];
+    /** The number of obstacles to a restart, and to a replacement of the member. */
+    const judge = async (settings: Record<string, string>, preStop: string[], script: string | null) => {
+      const readFile = async (): Promise<ContainerFile> =>
+        script === null ? { kind: 'missing' } : { kind: 'file', content: Buffer.from(script) };
+      const known = new Map(Object.entries(settings));
+      const { drift, driftAtJoin = drift } = await forecastPodScripts(
+        { name: 'p', readFile },
+        installation,
+        known,
+        preStop,
+      );
+      return [drift.obstacles.length, driftAtJoin.obstacles.length];
+    };
+    const removing = 'test "$ETCD_DISABLE_PRESTOP" = yes || etcdctl member remove 1';
+    assert.deepEqual(await judge({ 'disaster-recovery': 'yes' }, [], null), [1, 1]);
+    assert.deepEqual(await judge({}, hook, removing), [1, 0]);
+    assert.deepEqual(await judge({}, hook, null), [1, 0]);
+    assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, 'etcdctl member remove 1'), [1, 0]);
+    assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, removing), [0, 0]);
+    assert.deepEqual(await judge({}, hook, '#!/bin/bash\nset -o errexit\n\n# etcdctl member remove\nexit 0\n'), [0, 0]);
+    assert.deepEqual(await judge({}, ['sleep', '5'], null), [0, 0]);
   });
 
   it('are looked for only in containers that run a server', async () => {
@@ -91,6 +173,8 @@ describe('the settings of a server in a container', () => {
     assert.equal(kindOf({ image: 'mirror.invalid/store@sha256:ab', name: 'etcd', words: [] }), 'etcd');
     assert.equal(kindOf({ image: 'hashicorp/vault:1.21', words: ['agent'] }), undefined);
     assert.equal(kindOf({ image: 'envoyproxy/envoy:v1', words: ['envoy'] }), undefined);
-    await assert.rejects(settingsOf({ image: 'consul', words: ['agent'] }), /runs no Raft server/);
+    const agent = { image: 'consul', words: ['agent'] };
+    await assert.rejects(settingsOf(agent, { '/consul/config/client.json': '{}' }), /runs no Raft server/);
+    await assert.rejects(settingsOf(agent), /not known whether .* no configuration was found/);
   });
 });

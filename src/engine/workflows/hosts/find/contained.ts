@@ -4,15 +4,28 @@ import { InspectorError, UsageError } from '../../../errors.ts';
 import type { HostData } from '../../../hosts/data.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import type { Service } from '../../../hosts/service.ts';
+import { addUnread, type ImageStart, listUnread, type Settings } from '../../../model/host-rules.ts';
+import { showList } from '../../../model/measure-words.ts';
 import { fromLaunch, serverFacts } from '../../../places/from.ts';
 import { HostFiles } from '../../../places/from/host-files.ts';
-import { type Launch, parseCommand, refuseUnresolved, resolved, startsServer } from '../../../places/from/launch.ts';
+import {
+  type Launch,
+  parseCommand,
+  refuseUnresolved,
+  resolved,
+  startsServer,
+  unresolved,
+} from '../../../places/from/launch.ts';
 import { expandShell, expandTemplate, findServerScript } from '../../../places/from/shell-command.ts';
 import { scanShell } from '../../../places/from/shell-words.ts';
 import { productNamed } from '../../../products/index.ts';
+import type { Product } from '../../../products/product.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import type { HostServer, ServerHints } from '../find-server.ts';
 import { Draft } from '../settings/draft.ts';
 import { isProgramOf, SERVER_KINDS, type ServerKind } from './kinds.ts';
+
+const ENTRY_POINT = 'docker-entrypoint.sh';
 
 /** How a container is started. A value that is not known is marked as `unresolved`. */
 export interface StartedContainer {
@@ -40,8 +53,13 @@ export interface ContainedParts {
   /** Its `container` reads the files of the server. */
   readonly host: Host;
   readonly service: Service;
-  /** Says where scripts find the directories that the server has at these paths. */
-  findData(dataDir: string, walDir: string | null): Promise<Omit<HostData, 'only'>>;
+  /** A configuration inside the container, which the operator has named. It is read after the others. */
+  readonly from?: string | undefined;
+  /**
+   * Says where scripts find the directories that the server has at these paths.
+   * @param user The user to which the image's entry point changes, if the container starts as root.
+   */
+  findData(dataDir: string, walDir: string | null, user: string | null): Promise<Omit<HostData, 'only'>>;
 }
 
 /** @throws {UsageError} If the settings cannot be read, or are not those of a Raft member. */
@@ -50,31 +68,43 @@ export async function readContainedServer(
   kind: ServerKind,
   parts: ContainedParts,
 ): Promise<HostServer> {
-  const { host, service } = parts;
+  const { host, service, from } = parts;
+  const { words, environment } = container;
+  const product = productNamed(kind.profile.kind);
   const launch = launchOf(container);
   const files = new HostFiles(host);
-  const read = await files
+  const { user, ...read } = await files
     .resolve(async () => {
       const draft = new Draft(files);
       followScript(container, draft);
-      const found = await fromLaunch(withImageFlags(launch, container, kind, draft), 'manifest', draft);
-      // What is left out here depends on a Secret or on the output of a command, and is no address or path.
-      const settings = new Map(
-        [...found.settings].filter(([name, value]) => name === 'data-dir' || resolved(value) !== null),
-      );
-      if (!kind.installation.isMember(settings)) throw new UsageError(`${launch.file} runs no Raft server`, '');
-      return { settings, facts: serverFacts({ ...found, settings }, launch.file) };
+      const start = describeImageStart(launch, container, kind, draft);
+      // The entry point adds nothing to a command that names the program itself.
+      const adds = start !== undefined && parseCommand(expandShell(words, environment)).program === null;
+      const flags = [
+        ...(adds ? imageFlags(start, draft, from !== undefined) : []),
+        ...launch.flags,
+        ...(from === undefined ? [] : [{ name: 'config-file', value: from }]),
+      ];
+      if (from !== undefined && draft.kind(launch.locate(from)) === null)
+        throw new UsageError(`${launch.file} has no ${from}`, '');
+      const found = await fromLaunch({ ...launch, flags }, 'manifest', draft);
+      const settings = withoutUnresolved(found.settings, product);
+      if (adds) addUnread(settings, start.unread);
+      if (!kind.installation.isMember(settings))
+        throw noMemberError(launch.file, settings, found.origin.configurations);
+      const user = words.some(isEntryPoint) ? (start?.user ?? null) : null;
+      return { settings, facts: serverFacts({ ...found, settings }, launch.file), user };
     })
     .catch((error: unknown) => {
       if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-      const hint = 'The settings must be in the command, in variables, or in files that are mounted into the container';
+      const hint = 'If a script supplies the settings, give --from the path of their file inside the container';
       throw new UsageError(`on ${host.name}, ${error.message}`, hint, { cause: error });
     });
-  const data = await parts.findData(read.facts.dataDir, read.facts.walDir);
+  const data = await parts.findData(read.facts.dataDir, read.facts.walDir, user);
   return {
     ...read,
     host,
-    product: productNamed(kind.profile.kind),
+    product,
     foundIn: launch.file,
     locate: launch.locate,
     program: null,
@@ -105,22 +135,59 @@ function launchOf({ name, image, words, environment, workingDirectory }: Started
   };
 }
 
-/** The entry point of a product's image adds flags, unless the command names the program itself. */
-function withImageFlags(
-  launch: Launch,
+function describeImageStart(
+  { program }: Launch,
   { words, environment }: StartedContainer,
   kind: ServerKind,
   draft: Draft,
-): Launch {
+) {
   const { images = [] } = kind.installation;
-  const image = images.find(({ programs }) => programs.includes(launch.program?.name ?? '')) ?? images[0];
-  if (image === undefined || parseCommand(expandShell(words, environment)).program !== null) return launch;
-  const local = path.posix.join(image.configDirectory, 'local.json');
-  const text = environment.get(image.configVariable) ?? '';
+  const image = images.find(({ programs }) => programs.includes(program?.name ?? '')) ?? images[0];
+  const file = words.find((word) => word.startsWith('/') && isEntryPoint(word)) ?? `/usr/local/bin/${ENTRY_POINT}`;
+  const readScript = (): string | null => unlessThrown(InspectorError, () => draft.read(file), null);
+  return image && { ...image.describeStart({ environment, readScript }), text: environment.get(image.configVariable) };
+}
+
+function isEntryPoint(word: string): boolean {
+  return path.posix.basename(word) === ENTRY_POINT;
+}
+
+/**
+ * The entry point of a product's image adds flags.
+ * @param hasOwnFile Whether the operator has named a file, which then supplies the values that are not known.
+ */
+function imageFlags(
+  start: ImageStart & { text: string | undefined },
+  draft: Draft,
+  hasOwnFile: boolean,
+): Launch['flags'] {
+  const { configDirectory, text = '' } = start;
+  const local = path.posix.join(configDirectory, 'local.json');
   if (text !== '') draft.edit(local, () => text);
-  const place = draft.kind(image.configDirectory) === 'directory' ? image.configDirectory : text === '' ? null : local;
-  const added = [...image.flags, ...(place === null ? [] : [{ name: 'config', value: place }])];
-  return { ...launch, flags: [...added, ...launch.flags] };
+  const place = draft.kind(configDirectory) === 'directory' ? configDirectory : text === '' ? null : local;
+  const flags = start.flags
+    .filter(({ value }) => value !== null || !hasOwnFile)
+    .map(({ name, value, variable }) => ({ name, value: value ?? unresolved(`$${variable} in its entry point`) }));
+  return [...flags, ...(place === null ? [] : [{ name: 'config', value: place }])];
+}
+
+/** Leaves out what depends on a Secret or on the output of a command, and records it if it says how to reach the server. */
+function withoutUnresolved(all: ReadonlyMap<string, string>, product: Product): Settings {
+  const settings = new Map([...all].filter(([name, value]) => name === 'data-dir' || resolved(value) !== null));
+  const asked: string[] = [];
+  const get = (name: string): string | undefined => (asked.push(name), settings.get(name));
+  product.client.readListener(Object.assign(new Map(settings), { get }));
+  const missed = asked.filter((name) => all.has(name) && !settings.has(name));
+  addUnread(settings, missed);
+  return settings;
+}
+
+/** Without all settings, a server cannot be told from a client or from a server with other storage. */
+function noMemberError(file: string, settings: Settings, configurations: readonly string[]): UsageError {
+  const unread = listUnread(settings);
+  if (unread.length === 0 && configurations.length > 0) return new UsageError(`${file} runs no Raft server`, '');
+  const reason = unread.length === 0 ? 'no configuration was found' : `${showList(unread)} could not be read`;
+  return new UsageError(`it is not known whether ${file} runs a Raft server, because ${reason}`, '');
 }
 
 /**

@@ -1,10 +1,16 @@
 // Finds a server in a container of Docker or Podman, from what the engine says about it.
-import path from 'node:path';
 import { UsageError } from '../../../errors.ts';
 import { ContainerHost } from '../../../hosts/containers/container-host.ts';
 import { ContainerService } from '../../../hosts/containers/container-service.ts';
 import { type Engine, findEngines } from '../../../hosts/containers/engine.ts';
-import { type Inspected, isLasting, mountAt, placeOf, schedulerOf } from '../../../hosts/containers/inspected.ts';
+import {
+  type Inspected,
+  isLasting,
+  mountAt,
+  pathOnMachine,
+  placeOf,
+  schedulerOf,
+} from '../../../hosts/containers/inspected.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import { extendService } from '../../../hosts/service.ts';
 import { transportOf } from '../../../hosts/transports.ts';
@@ -69,14 +75,18 @@ export async function findServerInContainer(host: Host, hints: ServerHints): Pro
   const server = await readContainedServer(started, kind, {
     host,
     service: new ContainerService(host),
-    findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner: await findOwner(host, inspected) }),
+    from: hints.from,
+    async findData(dataDir, walDir, user) {
+      const owner = await findOwner(host, inspected.Config.User);
+      return { host, dataDir, walDir, owner, firstOwner: owner ?? (await findOwner(host, user ?? '')) };
+    },
   });
   host.listensOn = server.product.client.readListener(server.settings)?.host ?? null;
   const directories = [server.data.dataDir, server.data.walDir ?? []].flat();
   const obstacle = whyUnchangeable(inspected, directories) ?? (await whyNotOnMachine(host, inspected, directories));
   if (obstacle !== null) return onlyAsked(server, obstacle);
   const placed = host.isLocal ? server : withPathsOfMachine(server, host, inspected);
-  const hazard = kind.installation.findContainerHazard?.(server.settings, []);
+  const hazard = await kind.installation.findContainerHazard?.(server.settings);
   if (hazard == null) return placed;
   const hint = 'Create the container again without that setting, on the same volume. Then run the same command again';
   const drift = {
@@ -97,9 +107,9 @@ export function startOf({ Name, Path, Args, Config }: Inspected): StartedContain
   };
 }
 
-/** Null for a container that starts as root. Its entry point gives the data to the server's user, if it has one. */
-async function findOwner(host: ContainerHost, { Config }: Inspected): Promise<string | null> {
-  const [user = '', group = ''] = Config.User.split(':');
+/** The ids of a `user[:group]` in a container. Null for root, and for a user that the container does not have. */
+async function findOwner(host: ContainerHost, named: string): Promise<string | null> {
+  const [user = '', group = ''] = named.split(':');
   if (['', '0', 'root'].includes(user)) return null;
   const file = await host.readFile('/etc/passwd');
   const accounts = (file.kind === 'file' ? file.content.toString() : '').split('\n').map((line) => line.split(':'));
@@ -160,7 +170,7 @@ function withPathsOfMachine(server: HostServer, host: ContainerHost, inspected: 
   const outside = (inside: string): string => {
     const mount = mountAt(inspected, inside);
     if (mount === undefined) throw new Error(`${inside} is not on a volume`);
-    return path.posix.join(mount.Source, path.posix.relative(placeOf(mount), inside));
+    return pathOnMachine(mount, inside);
   };
   const { dataDir, walDir } = server.data;
   const places = { dataDir: outside(dataDir), walDir: walDir === null ? null : outside(walDir) };

@@ -27,6 +27,8 @@ export interface NextStart {
   readonly fixed: readonly string[];
   /** What differs from the running server in a way that matters. */
   readonly drift: Forecast;
+  /** Takes the place of `drift` if the server is going to join as a new member. */
+  readonly driftAtJoin?: Forecast;
 }
 
 export interface Observed {

@@ -1,0 +1,39 @@
+// Two features of Bitnami's chart end with its entry point deleting the data directory, and what was set aside in it.
+import type { ContainerHazard, StopHook } from '../../model/host-rules.ts';
+
+const HOOK = /\S*\/bitnami\/scripts\/etcd\/prestop\.sh$/;
+/** The lines that a script can have and still do nothing: comments, options of the shell, and Bitnami's libraries. */
+const IDLE_LINE =
+  /^\s*(?:set [-+][\w -]+|(?:\.|source) \/opt\/bitnami\/scripts\/[\w-]+\.sh|(?:exit|return)(?: 0)?|true|:)?\s*(?:#.*)?$/;
+
+const isYes = (value: string | undefined): boolean => /^(?:yes|true|1)$/i.test(value ?? '');
+
+export async function findBitnamiHazard(
+  settings: ReadonlyMap<string, string>,
+  hook?: StopHook,
+): Promise<ContainerHazard | null> {
+  if (isYes(settings.get('disaster-recovery')))
+    return {
+      reason: "would replace its data by the chart's last snapshot if it started without a majority",
+      hint:
+        'Set disasterRecovery.enabled=false in the chart, and delete the pods so that they get that setting. ' +
+        'Then run the same command again',
+    };
+  const [file] = (hook?.words ?? []).flatMap((word) => HOOK.exec(word) ?? []);
+  if (hook === undefined || file === undefined) return null;
+  const script = await hook.readScript(file);
+  if (script?.split('\n').every((line) => IDLE_LINE.test(line)) === true) return null;
+  if (isYes(settings.get('disable-prestop')) && script?.includes('ETCD_DISABLE_PRESTOP') === true) return null;
+  return {
+    reason:
+      script === null
+        ? `has the hook ${file}, which cannot be read. It may remove its member at a stop, and delete its data at the next start`
+        : 'removes its member whenever it is stopped, and then deletes its data at the next start',
+    hint:
+      'If a majority serves without this pod, replace its member with --replace. Otherwise set ' +
+      'removeMemberOnContainerTermination=false and updateStrategy.type=OnDelete in the chart, and delete the pods. ' +
+      'That runs the hook once more, which removes nothing while no majority serves. While one does, take a snapshot, ' +
+      'and delete one pod at a time, each only when all are ready. Then run the same command again',
+    ifReplaced: 'It is replaced anyway, but copy its old data out first if you need it',
+  };
+}
