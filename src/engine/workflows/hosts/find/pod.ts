@@ -1,17 +1,17 @@
-import { RefusedError, UsageError } from '../../../errors.ts';
+import { UsageError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
 import type { ContainerSpec, Pod } from '../../../hosts/kubernetes/objects.ts';
 import { PodHost } from '../../../hosts/kubernetes/pod-host.ts';
 import { isMarkedStopped } from '../../../hosts/kubernetes/stop-mark.ts';
 import { extendService } from '../../../hosts/service.ts';
 import { commandText } from '../../../model/command.ts';
-import { CLEAR_FORECAST } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { expandVariables } from '../../../places/from/containers.ts';
 import { unresolved } from '../../../places/from/launch.ts';
 import { productNamed } from '../../../products/index.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
+import { forecastPodScripts } from './pod-hazard.ts';
 
 /** Stands in for the address of a pod, where that must not be taken for a part of the server's identity. */
 const ANY_ADDRESS = '0.0.0.0';
@@ -43,12 +43,10 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   const { dataDir, walDir } = server.data;
   for (const directory of [dataDir, walDir ?? dataDir])
     if (!(await host.isLasting(directory))) return withoutVolume(server, directory);
-  const hazard = kind.installation.findContainerHazard?.(server.settings, spec.lifecycle?.preStop?.exec?.command ?? []);
-  const obstacles =
-    hazard == null ? [] : [new RefusedError('pod-blocked', `the pod ${host.name} ${hazard.reason}`, hazard.hint)];
+  const preStop = isMarkedStopped(pod) ? [] : (spec.lifecycle?.preStop?.exec?.command ?? []);
   return {
     ...server,
-    nextStart: { settings: server.settings, fixed: [], drift: { ...CLEAR_FORECAST, obstacles } },
+    nextStart: await forecastPodScripts(host, kind.installation, server.settings, preStop),
     ...(isMarkedStopped(pod) && { notice: describeStopped(host) }),
   };
 }

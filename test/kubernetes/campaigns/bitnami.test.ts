@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict';
+import type { RunReport } from '../../../src/engine/model/run-report.ts';
+import { useKubernetes, waitFor } from '../bed/bed.ts';
+import { Operator } from '../operator.ts';
+
+const HOOK = '/opt/bitnami/scripts/etcd/prestop.sh';
+/** A stand-in for the hook of the older charts. */
+const REMOVE_MEMBER = `#!/bin/sh
+etcdctl member remove "$(etcdctl member list | grep -F "$ETCD_INITIAL_ADVERTISE_PEER_URLS" | cut -d , -f 1)"
+`;
+
+function podOf(objects: readonly { kind: string; spec?: unknown }[]) {
+  return (objects.find(({ kind }) => kind === 'StatefulSet')!.spec as any).template.spec;
+}
+
+describe("etcd in the shape of Bitnami's chart", function () {
+  this.timeout(900_000);
+  const bed = useKubernetes();
+  afterEach(() => bed()?.removeWorkloads());
+
+  it('is restored with the password of a new installation, which its probes use', async () => {
+    const workload = await bed().deploy('bitnami', {
+      customize: (objects) =>
+        void podOf(objects).containers[0].env.push({ name: 'ETCDCTL_USER', value: 'root:second' }),
+    });
+    const etcdctl = (n: number, words: string) =>
+      workload.kubectl('exec', workload.podName(n), '--', 'etcdctl', '--command-timeout=30s', ...words.split(' '));
+    const setPassword = async (password: string) => {
+      for (const words of [`user add root:${password}`, 'user grant-role root root', 'auth enable'])
+        await etcdctl(0, words);
+      return { env: { ETCDCTL_USER: `root:${password}` } };
+    };
+    await etcdctl(0, 'put key kept');
+    await bed().cli(['snapshot', 'save', '-o', 'backup.snap', ...workload.flags()], await setPassword('first'));
+    await workload.emptyClaims([0, 1, 2]);
+    await workload.waitHealthy({ keys: 0 });
+    const login = await setPassword('second');
+    const run = async (...flags: string[]) => {
+      const words = ['recover', 'run', ...workload.flags(), '--snapshot', 'backup.snap', '--json', ...flags];
+      const { code, stdout, stderr } = await bed().cli(words, login);
+      return { code, data: JSON.parse(stdout).data as RunReport, said: stderr + stdout };
+    };
+
+    const refused = await run();
+    assert.equal(refused.code, 4, refused.said);
+    assert.match(refused.data.obstacles?.[0]?.hint ?? '', /--reset-password/);
+    const done = await run('--reset-password', '--execute', '--confirm', refused.data.confirm);
+    assert.equal(done.code, 0, done.said);
+    for (const n of [0, 1, 2]) assert.equal(await etcdctl(n, 'get key --print-value-only'), 'kept\n');
+    const readiness = ['get', 'pods', '--output=jsonpath={..containerStatuses[0].ready}'];
+    await waitFor('ready pods', async () => (await workload.kubectl(...readiness)) === 'true true true', 120_000, 1000);
+  });
+
+  it('has a member replaced although its hook removes it at a stop', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami', {
+      customize(objects) {
+        const [pod, name] = [podOf(objects), 'hook'];
+        objects.push({
+          apiVersion: 'v1',
+          kind: 'ConfigMap',
+          metadata: { name },
+          data: { [name]: REMOVE_MEMBER },
+        } as never);
+        pod.volumes.push({ name, configMap: { name, defaultMode: 0o755 } });
+        pod.containers[0].volumeMounts.push({ name, mountPath: HOOK, subPath: name });
+        pod.containers[0].lifecycle = { preStop: { exec: { command: [HOOK] } } };
+      },
+    });
+    const flags = ['--replace', operator.workload.podName(1)];
+    assert.match((await operator.succeed('recover run', ...flags)).risks.join('\n'), /removes its member whenever/);
+    await operator.recover('replace', ...flags);
+  });
+});
