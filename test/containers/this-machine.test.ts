@@ -139,7 +139,8 @@ for (const engine of ['docker', 'podman'] as const)
         [['sound,typo'], 2, /no container named typo\. It has idle, no-volume, removed and sound/],
         [['sound,sound'], 2, /named twice/],
         [['../x'], 2, /is not the name of a container/],
-        [['sound', '--from', '/etc/etcd.conf'], 2, /--container and --from cannot be combined/],
+        [['sound', '--from', '/etc/etcd.conf'], 2, /the container sound has no \/etc\/etcd\.conf/],
+        [['sound', '--service-stop', 'true'], 2, /--container and --service-stop cannot be combined/],
         [['sound', '--helper-image', 'images.invalid/none:1'], 6, /helper container for sound.*--helper-image/s],
       ] as const) {
         const result = await cli('recover', 'run', '--execute', '--confirm', 'x', '--container', ...flags).ended;

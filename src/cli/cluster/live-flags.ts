@@ -36,7 +36,7 @@ export const hostFlags = {
   ...kubernetesFlags,
   from: onHosts.text(
     '<file>',
-    'Static pod manifest, systemd unit, environment file or configuration of the server; with --host, a path on each host',
+    'Static pod manifest, systemd unit, environment file or configuration of the server; a path on each host or in each container, if those are named',
   ),
   'service-stop': service.text('<command>', 'Command that stops a server, run on its host as root (default: detected)'),
   'service-start': service.text('<command>', 'Command that starts it again (default: detected)'),
