@@ -1,6 +1,7 @@
 // Finds and lifts the routing rules that `describeReturningVoters` advises. Other rules of a host are left alone.
 import net from 'node:net';
 import { readNetwork } from '../../../hosts/addresses.ts';
+import { machineOf } from '../../../hosts/containers/container-host.ts';
 import type { Host } from '../../../hosts/host.ts';
 import { shellScript } from '../../../system/shell-script.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
@@ -31,15 +32,17 @@ export function liftBlocks(joiner: Joiner, members: readonly HostServer[]): Prom
  * @returns The addresses that were blocked.
  */
 export async function liftBlocksOn(host: Host, machines: readonly string[]): Promise<string[]> {
-  if (machines.length === 0 || host.container !== undefined) return [];
-  const { resolved } = await readNetwork(host, machines);
+  const machine = machineOf(host);
+  if (machines.length === 0 || machine === null) return [];
+  const { resolved } = await readNetwork(machine, machines);
   return runScript('lift', host, Object.values(resolved).flat());
 }
 
 async function visitMembers(action: 'find' | 'lift', { server, address }: Joiner, members: readonly HostServer[]) {
-  if (server.host.container !== undefined) return [];
+  const machine = machineOf(server.host);
+  if (machine === null) return [];
   if (Object.values(server.product.recovery.returningVoters).every(({ areIgnored }) => areIgnored)) return [];
-  const addresses = [...(await readNetwork(server.host, [])).own, hostPart(address ?? '') ?? ''];
+  const addresses = [...(await readNetwork(machine, [])).own, hostPart(address ?? '') ?? ''];
   const names = await Promise.all(
     members.map(async ({ host }) => ((await runScript(action, host, addresses)).length === 0 ? [] : [host.name])),
   );
@@ -49,6 +52,6 @@ async function visitMembers(action: 'find' | 'lift', { server, address }: Joiner
 async function runScript(action: 'find' | 'lift', host: Host, addresses: readonly string[]): Promise<string[]> {
   const script = shellScript('workflows/recover/run/shell/blocks.sh');
   const ips = new Set(addresses.filter((each) => net.isIP(each) !== 0));
-  const { stdout } = await host.run(script, [action, String(BLOCK_PRIORITY), ...ips]);
+  const { stdout } = await (machineOf(host) ?? host).run(script, [action, String(BLOCK_PRIORITY), ...ips]);
   return [...new Set(stdout.split('\n').filter((line) => ips.has(line)))];
 }

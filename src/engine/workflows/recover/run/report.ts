@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
+import { machineOf } from '../../../hosts/containers/container-host.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -112,8 +113,8 @@ function describeOldVoters({ oldVoters, hosts, procedure }: Course): string[] {
     ];
   const members = hosts.map(({ host, move }) => ({ host: host.name, address: move?.to ?? host.identity.address }));
   const lines = describeReturningVoters({ product, voters, formerVoterCount: formerCount, rebuild, members });
-  // The commands that block a machine are for hosts, and a container has no routing rules of its own.
-  return hosts.some(({ host }) => host.server.host.container !== undefined) ? lines.slice(0, 1) : lines;
+  // The commands that block a machine are typed on the machines of the members.
+  return hosts.some(({ host }) => machineOf(host.server.host) === null) ? lines.slice(0, 1) : lines;
 }
 
 function describeMissing(missing: readonly string[], mayHoldOldData: boolean): string[] {
