@@ -51,6 +51,8 @@ export interface Patient {
   readonly sharedFiles?: string | undefined;
   /** Set if the remedy for its fault has been applied already. */
   readonly hasRemedy?: boolean;
+  /** Set for a container of Docker or Podman. */
+  readonly start?: Command | undefined;
   readonly restart: Command | null;
   readonly unseal: Command | null;
 }

@@ -26,6 +26,7 @@ import { hostProbes } from '../../hosts/probes.ts';
 import { answersWithoutCase } from '../../hosts/read-disk.ts';
 import { unsealLine } from '../../hosts/start-server.ts';
 import type { FoundServers } from '../../hosts/usable-servers.ts';
+import { containerStart } from '../host/container-checks.ts';
 import { type ExaminedHost, examineFound, type RemoteHostReport, unusableHost } from '../host/examine-remote.ts';
 import { holdsNoEntry, type MemberData, reportOf, unreadableData } from '../host/member-checks.ts';
 import { findCourse, type Patient } from './facts.ts';
@@ -214,6 +215,7 @@ async function toPatient(
     brokenLinks: own.isWell || found.host.container !== undefined ? [] : await tryLinks(own, all),
     site: describeSite(found, member),
     sharedFiles: await sumSharedFiles(own, all),
+    start: await containerStart(found),
     restart: restartOf(found),
     unseal: line === null ? null : { line },
   };

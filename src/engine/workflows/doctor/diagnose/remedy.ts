@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { commandOn } from '../../../hosts/transports.ts';
+import { STOPPED } from '../../../model/causes.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
 import type { Cause, Remedy, RepairSite } from '../../../model/troubles.ts';
 import type { Patient } from './facts.ts';
@@ -15,6 +16,7 @@ export function remedyCommand(
   healthy: readonly Patient[],
   quorum: number,
 ): Command | null {
+  if (cause === STOPPED) return startCommand(patient);
   const [{ site }, remedy] = [patient, findRemedy(cause, patient)];
   if (site === null || remedy === null || patient.hasRemedy === true) return null;
   if ('line' in remedy) return commandOn(site.target, remedy);
@@ -33,6 +35,11 @@ export function remedyCommand(
   const write = `${shellCommand('printf', '%s\\n', '[Service]', ...remedy.unitLines).line} | ${on(site, 'tee', file)}`;
   const steps = [on(site, 'mkdir', '-p', path.posix.dirname(file)), write, on(site, 'systemctl', 'daemon-reload')];
   return { line: steps.join(' && ') };
+}
+
+/** A start is printed only if `recover run` would do nothing else to that server. */
+function startCommand({ start, course }: Patient): Command | null {
+  return course?.action === 'start' && course.atRisk === undefined && !course.renewsLog ? (start ?? null) : null;
 }
 
 function findRemedy(cause: Cause, { site, server }: Patient): Remedy | null {

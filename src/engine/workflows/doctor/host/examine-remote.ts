@@ -24,6 +24,7 @@ import {
 import { hostMachine, NOT_READ, observeServer, readHostData } from './remote-member.ts';
 import type { ClusterAccess } from '../../hosts/access.ts';
 import { resultOrError } from '../../../live/failures.ts';
+import { checkEngineContainer } from './container-checks.ts';
 import { examineContainer } from './examine-container.ts';
 import { failsToStart } from './server-checks.ts';
 
@@ -120,7 +121,8 @@ async function examineContained(
   options: RemoteOptions,
 ): Promise<ExaminedHost> {
   const server = await observeServer(found, await found.service.isRunning(), options.access);
-  const { checks, data } = await examineContainer(found, container, server, options.reads);
+  const { checks: usual, data } = await examineContainer(found, container, server, options.reads);
+  const checks = [...(await checkEngineContainer(found, server)), ...usual];
   const [{ name: host, target }, { dataDir }] = [found.host, found.data];
   const place = data === 'empty' ? null : `${target}:${dataDir}`;
   const report = { state: overallState(checks), dataDir, kind: found.product.name, pid: null, checks };
