@@ -26,12 +26,13 @@ export const LONG = [
   ...named('live/data/', 'drill', 'sequences'),
   /^test\/hosts\/campaigns\//,
   /^test\/kubernetes\/(bed\.|campaigns\/)/,
-  /^test\/containers\/(?!inspected\.)/,
+  /^test\/containers\/(?!inspected\.|recovery\.)/,
 ];
 
 /** Real servers, the bed of hosts, crash suites, installs, and whatever else takes more than about ten seconds. */
 export const SLOW = [
   /^test\/(accidents|live|crash|install|hosts|kubernetes|scenarios)\//,
+  ...named('containers/', 'recovery'),
   /\/long\//,
   /^test\/engine\/live\/servers\//,
   ...named('engine/workflows/rehearsal/', 'circumstances', 'rehearse-etcd', 'start-consul'),

@@ -101,6 +101,12 @@ export class ContainerBed {
     );
   }
 
+  /** Types a line that the tool has printed, on a machine or on the laptop. */
+  spawnShell(line: string, on?: Machine): Running {
+    const words = ['env', `PATH=${this.file('bin')}:${SYSTEM_PATH}`, 'sh', '-c', line];
+    return on?.spawn(words) ?? new Running(['-t', String(initOf(this.directory)), '-n', ...words]);
+  }
+
   async stop(): Promise<void> {
     const pid = initOf(this.directory);
     if (pid !== null) sendSignal(pid, 'SIGKILL');
@@ -120,7 +126,11 @@ export class ContainerBed {
       ...this.machines.map(({ name, address }) => `Host ${name}\nHostName ${address}`),
     ];
     fs.writeFileSync(this.file('ssh_config'), `${client.join('\n')}\n`);
-    fs.writeFileSync(this.file('ssh'), `#!/bin/sh\nexec ssh -F ${this.file('ssh_config')} "$@"\n`, { mode: 0o755 });
+    fs.writeFileSync(this.file('ssh'), `#!/bin/sh\nexec /usr/bin/ssh -F ${this.file('ssh_config')} "$@"\n`, {
+      mode: 0o755,
+    });
+    fs.mkdirSync(this.file('bin'));
+    fs.symlinkSync(this.file('ssh'), this.file('bin/ssh'));
   }
 
   private async boot(machine: Machine, cgroup: string, network: number): Promise<void> {
@@ -131,7 +141,7 @@ export class ContainerBed {
     const script = ['sh', path.join(import.meta.dirname, 'machine.sh'), directory, cgroup, PROGRAMS, engineName];
     await startInit(directory, [...enter, ...unshare, ...script, address, String(network)], 'ignore');
     const isUp = async (): Promise<unknown> => fs.existsSync(`${directory}/booted`) && machine.engine('info');
-    await waitFor(`${engineName} to start`, isUp, 60_000, 500).catch((error: Error) => {
+    await waitFor(`${engineName} to start`, isUp, 150_000, 500).catch((error: Error) => {
       const logs = ['console', 'dockerd.log'].map((name) => readOrEmpty(`${directory}/${name}`).slice(-1500));
       throw new Error([error.message, ...logs].join('\n'));
     });

@@ -50,8 +50,8 @@ export abstract class ContainerCluster {
   /** Checks that the cluster has three voters, and that each member gives out all keys. */
   async assertWhole(): Promise<void> {
     for (const member of this.members) {
-      assert.equal(await waitFor('the keys', () => this.countKeys(member), 30_000, 500), KEYS);
-      assert.equal(await this.countVoters(member), 3);
+      assert.equal(await waitFor('the keys', () => this.countKeys(member), 120_000, 500), KEYS);
+      await waitFor('three voters', async () => (await this.countVoters(member)) === 3, 120_000, 500);
     }
   }
 
@@ -72,7 +72,7 @@ export abstract class ContainerCluster {
   }
 
   protected async writeKeys(write: (key: string) => Promise<unknown>): Promise<void> {
-    for (let n = 0; n < KEYS; n += 1) await waitFor('a write', () => write(`key${n}`), 60_000, 300);
+    for (let n = 0; n < KEYS; n += 1) await waitFor('a write', () => write(`key${n}`), 120_000, 300);
   }
 }
 
