@@ -13,6 +13,7 @@ import { ProtobufReader } from '../../formats/protobuf.ts';
 import { programMissing, withScratch } from '../../live/servers/child-server.ts';
 import { FileSource } from '../../system/file-source.ts';
 import { EtcdCallError, EtcdClient } from './live/etcd-client.ts';
+import { denialCause } from './live/etcd-failures.ts';
 import { METHODS } from './live/methods.ts';
 import { QUICK_ELECTION } from './rehearsal.ts';
 import { findEtcd, type StartedEtcd, startEtcd } from './server.ts';
@@ -89,7 +90,7 @@ export async function acceptsPassword(user: StoredUser, password: string, binary
       await client.call(clientUrl, METHODS.authenticate, { name: user.name, password }, CALL_MS);
       return true;
     } catch (error) {
-      if (error instanceof EtcdCallError && /authentication failed/.test(error.message)) return false;
+      if (error instanceof EtcdCallError && denialCause(error) === 'login') return false;
       throw error;
     }
   });

@@ -5,14 +5,17 @@ import type { DiskPick, RankedDisk } from '../../../cluster/rankings.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { readSmallFile, replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import type { Chosen } from './choose.ts';
+import type { Course } from './course.ts';
 import type { RunCase } from './run-case.ts';
 
 const FILE = 'first-loss.json';
 const MAX_BYTES = 64 * 1024;
 const RECORD = z.object({ log: z.string(), lastWritten: z.string() });
 
-export function withFirstLoss(chosen: Chosen, runCase: RunCase): Chosen {
+export function withFirstLoss<Chosen extends { readonly course: Course; readonly pick: DiskPick<RankedDisk> | null }>(
+  chosen: Chosen,
+  runCase: RunCase,
+): Chosen {
   const { course, pick } = chosen;
   if (pick === null || course.situation !== 'recover') return chosen;
   return { ...chosen, course: { ...course, loss: withFirstTime(course.loss, pick, runCase.open()) } };
@@ -29,7 +32,7 @@ export function withFirstTime<Loss extends { readonly lines: readonly string[] }
 ): Loss {
   const { source } = report;
   const reading = disks.find(({ host }) => host.name === source)?.reading;
-  if (source === null || reading == null) return loss;
+  if (source === null || reading == null || report.loss.verdict === 'none') return loss;
   const times = findLossTimes(report.loss, reading);
   if (times.lastWritten === null) return loss;
   const { clusterId, memberId, lastEntry } = reading.report;
