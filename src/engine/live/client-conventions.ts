@@ -120,6 +120,8 @@ export interface ClientConventions {
   loadAskEndpoint(): Promise<AskEndpoint>;
   /** Loads the function that asks the voters listed in a data directory whether they are running. */
   loadAskVoters(): Promise<AskVoters>;
+  /** Set if the data holds the passwords of users, so that a restore can set one. */
+  readonly storesPasswords?: true;
   /** Absent if a server that answers this tool also lets it change the members. */
   loadCredentialCheck?(): Promise<CredentialCheck>;
 }

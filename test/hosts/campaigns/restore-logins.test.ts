@@ -41,7 +41,7 @@ describe('a restore of etcd with authentication', function () {
     for (const words of [`user add ${name} --no-password`, `user grant-role ${name} root`])
       assert.equal((await etcdctl('first-word', 1, words)).code, 0);
     const following = bed.spawnCli(follow);
-    await following.waitForOutput(/"reason":"first"[^]*"reading"/);
+    await following.waitForOutput(/"reason":"first"/);
     await bed.laptop(`echo second-word | etcdctl --endpoints ${bed.endpoint(1)} user passwd root --interactive=false`);
     const changedMs = Date.now();
     const isShipped = () =>
@@ -63,6 +63,7 @@ describe('a restore of etcd with authentication', function () {
 
     const flags = ['--repo', 'repo', '--reset-password', '--case', 'case'];
     const { data } = await run(bed, as('third-word'), ...flags);
+    assert.match(data.loss.lines.join('\n'), /The replay ends/);
     const done = await run(bed, as('third-word'), ...flags, '--execute', '--confirm', data.confirm);
     assert.equal(done.code, 0, done.said);
     for (const n of bed.members) {

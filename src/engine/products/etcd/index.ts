@@ -82,6 +82,7 @@ const product: Product = {
     readListener,
     loadAskEndpoint: async () => (await import('./live/ask-endpoint.ts')).askEtcdEndpoint,
     loadAskVoters: async () => (await import('./live/others.ts')).askEtcdVoters,
+    storesPasswords: true,
     loadCredentialCheck: async () => (await import('./credentials.ts')).checkCredentials,
   },
   membership,

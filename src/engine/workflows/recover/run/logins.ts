@@ -25,7 +25,7 @@ export async function checkAgainstBackup(
 ): Promise<MissingCredentials | null> {
   if (snapshot === null) throw new Error('a restore was considered without a backup');
   const { binary, resetsPassword = false } = options;
-  if (resetsPassword && server.product.client.variables.user === undefined)
+  if (resetsPassword && server.product.client.storesPasswords !== true)
     throw new UsageError(`${server.product.title} has no passwords to reset`, 'Leave out --reset-password');
   const unpacked = replay?.base.file ?? fetched?.snapshot.file;
   using opened = unpacked === undefined ? await openSnapshot(options.snapshot ?? '', snapshot) : null;
@@ -66,7 +66,7 @@ export async function chooseNewLogin(server: HostServer, options: RunOptions): P
 /** Explains why a restored server refuses the operator, after no check could foresee it. */
 export function withLoginHint(denial: RefusedError, { product }: HostServer): RefusedError {
   const reset =
-    product.client.variables.user === undefined
+    product.client.storesPasswords !== true
       ? ''
       : '. If you have only a newer password, undo the run, and repeat it with --reset-password';
   const hint = `The restored data has the users and tokens of the backup. Give one of those, and run the same command again${reset}`;
