@@ -9,9 +9,11 @@ import { restoreSnapshot, verifyForRestore } from '../../src/engine/workflows/re
 import { checkAgainstBackup } from '../../src/engine/workflows/recover/run/logins.ts';
 import type { RunOptions } from '../../src/engine/workflows/recover/run/options.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+
+/** It has the 72 bytes that bcrypt uses at most, and some are not ASCII. */
+const OLD = 'öld-word'.repeat(8);
 
 const program = (minor: Parameters<typeof etcdBinaries>[0], name = 'etcd') => path.join(etcdBinaries(minor), name);
 
@@ -27,13 +29,18 @@ describe('the password in a backup of etcd', () => {
     skipWithout(this, etcdBinariesMissing());
     root = temporaryDirectory('raft-inspector-passwords-');
     [open, guarded] = [path.join(root, 'open.db'), path.join(root, 'guarded.db')];
-    const server = await startEtcd({ binary: program('3.5'), dataDir: path.join(root, 'first'), name: 'first' });
+    const server = await startEtcd({
+      binary: program('3.5'),
+      dataDir: path.join(root, 'first'),
+      name: 'first',
+      readyMs: 120_000,
+    });
     try {
-      for (const words of ['put key kept', 'user add root:old', 'user add reader:own', 'user grant-role root root'])
+      for (const words of ['put key kept', `user add root:${OLD}`, 'user add reader:own', 'user grant-role root root'])
         etcdctl(server.clientUrl, ...words.split(' '));
       etcdctl(server.clientUrl, 'snapshot', 'save', open);
       etcdctl(server.clientUrl, 'auth', 'enable');
-      etcdctl(server.clientUrl, '--user=root:old', 'snapshot', 'save', guarded);
+      etcdctl(server.clientUrl, `--user=root:${OLD}`, 'snapshot', 'save', guarded);
     } finally {
       await server.kill();
     }
@@ -43,7 +50,7 @@ describe('the password in a backup of etcd', () => {
   async function check(file: string, login: string, more: Partial<RunOptions> = {}) {
     const [name = '', password = ''] = login.split(':');
     const access = { connection: async () => ({ endpoints: [], tls: null, user: { name, password } }) };
-    const options = { snapshot: file, binary: program('3.5'), access, ...more } as RunOptions;
+    const options = { snapshot: file, access, ...more } as RunOptions;
     const server = { product: productNamed('etcd'), settings: new Map() } as unknown as HostServer;
     return checkAgainstBackup(
       server,
@@ -61,40 +68,31 @@ describe('the password in a backup of etcd', () => {
     assert.match(warning.reason, /authentication is off/);
   });
 
-  it('is unknown without etcd, and is reset only for a user with the root role', async () => {
-    const binary = path.join(root, 'missing');
-    const unknown = await check(guarded, 'root:new', { binary });
-    assert.equal(unknown?.isCertain, false);
-    assert.match(unknown.reason, /not known/);
-    for (const [login, more] of [
-      ['root:new', { binary }],
-      ['root:', {}],
-      ['reader:new', {}],
-      ['nobody:new', {}],
-    ] as const)
-      assert.equal((await check(guarded, login, { ...more, resetsPassword: true }))?.isCertain, true, login);
+  it('is compared with the hash that etcd has made', async () => {
+    assert.equal(await check(guarded, `root:${OLD}`), null);
+    const refusal = await check(guarded, 'root:new');
+    assert.equal(refusal?.isCertain, true);
+    assert.match(refusal.hint, /--reset-password/);
   });
 
-  const minors = (['3.4', '3.3', '3.5', '3.6', '3.7'] as const).filter(
-    (minor) => minor < '3.6' || fs.existsSync(program(minor)),
-  );
-  for (const minor of sampled(minors, 1))
-    it(`is checked and reset by etcd ${minor}`, async () => {
-      const [binary, before] = [program(minor), fs.readFileSync(guarded)];
-      assert.equal(await check(guarded, 'root:old', { binary }), null);
-      const refusal = await check(guarded, 'root:new', { binary });
-      assert.equal(refusal?.isCertain, true);
-      assert.match(refusal.hint, /--reset-password/);
+  it('is reset only for a user with the root role, and never to an empty one', async () => {
+    const isRefused = async (login: string) => (await check(guarded, login, { resetsPassword: true }))?.isCertain;
+    for (const login of ['root:', 'reader:new', 'nobody:new']) assert.equal(await isRefused(login), true, login);
+    assert.equal(await isRefused('root:new'), false);
+  });
 
-      const into = path.join(root, minor);
+  const minors = (['3.5', '3.6'] as const).filter((minor) => fs.existsSync(program(minor)));
+  for (const minor of minors)
+    it(`is the only one that etcd ${minor} accepts after a reset`, async () => {
+      const [into, before] = [path.join(root, minor), fs.readFileSync(guarded)];
       const member = { name: 'n1', id: undefined, addresses: ['http://127.0.0.1:1'], bumpRevision: null };
-      const newLogin = { name: 'root', password: 'new', binary };
+      const newLogin = { name: 'root', password: 'neü€' };
       await restoreSnapshot({ file: guarded, into, ...member, overrides: [], now: new Date(), act: true, newLogin });
-      const server = await startEtcd({ binary: program('3.5'), dataDir: into, name: 'n1' });
+      const server = await startEtcd({ binary: program(minor), dataDir: into, name: 'n1', readyMs: 120_000 });
       try {
         const read = (...user: string[]) => etcdctl(server.clientUrl, ...user, 'get', 'key', '--print-value-only');
-        assert.equal(read('--user=root:new'), 'kept\n');
-        assert.throws(() => read('--user=root:old'), /authentication failed/);
+        assert.equal(read('--user=root:neü€'), 'kept\n');
+        assert.throws(() => read(`--user=root:${OLD}`), /authentication failed/);
         assert.throws(() => read('--user=reader:own'), /permission denied/);
         assert.throws(() => read(), /user name is empty/);
       } finally {

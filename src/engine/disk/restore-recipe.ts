@@ -31,10 +31,8 @@ export interface RestoreRequest {
   readonly addresses: readonly string[];
   /** etcd: 0 never raises the revision; null raises it for Kubernetes data. */
   readonly bumpRevision: number | null;
-  /** etcd: gives this user this password. `binary` is the server program that hashes it. */
-  readonly newLogin?:
-    | { readonly name: string; readonly password: string; readonly binary?: string | undefined }
-    | undefined;
+  /** etcd: gives this user this password. */
+  readonly newLogin?: { readonly name: string; readonly password: string } | undefined;
   /** The server that will run on the result, if it was found on a host. */
   readonly server?: TargetServer | undefined;
   readonly overrides: readonly string[];

@@ -78,8 +78,6 @@ export interface CredentialFacts {
 export interface BackupToRestore {
   /** The unpacked snapshot. */
   readonly file: string;
-  /** The value of `--binary`. */
-  readonly binary: string | undefined;
   /** Whether the restored data is going to get the password of the connection. */
   readonly resetsPassword: boolean;
   /** The entries that are going to be replayed on the snapshot. */

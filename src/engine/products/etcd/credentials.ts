@@ -1,6 +1,7 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
-import { InspectorError, RefusedError } from '../../errors.ts';
+import { InspectorError } from '../../errors.ts';
+import { matchesBcrypt } from '../../formats/bcrypt.ts';
 import { ProtobufError } from '../../formats/protobuf.ts';
 import type {
   BackupToRestore,
@@ -9,14 +10,13 @@ import type {
   MissingCredentials,
 } from '../../live/client-conventions.ts';
 import type { Connection } from '../../live/connection.ts';
-import { resultOrError } from '../../live/failures.ts';
 import { findDataDir } from './disk/data-dir.ts';
 import { makesRevision } from './disk/member-writes.ts';
 import { decodeEtcdEntry } from './disk/requests.ts';
 import { EtcdCallError, EtcdClient } from './live/etcd-client.ts';
 import { denialCause } from './live/etcd-failures.ts';
 import { METHODS } from './live/methods.ts';
-import { acceptsPassword, type Login, readAuth, requireEtcd, type StoredAuth, type StoredUser } from './users.ts';
+import { type Login, readAuth, type StoredAuth, type StoredUser } from './users.ts';
 
 const ASK_MS = 5000;
 const CHANGES_USERS = /^auth-(?:enable|disable|role-delete|user-(?!get|list))/;
@@ -68,8 +68,8 @@ async function askBackup(connection: Connection, backup: BackupToRestore): Promi
         );
   const missing = checkRole(auth, connection);
   if (missing !== null || auth.user === null) return missing;
-  if (backup.resetsPassword) return checkReset(login, backup.binary);
-  return login === null ? null : checkPassword(auth.user, login.password, backup.binary);
+  if (backup.resetsPassword) return checkReset(login);
+  return login === null ? null : checkPassword(auth.user, login.password);
 }
 
 function changesUsers(backup: BackupToRestore): boolean {
@@ -90,32 +90,26 @@ function checkRole({ isEnabled, user }: StoredAuth, connection: Connection): Mis
   );
 }
 
-async function checkPassword(user: StoredUser, password: string, binary: string | undefined) {
-  const ways =
-    `Set ETCDCTL_USER to the password that ${user.name} had then. ` +
+function checkPassword({ name, hash }: StoredUser, password: string): MissingCredentials | null {
+  const isAccepted = hash !== '' && matchesBcrypt(hash, password);
+  if (isAccepted === true) return null;
+  const hint =
+    `Set ETCDCTL_USER to the password that ${name} had then. ` +
     'If it is lost, or if clients use the new one, add --reset-password to give the restored data the new one';
-  const isAccepted = await resultOrError(acceptsPassword(user, password, binary));
-  if (isAccepted instanceof InspectorError)
-    return doubt(
-      `it is not known whether ${user.name} had this password when the backup was made, because ${reasonOf(isAccepted)}`,
-      'Any version of etcd can check it. With a wrong password, the run would end after the first server is restored',
-    );
-  return isAccepted ? null : certain(`${user.name} had another password when the backup was made`, ways);
+  return isAccepted === false
+    ? certain(`${name} had ${hash === '' ? 'no' : 'another'} password when the backup was made`, hint)
+    : doubt(
+        `it is not known whether ${name} had this password, because its hash in the backup cannot be checked`,
+        hint,
+      );
 }
 
-async function checkReset(login: Login | null, binary: string | undefined): Promise<MissingCredentials> {
+function checkReset(login: Login | null): MissingCredentials {
   if (login === null || login.password === '') return certain('--reset-password needs a user and a password');
-  const program = await resultOrError(requireEtcd(binary));
-  if (program instanceof InspectorError)
-    return certain(`the password cannot be reset, because ${reasonOf(program)}`, 'Any version of etcd can do it');
   return doubt(
     `in the restored data, ${login.name} gets the password that you have given`,
     'The other users keep their passwords, and the backup is not changed',
   );
-}
-
-function reasonOf(error: InspectorError): string {
-  return error instanceof RefusedError ? error.reason : error.message;
 }
 
 function certain(reason: string, hint = HINT): MissingCredentials {

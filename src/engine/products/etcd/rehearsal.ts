@@ -12,7 +12,7 @@ const GIB = 1024 ** 3;
 /** etcd's own default. */
 export const DEFAULT_QUOTA_BYTES = 2 * GIB;
 /** A cluster of one has nobody to wait for. */
-export const QUICK_ELECTION = ['--heartbeat-interval', '10', '--election-timeout', '100'];
+const QUICK_ELECTION = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 
 /**
  * An etcd of another minor version is not started: it would change the format of the data, and prove nothing about the

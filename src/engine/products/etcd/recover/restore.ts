@@ -19,6 +19,7 @@ import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
 import { etcdReader } from '../disk/reader.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
+import { passwordEdits } from '../users.ts';
 import {
   confStateJson,
   FIRST_MINOR_WITH_CONF_STATE,
@@ -93,10 +94,8 @@ export function etcdRecipe(
       ...(isKubernetes ? { kubernetes: { revision: revision === null ? 'may-go-back' : 'bumped' } } : {}),
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
     },
-    async build(directory) {
-      const edits = newLogin && (await (await import('../users.ts')).passwordEdits(from, newLogin, newLogin.binary));
-      return buildEtcd(from, snapshot, identity, directory, edits ?? []);
-    },
+    build: (directory) =>
+      buildEtcd(from, snapshot, identity, directory, newLogin === undefined ? [] : passwordEdits(from, newLogin)),
     check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
 }

@@ -24,7 +24,7 @@ export async function checkAgainstBackup(
   replay: Replay | undefined,
 ): Promise<MissingCredentials | null> {
   if (snapshot === null) throw new Error('a restore was considered without a backup');
-  const { binary, resetsPassword = false } = options;
+  const { resetsPassword = false } = options;
   if (resetsPassword && server.product.client.storesPasswords !== true)
     throw new UsageError(`${server.product.title} has no passwords to reset`, 'Leave out --reset-password');
   const unpacked = replay?.base.file ?? fetched?.snapshot.file;
@@ -33,7 +33,6 @@ export async function checkAgainstBackup(
   return await check(server, options, {
     backup: {
       file,
-      binary,
       resetsPassword,
       entries: () => replay?.log.entries() ?? [],
       withResult: (work) => replay?.withResult((result) => work(result.file)) ?? work(file),
@@ -59,8 +58,7 @@ export function refuseMisfit(missing: MissingCredentials | null, { overrides = [
 /** The password that the restored data gets, if the operator has asked for that. */
 export async function chooseNewLogin(server: HostServer, options: RunOptions): Promise<RestoreRequest['newLogin']> {
   if (options.resetsPassword !== true) return undefined;
-  const { user } = await options.access.connection([server]);
-  return user == null ? undefined : { ...user, binary: options.binary };
+  return (await options.access.connection([server])).user ?? undefined;
 }
 
 /** Explains why a restored server refuses the operator, after no check could foresee it. */
