@@ -26,7 +26,7 @@ describe('bcrypt', () => {
   it('draws a new salt, and never goes below the usual cost', () => {
     const [first, second] = [makeBcrypt('word', HEAD + DIGESTS[0][1]), makeBcrypt('word')];
     assert.notEqual(first, second);
-    assert.match(first, /^\$2a\$10\$/);
+    assert.match(first, /^\$2b\$10\$/);
     assert.equal(matchesBcrypt(first, 'word'), true);
   });
 });
