@@ -45,7 +45,7 @@ export async function openHosts(
     hosts,
     names,
     hints: {
-      from: flags.from ?? (flags.container === undefined ? profile?.from : undefined),
+      from: flags.from ?? ((flags.container ?? flags.statefulset) === undefined ? profile?.from : undefined),
       serviceStop: flags['service-stop'] ?? profile?.['service-stop'],
       serviceStart: flags['service-start'] ?? profile?.['service-start'],
       kind: kind === undefined ? undefined : productNamed(kind).name,
@@ -66,7 +66,7 @@ function chooseNames(flags: LiveFlagValues, profile: Profile | null): HostNames 
   const flag = statefulset !== undefined ? '--statefulset' : container !== undefined ? '--container' : '--host';
   if (flags.lab !== undefined)
     throw new UsageError(`--lab already says how to connect: leave out ${flag}`, 'Use one or the other');
-  const others = (['host', 'container', 'from', 'service-stop', 'service-start'] as const).filter(
+  const others = (['host', 'container', 'service-stop', 'service-start'] as const).filter(
     (name) => source[name] !== undefined && (statefulset !== undefined || name.startsWith('service-')),
   );
   if (flag !== '--host' && others.length > 0)

@@ -224,6 +224,14 @@ export class Cluster {
     await this.create(volumes);
   }
 
+  /** Puts a file system of this size over a volume of the only node, or resizes it. Only new pods see a new one. */
+  async mountMemory(directory: string, size: string): Promise<void> {
+    const script =
+      'if mountpoint -q "$1"; then mount -o "remount,size=$2" "$1"; else mount -t tmpfs -o "size=$2" tmpfs "$1"; fi';
+    const words = ['-t', String(this.pidOf('node')), '-m', '-p', 'sh', '-c', script, 'sh', directory, size];
+    outputOf('mount', await new Running(words).ended);
+  }
+
   volumeDirectory(volume: string): string {
     return path.join(this.directory, 'volumes', volume);
   }

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
 import { useKubernetes, waitFor, type Workload } from '../bed/bed.ts';
 import { Operator } from '../operator.ts';
@@ -116,6 +118,51 @@ describe("Kubernetes' own state", function () {
     await operator.succeed('recover run', ...execute);
     await workload.waitHealthy();
     await operator.assertNothingLeft();
+  });
+
+  it('reads settings that a program has written, and takes a copy of them for a stopped pod', async () => {
+    const operator = await Operator.deploy(bed(), 'vault', {
+      customize(objects) {
+        const { containers } = (objects.at(-1)!.spec as { template: { spec: { containers: object[] } } }).template.spec;
+        const write = "awk '{ print }' /vault/config/*.hcl >/home/vault/made.hcl";
+        containers[0] = { ...containers[0], args: [`${write}; exec vault server -config=/home/vault/made.hcl`] };
+      },
+    });
+    const { workload } = operator;
+    await operator.succeed('doctor');
+    await workload.kubectl('set', 'image', 'pod/vault-0', 'vault=NOT-AN-IMAGE');
+    await waitFor(
+      'the server to end',
+      async () => !JSON.stringify((await workload.pod(0)).status).includes('"running"'),
+    );
+    const { exit, error, said } = await operator.run('recover run');
+    assert.equal(exit.code, 2, said);
+    assert.match(error?.hint ?? '', /--from .* a copy on this machine/);
+    const settings = await workload.kubectl('exec', 'vault-1', '--', 'cat', '/home/vault/made.hcl');
+    fs.writeFileSync(path.join(operator.directory, 'copy.hcl'), settings);
+    await operator.preview('start', '--from', 'copy.hcl');
+  });
+
+  it('prints the command that enlarges a full claim', async () => {
+    const operator = await Operator.deploy(bed(), 'etcd');
+    const { workload } = operator;
+    await bed().kubectl('patch', 'storageclass', 'local', '--patch', '{"allowVolumeExpansion": true}');
+    const volume = await workload.volumePath(0);
+    // The bed has no driver that resizes a volume, so the test stands in for one.
+    await bed().mountMemory(volume, '20m');
+    await workload.deletePod(0);
+    const diagnose = async () => {
+      const { data, next, said } = await operator.run<DoctorReport>('doctor');
+      assert.equal(data.diagnosis?.cause, 'disk-full', said);
+      return next;
+    };
+    await operator.follow(await waitFor('the diagnosis', diagnose, 60_000, 500));
+    assert.equal(
+      await workload.kubectl('get', 'pvc', workload.claimName(0), '-o=jsonpath={..requests.storage}'),
+      '2Gi',
+    );
+    await bed().mountMemory(volume, '2g');
+    await operator.recover('replace');
   });
 
   it('mounts no claim while the servers run and have a shell, or serve', async () => {

@@ -52,6 +52,7 @@ export class PodHost implements Host, Container, Orchestrator {
   private own: OwnContainer | null = null;
   /** It mounts no volume. */
   private networkHelper: Helper | null = null;
+  private readonly supplied = new Map<string, ContainerFile>();
   private readonly relays = new Map<RelayPlace, Relay>();
 
   constructor(
@@ -150,8 +151,15 @@ export class PodHost implements Host, Container, Orchestrator {
     return { own: addressesOf(await this.look()), resolved: Object.fromEntries(await Promise.all(names.map(resolve))) };
   }
 
+  /** Lets `readFile` return this content for a path that the container does not have. */
+  supplyFile(file: string, content: Buffer): void {
+    this.supplied.set(file, { kind: 'file', content });
+  }
+
   async readFile(given: string): Promise<ContainerFile> {
     const file = path.posix.resolve('/', given);
+    const supplied = this.supplied.get(file);
+    if (supplied !== undefined) return supplied;
     const { pod, container } = await this.lookAtServer();
     const found = await (await this.session.content()).readFile(pod, container, file);
     if (found.kind === 'file') return found;

@@ -6,7 +6,7 @@ import { type Host, HostError } from '../../../hosts/host.ts';
 import type { Service } from '../../../hosts/service.ts';
 import { addUnread, type ImageStart, listUnread, type Settings } from '../../../model/host-rules.ts';
 import { showList } from '../../../model/measure-words.ts';
-import { fromLaunch, serverFacts } from '../../../places/from.ts';
+import { CONFIG_FLAGS, fromLaunch, serverFacts } from '../../../places/from.ts';
 import { HostFiles } from '../../../places/from/host-files.ts';
 import {
   type Launch,
@@ -35,6 +35,8 @@ export interface StartedContainer {
   readonly words: readonly string[];
   readonly environment: ReadonlyMap<string, string>;
   readonly workingDirectory: string;
+  /** Set if its start script has run, so that the files which it has written are those of the server. */
+  readonly isStarted?: boolean;
 }
 
 /** Returns the kind of server that a container runs, or null if it runs none that the hints allow. */
@@ -82,7 +84,7 @@ export async function readContainedServer(
       const adds = start !== undefined && parseCommand(expandShell(words, environment)).program === null;
       const flags = [
         ...(adds ? imageFlags(start, draft, from !== undefined) : []),
-        ...launch.flags,
+        ...launch.flags.filter((flag) => from === undefined || !namesMissingFile(flag, launch, draft)),
         ...(from === undefined ? [] : [{ name: 'config-file', value: from }]),
       ];
       if (from !== undefined && draft.kind(launch.locate(from)) === null)
@@ -97,7 +99,9 @@ export async function readContainedServer(
     })
     .catch((error: unknown) => {
       if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-      const hint = 'If a script supplies the settings, give --from the path of their file inside the container';
+      const place =
+        host.orchestrator === undefined ? 'inside the container' : 'in the pod, or of a copy on this machine';
+      const hint = `If a script supplies the settings, give --from the path of their file ${place}`;
       throw new UsageError(`on ${host.name}, ${error.message}`, hint, { cause: error });
     });
   const data = await parts.findData(read.facts.dataDir, read.facts.walDir, user);
@@ -133,6 +137,11 @@ function launchOf({ name, image, words, environment, workingDirectory }: Started
       return path.posix.resolve(workingDirectory, inside);
     },
   };
+}
+
+/** A file that a script writes exists only while its container runs. */
+function namesMissingFile({ name, value }: Launch['flags'][number], { locate }: Launch, draft: Draft): boolean {
+  return CONFIG_FLAGS.includes(name) && (resolved(value) === null || draft.kind(locate(value)) === null);
 }
 
 function describeImageStart(
@@ -193,8 +202,13 @@ function noMemberError(file: string, settings: Settings, configurations: readonl
 /**
  * Helm charts copy the configuration to a writable place, and put the pod's name and addresses into it with sed. This
  * repeats those two commands in a draft. It skips a replacement whose value is not known, and every other command.
+ * A copy that a running container shows is taken as it is.
  */
-function followScript({ words, environment, workingDirectory }: StartedContainer, draft: Draft): void {
+function followScript(
+  { words, environment, workingDirectory, isStarted = false }: StartedContainer,
+  draft: Draft,
+): void {
+  const written = new Set<string>();
   const locate = (file: string): string => path.posix.resolve(workingDirectory, file);
   for (const command of scanShell(findServerScript(words)?.text ?? '').commands) {
     const [verb, ...rest] = command.map(({ template }) => expandTemplate(template, (name) => environment.get(name)));
@@ -203,9 +217,11 @@ function followScript({ words, environment, workingDirectory }: StartedContainer
     if (verb === 'cp' && draft.kind(locate(first)) === 'file') {
       const to =
         draft.kind(locate(second)) === 'directory' ? path.posix.join(second, path.posix.basename(first)) : second;
-      draft.edit(locate(to), () => draft.read(locate(first)));
+      if (isStarted && draft.kind(locate(to)) === 'file') written.add(locate(to));
+      else draft.edit(locate(to), () => draft.read(locate(first)));
     }
     const [, , word, value = ''] = /^s([|/#])(\w+)\1((?:(?!\1).)*)\1g$/.exec(first) ?? [];
-    if (verb === 'sed' && word !== undefined) draft.edit(locate(second), (text) => text.replaceAll(word, () => value));
+    if (verb === 'sed' && word !== undefined && !written.has(locate(second)))
+      draft.edit(locate(second), (text) => text.replaceAll(word, () => value));
   }
 }

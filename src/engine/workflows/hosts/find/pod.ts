@@ -1,14 +1,18 @@
+import fs from 'node:fs';
+import path from 'node:path';
 import { UsageError } from '../../../errors.ts';
 import type { Host } from '../../../hosts/host.ts';
-import type { ContainerSpec, Pod } from '../../../hosts/kubernetes/objects.ts';
+import { type ContainerSpec, type Pod, statusOf } from '../../../hosts/kubernetes/objects.ts';
 import { PodHost } from '../../../hosts/kubernetes/pod-host.ts';
 import { isMarkedStopped } from '../../../hosts/kubernetes/stop-mark.ts';
 import { extendService } from '../../../hosts/service.ts';
 import { commandText } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { expandVariables } from '../../../places/from/containers.ts';
+import { MAX_CONFIGURATION_BYTES } from '../../../places/from/files.ts';
 import { unresolved } from '../../../places/from/launch.ts';
 import { productNamed } from '../../../products/index.ts';
+import { readTextFile } from '../../../system/text-file.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
 import { forecastPodScripts } from './pod-hazard.ts';
@@ -30,13 +34,15 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   await host.checkNodes();
   const { runAsUser, runAsGroup, fsGroup } = { ...pod.spec.securityContext, ...spec.securityContext };
   const owner = runAsUser ? `${runAsUser}:${fsGroup ?? runAsGroup ?? 0}` : null;
+  const from = await supplySettings(host, hints.from);
   const readAt = async (podIP: string): Promise<HostServer> =>
     readContainedServer(await readStart(host, { ...pod, status: { ...pod.status, podIP } }, spec), kind, {
       host,
       service,
+      from,
       findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner }),
     });
-  refusePodAddress(await readAt(TRACER));
+  refusePodAddress(await readAt(TRACER), pod.status?.podIP);
   // Another pod may have this address tomorrow. Servers that find each other anew are known by their names alone.
   const server = await readAt(learnsNewAddresses ? ANY_ADDRESS : (pod.status?.podIP ?? ANY_ADDRESS));
   if (host.session.options.avoidsHelpers === true) return server;
@@ -49,6 +55,13 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
     nextStart: await forecastPodScripts(host, kind.installation, server.settings, preStop),
     ...(isMarkedStopped(pod) && { notice: describeStopped(host) }),
   };
+}
+
+/** A stopped pod no longer has the settings that a script has written, so `--from` may name a copy on this machine. */
+async function supplySettings(host: PodHost, from: string | undefined): Promise<string | undefined> {
+  if (from === undefined || !fs.existsSync(from) || (await host.readFile(from)).kind !== 'missing') return from;
+  host.supplyFile(path.resolve(from), Buffer.from(readTextFile(from, MAX_CONFIGURATION_BYTES)));
+  return path.resolve(from);
 }
 
 /** A sidecar often has the image and the variables of the server. Stopping it would leave the server running. */
@@ -75,10 +88,11 @@ async function chooseContainer(host: PodHost, pod: Pod, hints: ServerHints) {
 }
 
 /** A port-forward leads to the loopback address, so such a server would look like one that does not answer. */
-function refusePodAddress({ host, product, settings }: HostServer): void {
+function refusePodAddress({ host, product, settings }: HostServer, podIP = TRACER): void {
   const listener = product.client.readListener(settings);
-  if (listener?.host !== TRACER) return;
-  const hasLoopback = (value: string): boolean => value.includes(TRACER) && /127\.0\.0\.1|localhost/.test(value);
+  const address = [TRACER, podIP].find((each) => each === listener?.host);
+  if (listener === null || address === undefined) return;
+  const hasLoopback = (value: string): boolean => value.includes(address) && /127\.0\.0\.1|localhost/.test(value);
   if ([...settings.values()].some(hasLoopback)) return;
   throw new UsageError(
     `the server in ${host.name} takes clients only at the address of its pod, which a port-forward cannot reach`,
@@ -99,7 +113,15 @@ async function readStart(host: PodHost, pod: Pod, spec: ContainerSpec): Promise<
       value === null ? unresolved(`$(${name})`) : isTemplate ? expandVariables(value, environment) : value,
     );
   const words = [...(spec.command ?? []), ...(spec.args ?? [])].map((word) => expandVariables(word, environment));
-  return { name: spec.name, image: spec.image, words, environment, workingDirectory: spec.workingDir ?? '/' };
+  const isStarted = statusOf(pod, spec.name)?.state?.running !== undefined;
+  return {
+    name: spec.name,
+    image: spec.image,
+    words,
+    environment,
+    workingDirectory: spec.workingDir ?? '/',
+    isStarted,
+  };
 }
 
 /** Such a server can be asked, but a helper would see no data, and a stop might destroy it. */
