@@ -32,15 +32,7 @@ export function previewCourse(
   const named = order.length - (order.length % 2 === 0 ? 1 : 0);
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
-  const missing = survey.missing.map(({ host }) => host);
-  const isChanging = course.situation !== 'conflict';
   const givenUp = previewGivenUp(course);
-  const missingPods = listMissingPods(survey);
-  // The advice for pods takes the place of that for machines.
-  const arePods = missingPods.length > 0;
-  const oldVoters = arePods ? [] : describeOldVoters(course);
-  // The case of an older release does not list the old voters.
-  const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return {
     state: 'preview',
     situation: course.situation,
@@ -52,14 +44,7 @@ export function previewCourse(
     source: course.source,
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
     givenUp,
-    risks: [
-      ...course.risks,
-      ...oldVoters,
-      ...describeMissingPods(missingPods, course.source !== null),
-      ...(isChanging && !arePods ? describeMissing(missing, isUnexplained) : []),
-    ],
-    ...(arePods && isChanging && { missingPods }),
-    oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
+    ...describeAbsent(course, survey, journal),
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
     ...(course.procedure && { installer: course.procedure }),
@@ -72,6 +57,30 @@ export function previewCourse(
     servingAt: null,
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
+  };
+}
+
+/** The risks of a course, with those of the members that it does not reach. */
+function describeAbsent(
+  course: Course,
+  survey: Survey,
+  journal: RunJournal,
+): Pick<RunReport, 'risks' | 'oldVoters' | 'missingPods'> {
+  const isChanging = course.situation !== 'conflict';
+  const missingPods = listMissingPods(survey);
+  if (missingPods.length > 0)
+    return {
+      risks: [...course.risks, ...describeMissingPods(missingPods, course.source !== null)],
+      oldVoters: course.oldVoters && { ...course.oldVoters, warning: [] },
+      ...(isChanging && { missingPods }),
+    };
+  const missing = survey.missing.map(({ host }) => host);
+  const warning = describeOldVoters(course);
+  // The case of an older release does not list the old voters.
+  const isUnexplained = warning.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
+  return {
+    risks: [...course.risks, ...warning, ...(isChanging ? describeMissing(missing, isUnexplained) : [])],
+    oldVoters: course.oldVoters && { ...course.oldVoters, warning },
   };
 }
 
