@@ -224,7 +224,7 @@ export class Cluster {
     await this.create(volumes);
   }
 
-  /** Puts a file system of this size over a volume of the only node, or resizes it. Only new pods see a new one. */
+  /** Puts a file system of this size over a volume of the only node while no pod uses that, or resizes it. */
   async mountMemory(directory: string, size: string): Promise<void> {
     const script =
       'if mountpoint -q "$1"; then mount -o "remount,size=$2" "$1"; else mount -t tmpfs -o "size=$2" tmpfs "$1"; fi';

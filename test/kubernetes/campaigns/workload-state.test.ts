@@ -149,8 +149,10 @@ describe("Kubernetes' own state", function () {
     await bed().kubectl('patch', 'storageclass', 'local', '--patch', '{"allowVolumeExpansion": true}');
     const volume = await workload.volumePath(0);
     // The bed has no driver that resizes a volume, so the test stands in for one.
+    await bed().kubectl('cordon', 'node');
+    await workload.kubectl('delete', 'pod', 'etcd-0');
     await bed().mountMemory(volume, '20m');
-    await workload.deletePod(0);
+    await bed().kubectl('uncordon', 'node');
     const diagnose = async () => {
       const { data, next, said } = await operator.run<DoctorReport>('doctor');
       assert.equal(data.diagnosis?.cause, 'disk-full', said);
