@@ -33,6 +33,7 @@ const REASONS: Readonly<Record<HistoryStart, string>> = {
   gap: 'the member or the repository lacks something that a restore needs',
   restored: 'the cluster no longer continues the stored log',
   'upgraded-or-recovered': 'the cluster was upgraded, recovered or given new unseal keys',
+  'undecodable-entry': 'an entry cannot be decoded, so it is not known whether a restore can replay it',
   'new-keys': 'the encryption keys have changed',
 };
 

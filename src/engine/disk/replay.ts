@@ -1,6 +1,6 @@
 import type { Finding } from '../model/finding.ts';
 import type { ReadOptions, ReplicatedEntry } from '../model/reading.ts';
-import type { SnapshotFileReport } from '../model/snapshot-file.ts';
+import type { SnapshotFileReport, SnapshotNeed } from '../model/snapshot-file.ts';
 import type { LogIndex, LogPosition } from '../raft/core/types.ts';
 import type { RemoteFiles } from './live-files.ts';
 import type { Sameness } from './snapshots/origin.ts';
@@ -43,6 +43,17 @@ export interface MemberPlace {
   readonly walDir: string | null;
 }
 
+/** A change of the keys that unseal the data. */
+export interface KeyChange {
+  readonly from: LogIndex;
+  /** Its last entry. Null if the entries end before that, where no key opens the data. */
+  to: LogIndex | null;
+  /** When it began, in RFC 3339, if the log shows that. */
+  readonly at: string | null;
+  /** What unseals the data after it. Null if the entries show no new keys. */
+  needs: SnapshotNeed | null;
+}
+
 /** How a product's log is applied to a snapshot, and how it is followed. */
 export interface ReplayRules {
   /** Whether one call of a client can be several entries. */
@@ -53,6 +64,10 @@ export interface ReplayRules {
   readTime(entry: ReplicatedEntry): number | null;
   /** Whether a backup needs a new snapshot after this entry, because a replay cannot be relied on to cross it. */
   needsSnapshot(entry: ReplicatedEntry): boolean;
+  /** Whether the tool cannot tell what an entry does. The answer of `needsSnapshot` is then unknown, and not "no". */
+  isUndecodable(entry: ReplicatedEntry): boolean;
+  /** Null if the product has no seal. */
+  readonly listKeyChanges: ((entries: Iterable<ReplicatedEntry>) => KeyChange[]) | null;
   /** The form that a command has in the log of a restored member. Null if a restore changes no command. */
   readonly toRestoredCommand: ((command: Uint8Array) => Uint8Array) | null;
   /** Compares the content of a snapshot with the entries that led to it. Null if the product offers no way to. */

@@ -14,6 +14,8 @@ export interface SnapshotNeed {
   /** The name of an encryption key, and the number of live values that are encrypted with it. */
   name?: string;
   values?: number;
+  /** Set if a replayed log replaces the keys of the snapshot. It is the entry from which the new ones are needed. */
+  madeAtIndex?: LogIndex;
   /** How many unseal keys exist, and how many are required. With `auto-unseal`, these count the recovery keys. */
   shares?: number;
   threshold?: number;

@@ -29,7 +29,8 @@ export const REPLAYING = {
       remedy: 'Use a snapshot from after the upgrade, or stop before it with `--until`.',
     },
     'unseal-keys-changed': {
-      cause: "Vault's unseal keys were changed between the snapshot and the target.",
+      cause:
+        'The replay ends inside a change of the unseal keys, or the effect of an entry before that change is not known.',
       remedy: 'Use a snapshot from after the change, or stop before it with `--until`.',
     },
     'forced-recovery': {

@@ -155,7 +155,12 @@ export class SimulatedWorld implements World {
       this.log.filter(
         ({ index }) => host === this.host && from <= index && index <= (isolatedState() ?? this.state).index,
       );
-    const member: any = { place: `host${host}`, rules: { needsSnapshot: () => false }, tail: { entries }, check };
+    const member: any = {
+      place: `host${host}`,
+      rules: { needsSnapshot: () => false, isUndecodable: () => false },
+      tail: { entries },
+      check,
+    };
     const members = { findObstacle: async () => null, choose: () => check().then(() => member), avoid() {} };
     const askCommit = async (endpoint: string) => {
       const own = isolatedState();

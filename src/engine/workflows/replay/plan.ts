@@ -13,7 +13,7 @@ import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import { verifyOne } from '../snapshot/one-snapshot.ts';
 import { mergeSources, otherHistory } from './proof.ts';
 import { identifyProduct, type SnapshotSource } from './sources.ts';
-import type { EntryStream, LogSource, TimeMark } from './stream.ts';
+import { copyEntry, type EntryStream, type LogSource, type TimeMark } from './stream.ts';
 import { boundTimes, findEntriesBefore, readMarks } from './times.ts';
 
 const SHOWN_ENTRIES = 3;
@@ -100,7 +100,12 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
   const job = { base: snapshot, log, binary: options.binary };
   if (to > after) findings.push(...(await rules.review(job, options.overrides ?? [])));
   if (rules.splitsCalls) findings.push(...warnOfTornCall(stream, to, rules));
-  const base = { file: snapshot.file, snapshot: snapshot.report };
+  const newKeys = rules.listKeyChanges?.(log.entries()).findLast(({ needs }) => needs !== null)?.needs;
+  if (newKeys != null) {
+    const message = `the unseal keys were changed after the snapshot, so the restored server needs ${newKeys.detail}`;
+    findings.push(finding('unseal-keys-changed', 'info', message));
+  }
+  const base = { file: snapshot.file, snapshot: { ...snapshot.report, ...(newKeys && { needs: [newKeys] }) } };
   const rangeAfter = (index: LogIndex, end: LogIndex) => (end > index ? { from: index + 1, to: end } : null);
   const inDoubt = rangeAfter(stream.reachFrom(after, { isCommitted: true }), to);
   if (inDoubt !== null && stream.sources.some(({ commitFloor }) => commitFloor >= inDoubt.from)) {
@@ -178,15 +183,6 @@ async function openStream({ snapshot, members, shipped }: ReplaySources) {
   const product = identifyProduct(sources);
   const rules = await product.data.loadReplayRules();
   return { product, rules, ...mergeSources(sources, rules, shipped) };
-}
-
-function copyEntry({ extensions, wrapper, ...entry }: ReplicatedEntry): ReplicatedEntry {
-  return {
-    ...entry,
-    data: Buffer.from(entry.data),
-    ...(extensions && { extensions: Buffer.from(extensions) }),
-    ...(wrapper && { wrapper: { ...wrapper, head: Buffer.from(wrapper.head) } }),
-  };
 }
 
 export function chooseEnd(

@@ -270,3 +270,13 @@ function differentEntries(a: LogSource, b: LogSource, index: LogIndex): RefusedE
     'One of them is damaged, or comes from another cluster, restore or recovery. Leave it out',
   );
 }
+
+/** The data of an entry that a source yields is valid only until the next one. */
+export function copyEntry({ extensions, wrapper, ...entry }: ReplicatedEntry): ReplicatedEntry {
+  return {
+    ...entry,
+    data: Buffer.from(entry.data),
+    ...(extensions && { extensions: Buffer.from(extensions) }),
+    ...(wrapper && { wrapper: { ...wrapper, head: Buffer.from(wrapper.head) } }),
+  };
+}

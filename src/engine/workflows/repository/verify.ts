@@ -1,7 +1,12 @@
+import type { KeyChange } from '../../disk/replay.ts';
 import { CorruptDataError, RefusedError } from '../../errors.ts';
-import type { Finding } from '../../model/finding.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { showTime } from '../../model/measure-words.ts';
+import type { ReplicatedEntry } from '../../model/reading.ts';
 import { scratchDirectory } from '../../places/unpack-room.ts';
+import { PRODUCTS } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
+import { copyEntry } from '../replay/stream.ts';
 import { decryptWith, type Transform } from './encryption.ts';
 import { type FetchOptions, fetchSnapshot, readStoredSnapshot } from './fetch.ts';
 import { damageFinding } from './history/findings.ts';
@@ -10,7 +15,7 @@ import type { Catalog } from './history/types.ts';
 import { type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
 import { openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
-import { listSegments, type Segment } from './segment.ts';
+import { decodeEntries, listSegments, type Segment } from './segment.ts';
 
 export interface RepositoryVerification {
   readonly snapshots: number;
@@ -23,7 +28,7 @@ export interface RepositoryVerification {
 /** Reads every object that a restore could need. @throws {RefusedError} `wrong-key`. */
 export async function verifyRepository(
   store: ObjectStore,
-  { backups, contents }: Catalog,
+  { backups, contents, timelines }: Catalog,
   options: FetchOptions,
 ): Promise<RepositoryVerification> {
   const result = { snapshots: backups.length, segments: 0, undecrypted: 0, findings: [] as Finding[] };
@@ -41,12 +46,22 @@ export async function verifyRepository(
         : fetchSnapshot(store, backup, decrypt, directory, options);
     result.findings.push(...(await findDamage(record.object, reading)));
   }
+  const product = PRODUCTS.find(({ name }) => name === backups[0]?.record.product);
+  const rules = await product?.data?.loadReplayRules();
+  /** For each history, the entries that change the keys of the seal. */
+  const rotations = new Map<string, ReplicatedEntry[]>();
   for (const [history, decrypt] of histories) {
+    const found: ReplicatedEntry[] = [];
+    rotations.set(history, found);
+    const noteRotations = (content: Buffer): void => {
+      if (rules?.listKeyChanges == null) return;
+      for (const entry of decodeEntries(content)) if (rules.needsSnapshot(entry)) found.push(copyEntry(entry));
+    };
     const read = async (segment: Segment): Promise<void> => {
       if (isExpired(segment, contents.expired)) return;
       for (const inner of await unpackSegments(store, await readStored(store, segment))) {
         if (decrypt === null) result.undecrypted++;
-        else await openSegment(store, inner, decrypt);
+        else noteRotations(await openSegment(store, inner, decrypt));
         result.segments++;
         options.progress?.(0, 0, `${result.segments} segments of the log`);
       }
@@ -56,7 +71,23 @@ export async function verifyRepository(
     for await (const damage of inParallel(listSegments(store, history), REQUESTS_AT_ONCE, check))
       result.findings.push(...damage);
   }
+  for (const timeline of timelines) {
+    const entries = timeline.histories.flatMap(({ history }) => rotations.get(history) ?? []);
+    const once = new Map(entries.toSorted((a, b) => a.index - b.index).map((entry) => [entry.index, entry]));
+    result.findings.push(...(rules?.listKeyChanges?.(once.values()) ?? []).map(describeKeyChange));
+  }
   return result;
+}
+
+/** A shipper takes a snapshot where a change begins, so the log may lack the entries that describe the new keys. */
+function describeKeyChange({ from, at, needs }: KeyChange): Finding {
+  const time = at === null ? '' : `, at ${showTime(at)}`;
+  const later = needs?.detail ?? 'the keys that were valid after the change';
+  return finding(
+    'unseal-keys-changed',
+    'info',
+    `the seal was changed at entry ${from}${time}. A restore up to entry ${from - 1} needs the former unseal keys, and a later one needs ${later}`,
+  );
 }
 
 function unlessVanished(error: unknown): void {

@@ -10,6 +10,7 @@ import { recoveryOf } from '../../../raft/native/recovery-record.ts';
 import type { KvStore } from '../../../raft/ports/kv-store.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { RestorePoint } from '../../../raft/storage/bootstrap.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 import { findNativeDir } from '../disk/data-dir.ts';
 import { readRecords } from '../disk/log-reading.ts';
 import { appendEntries } from '../recover/build.ts';
@@ -22,6 +23,12 @@ export const replayRules: ReplayRules = {
   toRestoredCommand: null,
   readTime: readAppendTime,
   needsSnapshot: ({ kind, data }) => kind === 'confChange' && recoveryOf(data) !== null,
+  // The commands belong to the state machine, and no rule of a backup depends on them.
+  isUndecodable: (entry) =>
+    entry.kind === 'confChange' &&
+    entry.lockedBy === undefined &&
+    unlessThrown(RangeError, () => decodeConfiguration(entry.data), null) === null,
+  listKeyChanges: null,
   // The hash in each entry already covers the whole log before it.
   compareWithLog: null,
   review: async () => [],

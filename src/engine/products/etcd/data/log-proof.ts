@@ -26,8 +26,9 @@ export function compareWithLog(file: string, entries: Iterable<ReplicatedEntry>)
   for (const entry of entries) {
     const request = decode(entry);
     if (request === null) {
-      // The puts before the end of an alarm or of authentication may have been rejected.
-      if (['alarm', 'auth-disable'].includes(decodeEtcdEntry(entry).op)) hasLaterPut = false;
+      // The puts before the end of an alarm or of authentication may have been rejected. An unknown entry may be that end.
+      const { op, undecodable } = decodeEtcdEntry(entry);
+      if (undecodable === true || ['alarm', 'auth-disable'].includes(op)) hasLaterPut = false;
       continue;
     }
     const { conditions, onSuccess, onFailure, mayFail } = request;

@@ -22,12 +22,14 @@ export const replayRules: ReplayRules = {
   toRestoredCommand: null,
   readTime: readRenewTime,
   needsSnapshot: (entry) => readVersion(entry) !== null || isForcedRemoval(entry),
+  isUndecodable,
+  listKeyChanges: null,
   compareWithLog,
   openTail,
   openRemoteTail,
 
   async review(job, overrides) {
-    const { version, forcedAt, v2Writes } = surveyLog(job);
+    const { version, forcedAt, v2Writes, unknownAt } = surveyLog(job);
     if (forcedAt !== null && !overrides.includes('forced-recovery'))
       throw new RefusedError(
         'forced-recovery',
@@ -36,7 +38,12 @@ export const replayRules: ReplayRules = {
       );
     await findServer(version, job.binary);
     const lost = `${counted(v2Writes, 'write')} to the v2 store cannot be replayed, because a snapshot holds only v3 data`;
-    return v2Writes === 0 ? [] : [finding('v2-writes-lost', 'warn', lost)];
+    const unknown = `entry ${unknownAt} cannot be decoded, so it may be an upgrade or a forced recovery, which a replay gets wrong`;
+    const fix = `Use a later snapshot, or stop before it with --until ${(unknownAt ?? 0) - 1}`;
+    return [
+      ...(v2Writes === 0 ? [] : [finding('v2-writes-lost', 'warn', lost)]),
+      ...(unknownAt === null ? [] : [finding('undecodable-entry', 'warn', unknown, { fix })]),
+    ];
   },
 
   async apply(job) {
@@ -53,6 +60,12 @@ export const replayRules: ReplayRules = {
     return applyInScratch(job, await findServer(version, job.binary), isApplied);
   },
 };
+
+/** The first field shows that an entry writes keys, and nothing else about it matters to a backup. */
+function isUndecodable(entry: ReplicatedEntry): boolean {
+  const { kind, data } = entry;
+  return !(kind === 'command' && makesRevision(data, 0, data.length)) && decodeEtcdEntry(entry).undecodable === true;
+}
 
 function readVersion({ kind, data }: ReplicatedEntry): string | null {
   const write = kind === 'command' ? readMemberWrite(data, 0, data.length) : null;
@@ -75,6 +88,7 @@ function readsHistory({ log }: ReplayJob): boolean {
 function surveyLog({ base, log }: Pick<ReplayJob, 'base' | 'log'>) {
   let version = majorMinor(String(base?.report.formatVersion ?? '3.0.0'));
   let forcedAt: number | null = null;
+  let unknownAt: number | null = null;
   let v2Writes = 0;
   for (const entry of log.entries()) {
     const { kind, data, index } = entry;
@@ -88,10 +102,11 @@ function surveyLog({ base, log }: Pick<ReplayJob, 'base' | 'log'>) {
         `Use a snapshot from after the change, or stop before it with --until ${index - 1}`,
       );
     version = next;
-    const { op, key } = decodeEtcdEntry(entry);
+    const { op, key, undecodable } = decodeEtcdEntry(entry);
+    if (undecodable === true) unknownAt ??= index;
     if (['v2 PUT', 'v2 POST', 'v2 DELETE'].includes(op) && key?.startsWith('/1/') === true) v2Writes++;
   }
-  return { version, forcedAt, v2Writes };
+  return { version, forcedAt, v2Writes, unknownAt };
 }
 
 /** @throws {RefusedError} `no-server`. */

@@ -117,7 +117,7 @@ export interface TailEffect {
 }
 
 /** The operations other than a put that change keys or their history. */
-const UNCLEAR = new Set(['delete-range', 'txn', 'lease-revoke', 'compaction', 'undecodable', 'v2 request']);
+const UNCLEAR = new Set(['delete-range', 'txn', 'lease-revoke', 'compaction', 'v2 request']);
 
 /**
  * Streams the entries from `from` to `to` and counts their revisions. A put that fails (no space, no such lease, no
@@ -129,9 +129,9 @@ export function predictTailEffect(reading: MemberReading, db: EtcdDb | null, fro
   if (from <= to) {
     for (const record of reading.records({ from, to })) {
       if (record.type !== 'entry' || record.kind !== 'command') continue;
-      const { op } = decodeEtcdEntry(record);
+      const { op, undecodable } = decodeEtcdEntry(record);
       if (op === 'put' && !putsWithLease(record.data)) puts++;
-      else if (op === 'put' || UNCLEAR.has(op)) unclear++;
+      else if (op === 'put' || undecodable === true || UNCLEAR.has(op)) unclear++;
     }
   }
   const revision = state?.revision ?? null;

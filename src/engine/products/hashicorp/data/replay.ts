@@ -1,13 +1,20 @@
-import { readAppendTime, type ReplayedLog, type ReplayRules } from '../../../disk/replay.ts';
+import { readAppendTime, type ReplayJob, type ReplayRules } from '../../../disk/replay.ts';
 import { RefusedError } from '../../../errors.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
-import type { ReplicatedEntry } from '../../../model/reading.ts';
-import { chunkOf } from '../disk/raft-log.ts';
-import { UNSEAL_KEYS } from '../disk/vault-file.ts';
-import { decodeVaultCommand, listWrites, type VaultCommand } from '../disk/vault-operations.ts';
+import type { EntryDecoder, ReplicatedEntry } from '../../../model/reading.ts';
+import { decodeConsulEntry, decodeNomadEntry, decodeVaultEntry } from '../disk/commands.ts';
+import { changesUnsealKeys, listKeyChanges } from '../disk/vault-key-changes.ts';
 import type { HashicorpKind } from '../live/api.ts';
+import { planAdvance } from '../recover/vault-advance.ts';
 import { toRestoredCommand } from '../recover/vault-leader.ts';
+import { readState } from '../snapshot/read-state.ts';
 import { openRemoteTail, openTail } from './tail.ts';
+
+const DECODERS: Readonly<Record<HashicorpKind, EntryDecoder>> = {
+  consul: decodeConsulEntry,
+  nomad: decodeNomadEntry,
+  vault: decodeVaultEntry,
+};
 
 export function replayRules(kind: HashicorpKind): ReplayRules {
   return {
@@ -17,44 +24,53 @@ export function replayRules(kind: HashicorpKind): ReplayRules {
     toRestoredCommand: kind === 'vault' ? toRestoredCommand : null,
     readTime: readAppendTime,
     // A restore and a recovery with peers.json both leave a gap in the log, which already ends its history.
-    needsSnapshot: (entry) => kind === 'vault' && changesUnsealKeys(decodeWholeCommand(entry)),
+    needsSnapshot: (entry) => kind === 'vault' && changesUnsealKeys(entry),
+    isUndecodable: (entry) => isUndecodable(kind, entry),
+    listKeyChanges: kind === 'vault' ? listKeyChanges : null,
     compareWithLog: null,
-    review: async ({ log }) => (kind === 'vault' ? reviewVaultLog(log) : []),
+    review: async (job) => (kind === 'vault' ? reviewVaultLog(job) : []),
     apply: null,
     openTail,
     openRemoteTail: (files, { dataDir }) => openRemoteTail(kind, files, dataDir),
   };
 }
 
-/** Returns null for an entry that holds no command, or a part of one. The unseal keys are too small to be split. */
-function decodeWholeCommand(entry: ReplicatedEntry): VaultCommand | string | null {
-  return entry.kind === 'command' && (chunkOf(entry)?.parts ?? 1) === 1 ? decodeVaultCommand(entry.data) : null;
+function isUndecodable(kind: HashicorpKind, entry: ReplicatedEntry): boolean {
+  const place = { type: 'entry', file: '', byteOffset: 0, bytes: entry.data.length } as const;
+  return DECODERS[kind]({ ...entry, ...place }).undecodable === true;
 }
 
-function changesUnsealKeys(command: VaultCommand | string | null): command is VaultCommand {
-  return (
-    command !== null && typeof command !== 'string' && listWrites(command).some(({ key }) => UNSEAL_KEYS.includes(key))
-  );
-}
-
-/** @throws {RefusedError} `unseal-keys-changed`. For OpenBao that is a warning, because a single server does restore. */
-function reviewVaultLog(log: ReplayedLog): Finding[] {
-  let unknown: Finding | undefined;
-  let rekey: Finding | undefined;
-  for (const entry of log.entries()) {
-    const command = decodeWholeCommand(entry);
-    const stopBefore = `stop before it with --until ${entry.index - 1}`;
-    if (typeof command === 'string') {
-      const message = `entry ${entry.index} cannot be decoded (${command}), so it may have changed the unseal keys`;
-      unknown ??= finding('undecodable-entry', 'warn', message, { fix: `If the server stays sealed, ${stopBefore}` });
-    } else if (changesUnsealKeys(command)) {
-      const change = `the unseal keys were changed at entry ${entry.index}`;
-      const fix = `Use a later snapshot, or ${stopBefore} and unseal with the former keys`;
-      if (!command.isOpenBao)
-        throw new RefusedError('unseal-keys-changed', `${change}, and Vault needs them before it applies its log`, fix);
-      const message = `${change}. The restored server needs the former keys once, and all servers then need the new ones`;
-      rekey ??= finding('unseal-keys-changed', 'warn', message, { fix });
-    }
+/** @throws {RefusedError} `unseal-keys-changed`, if no key would open the result. */
+async function reviewVaultLog({ base, log }: Pick<ReplayJob, 'base' | 'log'>): Promise<Finding[]> {
+  const changes = listKeyChanges(log.entries());
+  const [first, last] = [changes[0], changes.at(-1)];
+  const refuse = (reason: string, from: number): RefusedError =>
+    new RefusedError(
+      'unseal-keys-changed',
+      reason,
+      `Use a later snapshot, or stop before it with --until ${from - 1} and unseal with the former keys`,
+    );
+  if (last?.to === null)
+    throw refuse(`the replay ends inside a change of the unseal keys, which begins at entry ${last.from}`, last.from);
+  const advance =
+    base &&
+    (await planAdvance({
+      after: base.report.index ?? 0,
+      log,
+      readState: (write) => readState(base.file, write, undefined),
+    }));
+  const findings: Finding[] = [];
+  if (typeof advance === 'string') {
+    if (first !== undefined)
+      throw refuse(`the unseal keys were changed at entry ${first.from}, and ${advance}`, first.from);
+    const message = `the server may apply a transaction that the cluster rejected, because one began before the snapshot, and ${advance}`;
+    findings.push(finding('transaction-in-doubt', 'warn', message, { fix: 'Use another snapshot if there is one' }));
   }
-  return [rekey, unknown].filter((each) => each !== undefined);
+  for (const entry of log.entries()) {
+    if (!isUndecodable('vault', entry)) continue;
+    const message = `entry ${entry.index} cannot be decoded, so it may have changed the unseal keys`;
+    const fix = `If the server stays sealed, stop before it with --until ${entry.index - 1}`;
+    return [...findings, finding('undecodable-entry', 'warn', message, { fix })];
+  }
+  return findings;
 }

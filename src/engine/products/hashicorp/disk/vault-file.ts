@@ -15,6 +15,7 @@ import type { FileSnapshot } from './file-snapshots.ts';
 import type { RaftLayout } from './layout.ts';
 import { danglingLink, fileState, type StoreParts, describeFailure } from './log-store.ts';
 import type { ServerStart } from './program.ts';
+import { UNSEAL_KEYS } from './vault-key-changes.ts';
 import { LOCK_KEY } from './vault-operations.ts';
 import { checkVaultPages, DATA_BUCKET } from './vault-pages.ts';
 import { replayVaultLog, type VaultReplay } from './vault-replay.ts';
@@ -262,11 +263,6 @@ function lost(file: string, loss: Loss, replay: VaultReplay, appliedIndex: numbe
   };
 }
 
-/**
- * Vault reads these from vault.db to unseal, before it applies any entry. A rekey replaces them. `core/master` is not one
- * of them: it is written with every change of the keyring, and Vault unseals with an older one.
- */
-export const UNSEAL_KEYS = ['core/shamir-kek', 'core/seal-config', 'core/hsm/barrier-unseal-keys'];
 /** A server that becomes active applies its whole log, and then writes at least this many entries. */
 const COMMANDS_OF_AN_ACTIVE_SERVER = 8;
 /** Far more commands than Vault ever has pending (physical.DefaultParallelOperations is 128). */

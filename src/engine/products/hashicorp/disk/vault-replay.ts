@@ -1,6 +1,6 @@
 import zlib from 'node:zlib';
 import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
-import type { LogEntry, LogRecord } from '../../../model/reading.ts';
+import type { LogEntry, LogRecord, ReplicatedEntry } from '../../../model/reading.ts';
 import { chunkOf } from './raft-log.ts';
 import {
   decodeVaultCommand,
@@ -26,13 +26,13 @@ export class VaultCommands {
   private term = 0;
 
   /** The writes that an entry makes unless it is rejected. Null if they are unknown. */
-  writesOf(entry: LogEntry): VaultWrite[] | null {
+  writesOf(entry: ReplicatedEntry): VaultWrite[] | null {
     const command = this.read(entry);
     return command && listWrites(command);
   }
 
   /** The command of an entry, which is empty for a part that does not complete it. Null if it is unknown. */
-  read(entry: LogEntry): VaultCommand | null {
+  read(entry: ReplicatedEntry): VaultCommand | null {
     if (entry.kind !== 'command') return NO_COMMAND;
     const chunk = chunkOf(entry);
     if (chunk === null) return decodeOrNull(entry.data);

@@ -29,6 +29,31 @@ interface KeyState {
   readonly hash: string | null;
 }
 
+/** The last entry that the server had applied when a transaction began. Null for other commands, and if it is unknown. */
+export function readBeginning({ operations, isTransaction }: VaultCommand): LogIndex | null {
+  return isTransaction ? (BEGIN.safeParse(tryParseJson(operations[0]?.value?.toString() ?? '')).data?.i ?? null) : null;
+}
+
+/** The keys that the checks of some transactions depend on. */
+export class Reads {
+  private readonly keys = new Set<string>();
+  private readonly folders = new Set<string>();
+
+  get isEmpty(): boolean {
+    return this.keys.size + this.folders.size === 0;
+  }
+
+  add({ kind, key }: VaultOperation): void {
+    if (kind === 'check key') this.keys.add(key);
+    const prefix = kind === 'check list' ? parseListing(key)?.prefix : undefined;
+    if (prefix !== undefined) this.folders.add(prefix.slice(0, prefix.lastIndexOf('/') + 1));
+  }
+
+  covers(key: string): boolean {
+    return this.keys.has(key) || listFolders(key).some((folder) => this.folders.has(folder));
+  }
+}
+
 /** Follows an unbroken run of entries. It keeps a short hash for each key, and no values. */
 export class TransactionJudge {
   private readonly keys = new Map<string, KeyState>();
@@ -39,7 +64,20 @@ export class TransactionJudge {
   /** Every write after this entry has been seen. It is null until the next command shows where the run begins. */
   private seenAfter: LogIndex | null = 0;
   /** Vault's log has no transactions, so nothing is kept before the first sign of OpenBao. */
-  private isOpenBao = false;
+  private isOpenBao: boolean;
+
+  /**
+   * @param base The last entry of the snapshot that the run follows. `noteStored` then has to be given each of its keys
+   * that the transactions read.
+   */
+  constructor(private readonly base: LogIndex = 0) {
+    this.isOpenBao = base > 0;
+  }
+
+  noteStored(key: string, value: Uint8Array): void {
+    if (this.isFull) this.forget();
+    if (this.seenAfter === 0) this.note(key, { index: this.base, exists: true, hash: hashOf(key, value) });
+  }
 
   /** Is called when entries are missing, or their effect is unknown. */
   forget(): void {
@@ -50,7 +88,7 @@ export class TransactionJudge {
   }
 
   apply(index: LogIndex, command: VaultCommand): Outcome {
-    if (this.keys.size >= MAX_KEYS || this.keyBytes >= MAX_KEY_BYTES) this.forget();
+    if (this.isFull) this.forget();
     this.seenAfter ??= index - 1;
     this.isOpenBao ||= command.isOpenBao;
     if (!this.isOpenBao) {
@@ -65,21 +103,23 @@ export class TransactionJudge {
     return outcome;
   }
 
+  private get isFull(): boolean {
+    return this.keys.size >= MAX_KEYS || this.keyBytes >= MAX_KEY_BYTES;
+  }
+
   private note(key: string, state: KeyState): void {
     if (!this.keys.has(key)) this.keyBytes += key.length;
     this.keys.set(key, state);
-    this.folders.set('', state.index);
-    for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
-      const folder = key.slice(0, end + 1);
+    for (const folder of listFolders(key)) {
       if (!this.folders.has(folder)) this.keyBytes += folder.length;
       this.folders.set(folder, state.index);
     }
   }
 
-  private judge({ operations }: VaultCommand): Outcome {
-    const beganAfter = BEGIN.safeParse(tryParseJson(operations[0]?.value?.toString() ?? '')).data?.i;
-    if (beganAfter === undefined) return 'unknown';
-    const results = operations.map((operation) => {
+  private judge(command: VaultCommand): Outcome {
+    const beganAfter = readBeginning(command);
+    if (beganAfter === null) return 'unknown';
+    const results = command.operations.map((operation) => {
       if (operation.kind === 'check key') return this.checkKey(operation, beganAfter);
       return operation.kind === 'check list' ? this.checkListing(operation, beganAfter) : true;
     });
@@ -90,24 +130,25 @@ export class TransactionJudge {
   /** Returns null if the log does not show whether the check holds. */
   private checkKey({ key, value }: VaultOperation, beganAfter: LogIndex): boolean | null {
     const state = this.keys.get(key);
-    if (state === undefined) return this.hasSeenAllAfter(beganAfter) ? true : null;
-    return state.index <= beganAfter ? true : matches(value, state.hash);
+    if (state !== undefined) return state.index <= beganAfter ? true : matches(value, state.hash);
+    if (!this.hasSeenAllAfter(beganAfter)) return null;
+    return this.base <= beganAfter ? true : matches(value, hashOf(key, null));
   }
 
   private checkListing({ key, value }: VaultOperation, beganAfter: LogIndex): boolean | null {
-    const asked = LISTING.safeParse(tryParseJson(Buffer.from(key, 'latin1').toString())).data;
+    const asked = parseListing(key);
     if (asked === undefined) return null;
-    const [prefix, after] = [toKey(asked.p), toKey(asked.a)];
+    const { prefix, after, limit } = asked;
     const folder = prefix === '/' ? '' : prefix.replace(/[^/]$/, '$&/');
-    const changedAt = this.folders.get(folder) ?? 0;
+    const changedAt = this.folders.get(folder) ?? this.base;
     if (changedAt <= beganAfter && this.hasSeenAllAfter(beganAfter)) return true;
     const names = this.list(prefix)?.filter((name) => after === '' || name > after);
     if (names === undefined) return null;
-    const page = asked.l > 0 ? names.slice(0, asked.l) : names;
+    const page = limit > 0 ? names.slice(0, limit) : names;
     return matches(value, hashOf(key, Buffer.from(page.join('\n'), 'latin1')));
   }
 
-  /** The keys and folders directly below a prefix. Only a log that begins with its first entry shows all of them. */
+  /** The keys and folders directly below a prefix. That takes a snapshot, or a log from its first entry. */
   private list(prefix: string): string[] | null {
     this.listedKeys += this.keys.size;
     if (!this.hasSeenAllAfter(0) || this.listedKeys > MAX_LISTED_KEYS) return null;
@@ -124,6 +165,18 @@ export class TransactionJudge {
   private hasSeenAllAfter(index: LogIndex): boolean {
     return this.seenAfter !== null && this.seenAfter <= index;
   }
+}
+
+function parseListing(key: string): { prefix: string; after: string; limit: number } | undefined {
+  const asked = LISTING.safeParse(tryParseJson(Buffer.from(key, 'latin1').toString())).data;
+  return asked && { prefix: toKey(asked.p), after: toKey(asked.a), limit: asked.l };
+}
+
+/** The folders that hold a key, from the root on. */
+function listFolders(key: string): string[] {
+  const folders = [''];
+  for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) folders.push(key.slice(0, end + 1));
+  return folders;
 }
 
 function toKey(text: string): string {

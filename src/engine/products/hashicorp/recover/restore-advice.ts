@@ -121,8 +121,9 @@ function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: 
   ];
   const start = withSettings(settings, 'vault server');
   const isAutomatic = needs.some(({ kind }) => kind === 'auto-unseal');
-  const threshold = needs.find(({ kind }) => kind === 'unseal-keys')?.threshold;
-  const keys = threshold === 1 ? 'the original unseal key' : `${threshold ?? 'enough'} of the original unseal keys`;
+  const { threshold, madeAtIndex } = needs.find(({ kind }) => kind === 'unseal-keys') ?? {};
+  const age = madeAtIndex === undefined ? 'original' : 'new';
+  const keys = threshold === 1 ? `the ${age} unseal key` : `${threshold ?? 'enough'} of the ${age} unseal keys`;
   const unseal = {
     text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address. For OpenBao, type bao instead of vault:`,
     command: `vault operator unseal -address=http://${api}`,

@@ -7,7 +7,7 @@ import { streamFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import type { LogPosition } from '../../../raft/core/types.ts';
+import type { LogIndex, LogPosition } from '../../../raft/core/types.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { PROGRAM_NAMES } from '../disk/program.ts';
@@ -22,6 +22,8 @@ import { snapshotId, streamSnapshot } from '../write/snapshot-files.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
 import { RESTORE_ADVICE } from './restore-advice.ts';
+import { planAdvance } from './vault-advance.ts';
+import { readLivePairs } from './vault-values.ts';
 import { isLeaderRecord, withoutLeaderRecords } from './vault-leader.ts';
 import type { ReplayedLog } from '../../../disk/replay.ts';
 import { readState } from '../snapshot/read-state.ts';
@@ -48,15 +50,16 @@ interface Job {
 
 /**
  * Each directory holds the state with one server as its configuration, a log with the replayed entries if there
- * are any, and the server's id. The server elects itself when it starts.
+ * are any, and the server's id. The server elects itself when it starts. A builder returns the last entry in the state.
  * @see hashicorp/raft v1.7.3, api.go (tryRestoreSingleSnapshot): without a log, the snapshot's configuration applies
  */
-const BUILDERS: Readonly<Record<HashicorpKind, (job: Job, into: string) => Promise<void>>> = {
+const BUILDERS: Readonly<Record<HashicorpKind, (job: Job, into: string) => Promise<LogIndex>>> = {
   consul: buildWithFileSnapshot,
   async nomad(job, into) {
     await buildWithFileSnapshot(job, into);
     // The raft protocol, in which servers are known by their ids.
     writeText(path.join(into, 'raft/version'), '3', 0o644);
+    return job.position.index;
   },
   vault: buildVault,
 };
@@ -70,7 +73,7 @@ export function hashicorpRecipe(
   snapshot: SnapshotFileReport,
   request: RestoreRequest,
   from: string,
-): Recipe<void> | null {
+): Recipe<LogIndex> | null {
   const product = snapshot.format === 'file-snapshot' ? productOfDirectory(snapshot, from) : ARCHIVES[snapshot.format];
   if (product === undefined) return null;
   const { term, index } = snapshot;
@@ -93,7 +96,7 @@ export function hashicorpRecipe(
     hostAdvice: hostAdviceFor(product),
     ...RESTORE_ADVICE[product].start(server, request.into, snapshot, job.below),
     build: (directory) => BUILDERS[product](job, path.join(directory, job.below)),
-    check: (directory) => checkRestored(directory, product, job),
+    check: (directory, applied) => checkRestored(directory, product, job, applied),
   };
 }
 
@@ -136,30 +139,44 @@ function soleAddress(product: HashicorpKind, server: TargetServer | undefined): 
   );
 }
 
-async function buildWithFileSnapshot(job: Job, into: string): Promise<void> {
+async function buildWithFileSnapshot(job: Job, into: string): Promise<LogIndex> {
   const directory = path.join(into, 'raft', 'snapshots', snapshotId(job.position, job.now.getTime()));
   await streamSnapshot(directory, job.position, [job.server], job.readState);
   writeLogAndId(job, into);
+  return job.position.index;
 }
 
 /** vault.db takes the place of Vault's snapshots. Its values stay encrypted, so writing it needs no key. */
-async function buildVault(job: Job, into: string): Promise<void> {
-  const { snapshot, server, position } = job;
+async function buildVault(job: Job, into: string): Promise<LogIndex> {
+  const { snapshot, server, log } = job;
+  const planned = log && (await planAdvance({ after: job.position.index, log, readState: job.readState }));
+  // The review of the replay has reported a reason why no entry can be applied here.
+  const advance = typeof planned === 'string' ? null : planned;
+  const position = advance?.to ?? job.position;
   fs.mkdirSync(path.join(into, 'raft', 'snapshots'), { recursive: true, mode: 0o700 });
   const config = encodeConfigBucket(position.index, [server], position);
   const fill = async (put: (key: Uint8Array, value: Uint8Array) => void): Promise<void> => {
+    const written = readLivePairs(() => log?.entries() ?? [], advance?.writes ?? new Map());
+    let next = written.next();
+    const putWritten = (before: Uint8Array | null): void => {
+      for (; !next.done && (before === null || Buffer.compare(next.value[0], before) < 0); next = written.next())
+        if (!isLeaderRecord(next.value[0])) put(...next.value);
+    };
     const reader = new StorageEntryReader((key, value) => {
-      if (!isLeaderRecord(key)) put(key, value);
+      putWritten(key);
+      if (!isLeaderRecord(key) && advance?.writes.has(Buffer.from(key).toString('latin1')) !== true) put(key, value);
     });
     await job.readState((chunk) => reader.write(chunk));
     reader.end();
     if (reader.problem !== null) throw badSnapshotError(snapshot, reader.problem.message);
+    putWritten(null);
   };
   const file = path.join(into, 'vault.db');
   await streamFreshBolt(file, [config], { name: DATA_BUCKET, fill }).catch((error: unknown) => {
     throw error instanceof RangeError ? badSnapshotError(snapshot, `is not Vault's: ${error.message}`) : error;
   });
-  writeLogAndId({ ...job, log: job.log && withoutLeaderRecords(job.log) }, into);
+  writeLogAndId({ ...job, log: log && withoutLeaderRecords(log) }, into);
+  return position.index;
 }
 
 function writeLogAndId({ position, server, log }: Job, into: string): void {
@@ -168,7 +185,12 @@ function writeLogAndId({ position, server, log }: Job, into: string): void {
 }
 
 /** Reads the directory back, as the server would. */
-function checkRestored(directory: string, product: HashicorpKind, { server, position, log }: Job): CheckLine[] {
+function checkRestored(
+  directory: string,
+  product: HashicorpKind,
+  { server, position, log }: Job,
+  applied: LogIndex,
+): CheckLine[] {
   const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
   const [snapshot] = report.snapshots;
@@ -183,11 +205,7 @@ function checkRestored(directory: string, product: HashicorpKind, { server, posi
       ? []
       : [checkLine('log', report.lastEntry.index === log.last.index, `log up to entry ${report.lastEntry.index}`)]),
     product === 'vault'
-      ? checkLine(
-          'state',
-          keys > 0 && report.appliedIndex === position.index,
-          `${keys} keys at entry ${report.appliedIndex}`,
-        )
+      ? checkLine('state', keys > 0 && report.appliedIndex === applied, `${keys} keys at entry ${report.appliedIndex}`)
       : checkLine(
           'snapshot',
           snapshot?.status === 'verified' && snapshot.index === position.index,

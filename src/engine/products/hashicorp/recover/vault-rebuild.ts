@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { counter, insidePath, plannedWrite } from '../../../disk/target-kit.ts';
-import { type BoltPair, writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
+import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import { assess } from '../../../model/assessment.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { FileChange } from '../../../model/plan.ts';
@@ -11,14 +11,12 @@ import type { LogPosition } from '../../../raft/core/types.ts';
 import { decodeServers, type RaftServer } from '../disk/configuration.ts';
 import type { RaftLayout } from '../disk/layout.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
-import { type LastWrite, replayVaultLog, VaultCommands } from '../disk/vault-replay.ts';
+import { replayVaultLog } from '../disk/vault-replay.ts';
 import { findingEffects } from '../store.ts';
 import { encodeConfigBucket } from '../disk/vault-state.ts';
 import { notStartableError } from './layout-rules.ts';
 import { readResult } from './result-checks.ts';
-
-/** The values of this many bytes are collected in one pass over the log. */
-const BATCH_BYTES = 64 << 20;
+import { liveKeys, readLivePairs } from './vault-values.ts';
 
 /** The vault.db that is rebuilt from the log. */
 export const vaultRebuildSchema = z.strictObject({ file: insidePath, keys: counter });
@@ -65,10 +63,13 @@ export function buildVaultState(dataDir: string, into: string, { file }: VaultRe
   const source = readResult(dataDir);
   const { writes } = replayVaultLog(source.records({ to: kept.index }));
   const { index, servers } = newestConfiguration(source, kept);
+  function* entries() {
+    for (const record of source.records({ to: kept.index })) if (record.type === 'entry') yield record;
+  }
   fs.mkdirSync(into, { recursive: true });
   const buckets = [
     encodeConfigBucket(index, servers, kept),
-    { name: DATA_BUCKET, items: readPairsInBatches(source, liveKeys(writes), kept) },
+    { name: DATA_BUCKET, items: readLivePairs(entries, writes) },
   ];
   writeFreshBolt(path.join(into, file), buckets, { freelist: 'none' });
 }
@@ -82,41 +83,6 @@ export function vaultRebuildLine(
   const ok = report.state?.keys === keys && report.appliedIndex === kept.index;
   const found = `${report.state?.keys ?? 'no'} keys at entry ${report.appliedIndex ?? 0}`;
   return { name: file, ok, detail: ok ? `${found}, as in the log` : `${found}, planned ${keys} at ${kept.index}` };
-}
-
-function liveKeys(writes: ReadonlyMap<string, LastWrite>): [string, LastWrite][] {
-  return [...writes].filter(([, { crc }]) => crc !== null).sort(([a], [b]) => (a < b ? -1 : 1));
-}
-
-function* readPairsInBatches(
-  source: MemberReading,
-  keys: readonly [string, LastWrite][],
-  kept: LogPosition,
-): Generator<BoltPair> {
-  let batch = new Map<string, LastWrite>();
-  let bytes = 0;
-  for (const [key, write] of keys) {
-    batch.set(key, write);
-    bytes += write.bytes;
-    if (bytes < BATCH_BYTES) continue;
-    yield* readValues(source, batch, kept);
-    [batch, bytes] = [new Map(), 0];
-  }
-  yield* readValues(source, batch, kept);
-}
-
-function readValues(source: MemberReading, batch: ReadonlyMap<string, LastWrite>, kept: LogPosition): BoltPair[] {
-  const commands = new VaultCommands();
-  const values = new Map<string, Buffer>();
-  for (const record of source.records({ to: kept.index })) {
-    if (record.type !== 'entry') continue;
-    for (const { key, value } of commands.writesOf(record) ?? [])
-      if (value !== null && batch.get(key)?.index === record.index) values.set(key, Buffer.from(value));
-  }
-  return [...batch.keys()].flatMap((key): BoltPair[] => {
-    const value = values.get(key);
-    return value === undefined ? [] : [[Buffer.from(key, 'latin1'), value]];
-  });
 }
 
 function newestConfiguration(source: MemberReading, kept: LogPosition): { index: number; servers: RaftServer[] } {

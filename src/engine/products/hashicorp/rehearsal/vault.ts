@@ -30,7 +30,9 @@ import { unlessThrown } from '../../../system/or-else.ts';
 import { runShell } from '../../../system/process.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { layoutAt } from '../disk/layout.ts';
+import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
+import { VaultCommands } from '../disk/vault-replay.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import { APIS, parseAnswer } from '../live/api.ts';
 import { isLeaderRecord } from '../recover/vault-leader.ts';
@@ -277,25 +279,39 @@ async function checkRead(ask: Ask): Promise<Omit<CheckLine, 'name'>> {
   return { ok: Object.keys(mounts).length > 0, detail: `the token is found in the data, and sees ${engines}` };
 }
 
+/** The keys of the entries that the restore has applied itself. It has compared those with the log. */
+function listWrittenKeys(directory: string, after: number): Set<string> {
+  const to = readVaultState(directory, STATE_FILE)?.index ?? after;
+  const commands = new VaultCommands();
+  const keys = new Set<string>();
+  for (const record of to > after ? raftBoltdbReader.read(directory, { depth: 'log' }).records({ to }) : [])
+    for (const { key } of (record.type === 'entry' && commands.writesOf(record)) || []) keys.add(key);
+  return keys;
+}
+
 export const backupRules: BackupRules = {
   address: UNUSED_ADDRESS,
 
   /** Vault has no call that hashes its storage, and changes it as soon as it is unsealed. So the file is compared. */
   async prepare(copy) {
     const [expected, found] = [new SetDigest(), new SetDigest()];
+    const written = listWrittenKeys(copy.directory, copy.snapshot.index ?? 0);
+    const isCompared = (key: Uint8Array): boolean => !written.has(Buffer.from(key).toString('latin1'));
     await copy.readRecords((_type, key, entry) => {
       // A restore leaves these out, so the comparison fails if the copy holds one.
-      if (isLeaderRecord(Buffer.from(key))) return;
+      if (isLeaderRecord(Buffer.from(key)) || !isCompared(Buffer.from(key))) return;
       const fields: Uint8Array[] = [new Uint8Array(), new Uint8Array()];
       for (const reader = new ProtobufReader(entry); reader.next();)
         if (reader.field <= fields.length) fields[reader.field - 1] = reader.bytes;
       expected.add(...fields);
     });
     using source = FileSource.open(path.join(copy.directory, STATE_FILE));
-    for (const { key, value } of BoltFile.open(source).bucket(DATA_BUCKET)?.items() ?? []) found.add(key, value);
+    for (const { key, value } of BoltFile.open(source).bucket(DATA_BUCKET)?.items() ?? [])
+      if (isCompared(key)) found.add(key, value);
     const ok = found.equals(expected);
+    const others = written.size === 0 ? '' : ` and ${counted(written.size, 'key')} of the log`;
     const comparison = ok
-      ? 'byte for byte as in the snapshot, without the records of its active node'
+      ? `byte for byte as in the snapshot, without the records of its active node${others}`
       : `which differ from the ${expected.count} of the snapshot`;
     return {
       checks: [

@@ -21,20 +21,26 @@ export class SealSettings {
     if (key.length === RECOVERY.length && RECOVERY.equals(key)) this.recovery = parseSettings(value);
   }
 
-  needs(): SnapshotNeed[] {
+  /** @param entry The entry of a log that has stored these settings, if they are not those of a snapshot. */
+  needs(entry?: number): SnapshotNeed[] {
     const { seal, recovery } = this;
     if (seal === null) return [];
     const { type: provider, shares, threshold } = seal;
+    const made = entry === undefined ? {} : { madeAtIndex: entry };
     if (provider === 'shamir') {
       const keys = shares === 1 ? 'the one unseal key' : `${threshold} of the ${shares} unseal keys`;
-      const detail = `${keys} that the Vault had when the snapshot was taken (seal: shamir)`;
-      return [{ kind: 'unseal-keys', provider, shares, threshold, detail }];
+      const detail =
+        entry === undefined
+          ? `${keys} that the Vault had when the snapshot was taken (seal: shamir)`
+          : `${keys} made at entry ${entry}, and no earlier one (seal: shamir)`;
+      return [{ kind: 'unseal-keys', provider, shares, threshold, detail, ...made }];
     }
     const counts = recovery === null ? {} : { shares: recovery.shares, threshold: recovery.threshold };
     const useless =
       recovery === null ? '' : `. The recovery keys (${recovery.threshold} of ${recovery.shares}) cannot unseal it`;
-    const detail = `the original seal block, and access to the key that it names (auto-unseal: ${provider})${useless}`;
-    return [{ kind: 'auto-unseal', provider, ...counts, detail }];
+    const block = entry === undefined ? 'the original seal block' : `the seal block in use from entry ${entry} on`;
+    const detail = `${block}, and access to the key that it names (auto-unseal: ${provider})${useless}`;
+    return [{ kind: 'auto-unseal', provider, ...counts, detail, ...made }];
   }
 }
 

@@ -108,7 +108,7 @@ export function describeRestoreCourse(
   const gap = dropped === null ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
   const findings = [fetched, replay].flatMap((each) => each?.findings ?? []);
   const risks = [
-    ...describeNeeds(snapshot),
+    ...describeNeeds(replay?.base.snapshot ?? snapshot),
     ...findings.map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
   ];

@@ -39,6 +39,8 @@ export interface ProtectionFacts {
   readonly tasks: TaskRecords;
   /** The title of the product, if a restore runs its program to apply the log. */
   readonly replayingProgram: string | null;
+  /** Whether a log can replace the keys that unseal its snapshot. */
+  readonly hasSeal?: boolean;
 }
 
 export async function readProtection(store: ObjectStore, catalog: Catalog): Promise<Protection> {
@@ -52,6 +54,7 @@ export async function readProtection(store: ObjectStore, catalog: Catalog): Prom
     catalog,
     shipper,
     tasks,
+    hasSeal: rules?.listKeyChanges != null,
     replayingProgram: rules?.apply == null ? null : (product?.title ?? null),
   });
 }
@@ -157,7 +160,7 @@ function checkTask(name: string, record: TaskRecord | null, nowMs: number): Doct
   return [isOverdue(record, nowMs) ? warning(name, `overdue: ${detail}`, READ_THE_LOG) : good(name, detail)];
 }
 
-function listNeeds({ record, history }: Backup, { replayingProgram }: ProtectionFacts): string[] {
+function listNeeds({ record, history }: Backup, { replayingProgram, hasSeal = false }: ProtectionFacts): string[] {
   const {
     recipients,
     needs = ['any keys that snapshot rehearse names, because an older version has not recorded them'],
@@ -165,6 +168,9 @@ function listNeeds({ record, history }: Backup, { replayingProgram }: Protection
   return [
     ...(recipients.length === 0 ? [] : [`the private age key for ${recipients.join(' or ')}`]),
     ...needs,
+    ...(history !== null && hasSeal
+      ? ['or the unseal keys of a later rotation, if snapshot verify --repo lists one']
+      : []),
     ...(history === null || replayingProgram === null
       ? []
       : [`the program of ${replayingProgram}, which applies the log`]),

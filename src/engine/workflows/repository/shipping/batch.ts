@@ -16,6 +16,8 @@ export interface Batch {
   readonly tip: Tip;
   /** Whether its last entry ends the history. */
   readonly needsSnapshot: boolean;
+  /** The last of its entries that cannot be decoded. */
+  readonly undecodable: LogIndex | null;
   /** When the leader appended its last entry, if the log shows that. */
   readonly appendedAtMs: number | null;
 }
@@ -55,6 +57,7 @@ async function readOnce(
 ): Promise<Batch | NoBatch> {
   const encoded: Buffer[] = [];
   let [bytes, next, isProven, isDiverged, needsSnapshot] = [0, cursor.index, false, false, false];
+  let undecodable: LogIndex | null = null;
   for await (const entry of tail.entries(cursor.index, commit.index)) {
     // A log may begin directly after a snapshot.
     if (next === cursor.index && cursor.isSnapshot === true && entry.index === next + 1) next++;
@@ -68,12 +71,19 @@ async function readOnce(
       encoded.push(encodeEntry(entry));
       bytes += entry.data.length;
       needsSnapshot = rules.needsSnapshot(entry);
+      if (rules.isUndecodable(entry)) undecodable = entry.index;
     }
   }
   if (isProven && isDiverged) return 'diverged';
   const [last] = decodeEntries(encoded.at(-1) ?? Buffer.alloc(0));
   return isProven && last !== undefined
-    ? { content: Buffer.concat(encoded), tip: toTip(last), needsSnapshot, appendedAtMs: readAppendTime(last) }
+    ? {
+        content: Buffer.concat(encoded),
+        tip: toTip(last),
+        needsSnapshot,
+        undecodable,
+        appendedAtMs: readAppendTime(last),
+      }
     : 'waiting';
 }
 

@@ -123,14 +123,16 @@ export class Shipper {
     const end = findStoredEnd(catalog);
     if (end === null) return this.apply({ type: 'no-history', reason: 'first' });
     const own: OwnEntry[] = [];
+    let undecodable: LogIndex | undefined;
     for (const tip of end.tips) {
       const entry = await readEntry(member, tip.index);
+      if (entry !== null && member.rules.isUndecodable(entry)) undecodable = entry.index;
       if (entry !== null) own.push({ isSame: isAtCursor(entry, tip), endsHistory: member.rules.needsSnapshot(entry) });
     }
     const recipients = chooseRecipients(catalog, this.options.recipients);
     const reason = findBreak(end, { state, own, recipients, hasRevisions: countsRevisions(source.kind) });
     if (reason !== null) return this.apply({ type: 'no-history', reason });
-    const { history } = end;
+    const history = { ...end.history, undecodable };
     this.adopt({ type: 'resumed', history });
     yield { event: 'resumed', history: history.name, index: history.cursor.index };
   }

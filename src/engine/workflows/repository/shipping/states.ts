@@ -12,10 +12,12 @@ const ROUNDS_TO_BELIEVE = 3;
  */
 const BEHIND_MS = 5000;
 const BEHIND_AGAIN_MS = 300_000;
+/** A later version of a server may write entries that cannot be decoded all the time, and each snapshot is costly. */
+const UNDECODABLE_AGAIN_MS = 600_000;
 const MAX_OPEN_PROOFS = 64;
 
 /** Why a new history begins. */
-export type HistoryStart = 'first' | 'gap' | 'restored' | 'upgraded-or-recovered' | 'new-keys';
+export type HistoryStart = 'first' | 'gap' | 'restored' | 'upgraded-or-recovered' | 'new-keys' | 'undecodable-entry';
 
 /** The leader has confirmed that no write before this time has a higher index. */
 export interface Proof {
@@ -37,6 +39,10 @@ export interface OpenHistory {
   readonly complete: Proof | null;
   /** When it was begun, if that was because the endpoint was behind. */
   readonly probedAt: number | null;
+  /** The last shipped entry that cannot be decoded, so that a restore may be unable to cross it. */
+  readonly undecodable?: LogIndex | undefined;
+  /** When such an entry last led to a snapshot, in this history or an earlier one. */
+  readonly coveredAt?: number | undefined;
 }
 
 export type ShipperState =
@@ -92,7 +98,10 @@ export function transition(state: ShipperState, input: ShipperInput): ShipperSta
       return { name: 'shipping', history: input.history, openProofs: [] };
     case 'snapshot-stored': {
       const wasProbe = state.name === 'needs-snapshot' && state.isProbe === true && input.continues;
-      return { name: 'shipping', history: { ...input.history, probedAt: wasProbe ? input.at : null }, openProofs: [] };
+      const before = state.name === 'resuming' ? null : state.history;
+      const coveredAt = before?.undecodable === undefined ? before?.coveredAt : input.at;
+      const history = { ...input.history, probedAt: wasProbe ? input.at : null, coveredAt };
+      return { name: 'shipping', history, openProofs: [] };
     }
     case 'asked':
       return isFollowing(state) ? afterAsking(state, input.index, input.at) : state;
@@ -117,6 +126,8 @@ export function mayProbe({ probedAt }: OpenHistory, at: number): boolean {
 
 function afterAsking(state: Following, index: LogIndex, at: number): ShipperState {
   const { history } = state;
+  if (history.undecodable !== undefined && at - (history.coveredAt ?? -Infinity) > UNDECODABLE_AGAIN_MS)
+    return { name: 'needs-snapshot', reason: 'undecodable-entry', history };
   if (index >= history.cursor.index) return withDoubts(state, { behindSince: null });
   const behindSince = doubtsOf(state).behindSince ?? at;
   if (at - behindSince > BEHIND_MS && mayProbe(history, at))
@@ -132,7 +143,8 @@ function afterReading(state: Following, outcome: NoBatch): ShipperState {
 }
 
 function afterUploading(state: Following, batch: Omit<Batch, 'content'>, atMs: number): ShipperState {
-  const history = { ...state.history, cursor: batch.tip, atMs, appendedAtMs: batch.appendedAtMs };
+  const undecodable = batch.undecodable ?? state.history.undecodable;
+  const history = { ...state.history, cursor: batch.tip, atMs, appendedAtMs: batch.appendedAtMs, undecodable };
   if (batch.needsSnapshot) return { name: 'needs-snapshot', reason: 'upgraded-or-recovered', history };
   return withDoubts({ ...state, history }, { misreads: 0 });
 }
