@@ -5,6 +5,7 @@ import type { Product } from '../../src/engine/products/product.ts';
 export const product: Product = {
   name: 'toy',
   title: 'Toy',
+  forks: [],
   client: {
     localEndpoint: null,
     variables: {},
@@ -76,6 +77,7 @@ export const product: Product = {
       recover: { areIgnored: false, effect: 'The new cluster may obey an old leader.' },
       restore: { areIgnored: false, effect: 'The new cluster may obey an old leader.' },
     },
+    startBarriers: [],
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     foundsWithoutRevision: false,

@@ -25,6 +25,8 @@ export interface ConsentRequest {
   readonly execute: boolean;
   readonly confirm: string | undefined;
   readonly clusterId: string;
+  /** Set if the cluster has no id, and `clusterId` is another word that stands for it. */
+  readonly isStandIn?: boolean;
   /** Changes to a practice cluster need no confirmation. */
   readonly isLab: boolean;
   /** Why the change must be confirmed, or null if it need not be. */
@@ -55,13 +57,19 @@ export async function consentTo(request: ConsentRequest, prompter: Prompter = TE
   if (!prompter.isInteractive)
     throw new UsageError(
       `this needs your confirmation: ${severe}`,
-      `To continue, add the id of the cluster: --confirm ${shortId(clusterId)}`,
+      request.isStandIn === true
+        ? `To continue, add --confirm ${shortId(clusterId)}. This word stands for the cluster, and chooses no host`
+        : `To continue, add the id of the cluster: --confirm ${shortId(clusterId)}`,
     );
   if (request.preview !== undefined) prompter.show(request.preview);
   const part = clusterId.length > CONFIRM_CHARS ? ` (at least ${CONFIRM_CHARS} characters)` : '';
-  const typed = (await prompter.ask(`Type the cluster id${part} to continue:`)).trim();
+  const what = request.isStandIn === true ? clusterId : 'the cluster id';
+  const typed = (await prompter.ask(`Type ${what}${part} to continue:`)).trim();
   if (typed.length >= Math.min(CONFIRM_CHARS, clusterId.length) && clusterId.startsWith(typed)) return 'go';
-  throw new DeclinedError('not confirmed; nothing was changed', `The cluster id is ${clusterId}`);
+  throw new DeclinedError(
+    'not confirmed; nothing was changed',
+    request.isStandIn === true ? `Type ${clusterId}` : `The cluster id is ${clusterId}`,
+  );
 }
 
 /** What `--confirm` takes: the first characters of the id. */

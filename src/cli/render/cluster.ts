@@ -117,7 +117,7 @@ export interface MemberExtras {
 export function* memberListLines(list: MemberList, kind: string, style: Style, shown: MemberExtras = {}): Lines {
   const { members, pendingChange } = list;
   const generation = (list.generation ?? 1) > 1 ? `  generation ${list.generation}` : '';
-  const context = `${kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
+  const context = `${list.fork ?? kind}  cluster ${list.clusterId}${generation}  term ${list.term}  commit ${list.commitIndex}`;
   yield* head(style, clusterHealth(list), marginWords(list), context);
   yield* memberTable(members, style, shown);
   if (pendingChange !== null)
@@ -216,7 +216,7 @@ export function* membershipChangeLines(screen: MembershipChangeScreen, style: St
   const notes = findings.filter(({ severity }) => severity === 'warn');
   const { before, after, severe } = plan;
   const word = state === 'partial' ? 'PARTLY DONE' : capitals(state);
-  yield* head(style, word, `${plan.title}${NOTES[state]}`, `${screen.kind}  cluster ${plan.clusterId}`);
+  yield* head(style, word, `${plan.title}${NOTES[state]}`, `${plan.fork ?? screen.kind}  cluster ${plan.clusterId}`);
   const fateOf = ({ sign, healthy }: MemberDiff): string =>
     sign === '+' ? 'new' : sign === '-' ? 'leaves' : healthy ? 'up' : 'DOWN';
   yield* table(style, plan.members, [
@@ -246,10 +246,10 @@ export function* membershipChangeLines(screen: MembershipChangeScreen, style: St
 
 /** `leader show`: who, since when, in which term. */
 export function leaderLines(view: LeaderView, kind: string, nowMs: number, style: Style): string[] {
-  const { leader, name, term, since } = view;
-  if (leader === null) return head(style, 'NO LEADER', `term ${term}`, kind);
+  const { leader, name, term, since, fork: product = kind } = view;
+  if (leader === null) return head(style, 'NO LEADER', `term ${term}`, product);
   const age = since === null ? '' : `  for ${showDuration(Math.max(0, nowMs - Date.parse(since)))}`;
-  const context = name === undefined ? kind : `${kind}  id ${leader}`;
+  const context = name === undefined ? product : `${product}  id ${leader}`;
   return head(style, 'LEADER', `${style.strong(name ?? leader)}  term ${term}${age}`, context);
 }
 
@@ -264,7 +264,7 @@ export function stepdownLines(
   done: StepdownReport | null,
   style: Style,
 ): string[] {
-  const context = `${kind}  cluster ${list.clusterId}`;
+  const context = `${list.fork ?? kind}  cluster ${list.clusterId}`;
   const [from, to] = [done?.before.leader ?? list.leader ?? '', done?.after.leader ?? target].map((id) =>
     nameOf(list, id),
   );

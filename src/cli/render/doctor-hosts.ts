@@ -89,7 +89,7 @@ function* section(report: RemoteHostReport, isVerbose: boolean, style: Style): L
   // The process in a container is not known by its pid.
   const state = checks.some(({ name }) => name === 'serving') ? 'running' : 'not running';
   const process = kind === null ? [] : pid === null ? state : `pid ${pid}`;
-  yield [style.strong(host), kind ?? [], dataDir ?? [], process].flat().join('  ');
+  yield [style.strong(host), report.fork ?? kind ?? [], dataDir ?? [], process].flat().join('  ');
   const passed = isVerbose ? [] : checks.filter(({ ok }) => ok === true);
   yield* checkRows(worstFirst(checks.filter((check) => !passed.includes(check))), style);
   if (passed.length > 0) yield* hang(style, `  ${style.good('ok')}    `, passed.map(({ name }) => name).join(', '));

@@ -18,7 +18,7 @@ export function* doctorLines(report: DoctorReport, next: readonly Command[], sty
   const word =
     diagnosis !== null ? 'UNHEALTHY' : report.state === 'well' && failed.length > 0 ? 'WARNING' : healthWord(report);
   const summary = verdict(report.checks) + (failed.length === 0 ? '' : `; ${failed.length} failed on the hosts`);
-  yield* head(style, word, summary, `${report.kind}  cluster ${report.clusterId}`);
+  yield* head(style, word, summary, `${report.fork ?? report.kind}  cluster ${report.clusterId}`);
   yield* diagnosisLines(diagnosis, next, style);
   if (report.endpoints !== undefined) yield* endpointLines(report.endpoints, style);
   // Without a leader the checks keep their order, because the first failure is the one to fix.

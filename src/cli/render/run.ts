@@ -20,6 +20,8 @@ const ACTIONS: Readonly<Record<HostAction, string>> = {
 
 const EDITS_STAY = 'The run makes the edits that prove necessary, and they stay.';
 
+const NO_CLUSTER_ID = 'The data has no cluster id. The word after --confirm stands for it, and chooses no host.';
+
 const LABEL_WIDTH = 8;
 const labelled = (style: Style, ...row: Paragraph): string[] => paragraphs(style, [row], LABEL_WIDTH);
 
@@ -29,10 +31,11 @@ export function runLines(report: RunReport, style: Style, decision?: string): Li
 }
 
 function* previewLines(report: RunReport, style: Style, decision: string | undefined): Lines {
-  const { situation, summary, hosts, source, product, clusterId, obstacles = [] } = report;
+  const { situation, summary, hosts, source, fork: product = report.product, clusterId, obstacles = [] } = report;
   const isLeftToOperator = (report.installer?.steps.length ?? 0) > 0;
   const isIdle = hosts.every(({ action }) => action === 'keep' || action === 'missing');
   const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
+  const isRebuild = situation === 'recover' || situation === 'restore';
   const subject = verdict === 'preview' ? `${situation} ` : '';
   yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
   yield* hang(style, '  ', summary);
@@ -50,6 +53,7 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     ...noteLines(report.risks, style),
     ...(isIdle ? missingPodLines(report, style) : []),
     ...storedValueLines(report, style),
+    ...labelled(style, 'Confirm', isRebuild && clusterId === null ? NO_CLUSTER_ID : null),
     ...labelled(style, 'Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad),
     ...labelled(style, 'Blocked', isLeftToOperator ? null : obstacleLines(obstacles), style.bad),
   ];

@@ -10,7 +10,7 @@ import type { Lines, Style } from './style.ts';
 
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
 export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflight, style: Style): Lines {
-  const context = `${plan.kind}  cluster ${plan.clusterId}`;
+  const context = `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`;
   yield* head(style, 'PLAN', `${describeVersionChange(plan)}, nothing changed`, context);
   yield* checks(
     style,
@@ -61,7 +61,7 @@ export function* upgradeReportLines(
         findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : capitals(state),
         `${describeVersionChange(plan)}: ${count}${gap}`,
       ];
-  yield* head(style, verdict, object, `${plan.kind}  cluster ${plan.clusterId}`);
+  yield* head(style, verdict, object, `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`);
   const isOver = isAborting || state === 'aborted';
   yield* table(style, members, [
     {

@@ -196,6 +196,7 @@ and 9 if there is no data to recover from.`;
       : await consentTo({
           ...flags,
           clusterId: preview.confirm,
+          isStandIn: preview.clusterId === null,
           isLab: false,
           severe: severe ?? (isGuided ? 'it starts servers' : null),
           preview: (style) => [

@@ -1,6 +1,7 @@
 import { UnreachableError } from '../errors.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../system/wait.ts';
 import type { CallOptions, LiveCluster } from '../live/cluster.ts';
+import { waitForReports } from '../live/confirm-voters.ts';
 import { NoLeaderError } from '../live/failures.ts';
 import { type LiveMember, type MemberList, memberOf } from '../live/member-list.ts';
 
@@ -41,7 +42,7 @@ export async function listAfterElection(
   const waitMs = Math.min(expectedWaitMs(first), timeoutMs / 2) - spentMs();
   if (waitMs > 0) await waitUntil(isSettled, { timeoutMs: waitMs, clock, endsEarly: true });
   if (last instanceof Error) throw last;
-  return last;
+  return waitForReports(cluster, last, clock);
 }
 
 function expectedWaitMs(answer: MemberList | UnreachableError): number {

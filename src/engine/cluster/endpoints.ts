@@ -1,7 +1,7 @@
 // The part of the view that needs no hosts: the member list, and what each endpoint says about itself.
 import { InspectorError } from '../errors.ts';
 import type { LiveCluster, SilentMember } from '../live/cluster.ts';
-import { findSilentFollowers, markSilent } from '../live/confirm-voters.ts';
+import { awaitsReports, findSilentFollowers, waitForReports, markSilent } from '../live/confirm-voters.ts';
 import { type EndpointState, endpointState } from '../live/endpoint-state.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../live/member-list.ts';
 import { parseHost } from '../system/route.ts';
@@ -57,6 +57,10 @@ export const PATIENCE = 3;
 /** Lists the members. If a server says that it serves although it gave no list in time, it is asked again for longer. */
 export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
   const look = await lookOnce(cluster, access, timeoutMs);
+  if (look.list !== null && awaitsReports(look.list)) {
+    await waitForReports(cluster, look.list);
+    return lookOnce(cluster, access, timeoutMs);
+  }
   const isMissed = look.list === null ? mayPass(look.error) : look.list.leader === null;
   const hasLeader = look.rows.some(({ state, isLeader }) => state === 'serving' && isLeader);
   return isMissed && hasLeader && !hasTimeLimit() ? lookOnce(cluster, access, PATIENCE * timeoutMs) : look;
@@ -182,6 +186,7 @@ export function withRows(list: MemberList, rows: readonly EndpointRow[]): Member
     if (row.state === 'sealed' || row.state === 'removed' || (row.state === 'empty' && !member.healthy))
       return { ...known, version, healthy: false, problem: row.problem };
     if (isUnknown !== true && (list.leader !== null || member.healthy || row.memberId === null)) return member;
+    if (list.leader !== null && row.state === 'no-leader') return member;
     const healthy = row.state === 'serving' || row.state === 'no-leader';
     return { ...known, version, healthy, problem: healthy ? null : row.problem };
   });

@@ -111,6 +111,8 @@ export interface ProductRecovery {
   readonly restoreEffects?: readonly string[];
   /** What a recovered copy can still do to an old cluster that runs, and how to prevent that. */
   readonly copyWarning?: { readonly message: string; readonly fix: string };
+  /** The rules of findings about a file with which a server may refuse to start, and which it can do without. */
+  readonly startBarriers: readonly string[];
   /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */
   readonly cachingPrograms: readonly string[];
   /** The flag or setting that names the data directory; null if no single flag or setting does. */

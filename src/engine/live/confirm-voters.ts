@@ -1,6 +1,8 @@
 // Products call a member healthy for a while after it has failed, and Vault does so for as long as it sends heartbeats.
 import { withinTimeLimit } from '../system/time-limit.ts';
+import { type Clock, waitUntil } from '../system/wait.ts';
 import type { ConfirmOptions, LiveCluster, SilentMember } from './cluster.ts';
+import { unlessFailed } from './failures.ts';
 import { type MemberList, memberNamed, toleranceOf } from './member-list.ts';
 
 /** The time within which the leader of every product hears from a follower that works. */
@@ -8,6 +10,31 @@ export const SIGN_OF_LIFE_MS = 10_000;
 const NEEDED_MS = SIGN_OF_LIFE_MS + 2000;
 
 export const NOT_HEARD = 'its leader no longer hears from it';
+
+const REPORT_POLL_MS = 500;
+
+export function awaitsReports({ leader, members }: MemberList): boolean {
+  return leader !== null && members.some(({ isUnknown }) => isUnknown === true);
+}
+
+/**
+ * Reads the members again until each has reported to a new leader, or has had the time to. Those that a short
+ * `--timeout` does not wait for stay unknown.
+ */
+export async function waitForReports(
+  cluster: Pick<LiveCluster, 'memberList'>,
+  first: MemberList,
+  clock?: Clock,
+): Promise<MemberList> {
+  let list = first;
+  const hasAll = async (leftMs: number): Promise<boolean> => {
+    list = (await unlessFailed(cluster.memberList({ timeoutMs: leftMs }))) ?? list;
+    return !awaitsReports(list);
+  };
+  const wait = { timeoutMs: withinTimeLimit(2 * NEEDED_MS) / 2, intervalMs: REPORT_POLL_MS, endsEarly: true };
+  if (awaitsReports(list)) await waitUntil(hasAll, { ...wait, ...(clock && { clock }) });
+  return list;
+}
 
 /** Returns the followers that are not seen to work. A `--timeout` that is too short for this skips it. */
 export async function findSilentFollowers(

@@ -20,7 +20,7 @@ export interface LiveMember {
   readonly version: string | null;
   /** True if it answers its leader (or this tool, if there is no leader) and can count towards the quorum. */
   readonly healthy: boolean;
-  /** Set if there is no leader and nothing shows whether it runs. It then does not count as healthy. */
+  /** Set if nothing shows whether it runs, because there is no leader or only a new one. It does not count as healthy. */
   readonly isUnknown?: true;
   /** Set if it announces an address that the configuration does not list. */
   readonly movedTo?: string;
@@ -41,6 +41,8 @@ export interface LiveMember {
 /** The state of a running cluster, as `member list` shows it. */
 export interface MemberList {
   readonly clusterId: string;
+  /** Set if the servers run a fork of the product, such as `openbao`. */
+  readonly fork?: string;
   readonly leader: MemberId | null;
   readonly term: Term;
   readonly commitIndex: LogIndex;
@@ -79,6 +81,8 @@ export interface LeaderView {
   /** The name of the leader, if it is not its id. */
   readonly name?: string;
   readonly term: Term;
+  /** As in `MemberList`. */
+  readonly fork?: string;
   /** When it became leader, in ISO 8601 by the clock of the member that was asked. Null if that is unknown. */
   readonly since: string | null;
 }

@@ -105,6 +105,8 @@ export interface RunReport {
   /** The word for `--confirm`. */
   readonly confirm: string;
   readonly product: string;
+  /** Set if the servers run a fork of the product, such as `openbao`. */
+  readonly fork?: string | undefined;
   readonly clusterId: string | null;
   /** The host or the snapshot whose data is kept, in the situations `recover` and `restore`. */
   readonly source: string | null;

@@ -28,12 +28,21 @@ export interface Store {
   readonly recovery: StoreRecovery;
 }
 
+/** A program that is handled as the product that it descends from, and is shown under its own name. */
+export interface Fork {
+  /** The name in headlines, and the value of `fork` in JSON. */
+  readonly name: string;
+  readonly title: string;
+  readonly programs: readonly string[];
+}
+
 /** A program that runs a Raft cluster. */
 export interface Product {
   /** The value of `--cluster-kind`. */
   readonly name: ClusterKind;
   /** The name in sentences. */
   readonly title: string;
+  readonly forks: readonly Fork[];
   readonly client: ClientConventions;
   readonly membership: MembershipRules;
   /** If null, `upgrade plan` refuses clusters of this product. */

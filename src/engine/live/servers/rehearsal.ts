@@ -1,5 +1,5 @@
 import type { CheckLine } from '../../model/check-line.ts';
-import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { SnapshotFileReport, SnapshotNeed } from '../../model/snapshot-file.ts';
 import type { Isolation } from '../../model/verify-report.ts';
 import type { KeySource } from '../../raft/node/key-source.ts';
 import type { CallOptions, ClusterKind, LiveCluster } from '../cluster.ts';
@@ -43,6 +43,8 @@ export interface ServerCopy extends RehearsalServerOptions {
     readonly clusterId: string | null;
     readonly generation: number | null;
   };
+  /** Set in a preview of a restore, whose `directory` does not exist yet. It is what the snapshot needs. */
+  readonly needs?: readonly SnapshotNeed[];
   /** The quota of the operator's server, if it is known. */
   readonly quotaBytes?: number | undefined;
 }

@@ -47,6 +47,7 @@ const store: Store = {
 const product: Product = {
   name: 'native',
   title: 'the embedded engine',
+  forks: [],
   client: {
     localEndpoint: null,
     variables: {},

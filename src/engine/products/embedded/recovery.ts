@@ -29,6 +29,7 @@ export const storeRecovery: StoreRecovery = {
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   returningVoters: RETURNING_VOTERS,
+  startBarriers: [],
   cachingPrograms: [],
   holdsOnlyDefaults: null,
   foundsWithoutRevision: false,

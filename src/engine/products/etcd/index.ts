@@ -25,7 +25,7 @@ const store: Store = {
     lastResort: 'state-file',
   },
   reading: {
-    title: 'etcd 3.3 to 3.6: write-ahead log, .snap files, db (bbolt)',
+    title: 'etcd 3.3 to 3.7: write-ahead log, .snap files, db (bbolt)',
     logTitle: 'etcd WAL',
     looksFor: ['member/wal/*.wal', 'member/snap/db', 'wal/*.wal beside data/member/snap', '<seq>-<index>.wal', 'db'],
     mainFiles: [/(?:^|\/)snap\/db$/],
@@ -63,6 +63,7 @@ const store: Store = {
 const product: Product = {
   name: 'etcd',
   title: 'etcd',
+  forks: [],
   client: {
     localEndpoint: '127.0.0.1:2379',
     variables: {

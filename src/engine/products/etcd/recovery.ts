@@ -45,6 +45,7 @@ export const storeRecovery: StoreRecovery = {
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   returningVoters: RETURNING_VOTERS,
+  startBarriers: [],
   cachingPrograms: ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'],
   holdsOnlyDefaults: async (dataDir) => (await dataDirectory()).holdsOnlyDefaults(dataDir),
   foundsWithoutRevision: false,

@@ -61,3 +61,5 @@ export const client: Readonly<Record<HashicorpKind, ClientConventions>> = {
     fork: { prefix: 'BAO_', replaces: 'VAULT_' },
   }),
 };
+
+export const OPENBAO = { name: 'openbao', title: 'OpenBao', programs: ['bao', 'openbao'] } as const;

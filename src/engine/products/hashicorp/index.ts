@@ -1,5 +1,5 @@
 import type { Product, ProductFamily, Store } from '../product.ts';
-import { client } from './client.ts';
+import { client, OPENBAO } from './client.ts';
 import { membership } from './membership.ts';
 import { drill, serverDriver } from './server-driver.ts';
 import { upgrade } from './upgrade.ts';
@@ -24,6 +24,7 @@ function product(name: HashicorpKind, title: string): Product {
   return {
     name,
     title,
+    forks: name === 'vault' ? [OPENBAO] : [],
     client: client[name],
     membership: membership[name],
     loadJoinRules: async () => (await import('./join.ts')).joinRules[name],

@@ -97,6 +97,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
     returningVoters: returningVotersFor(product),
     restoreEffects: RESTORE_EFFECTS[product],
     copyWarning: COPY_WARNINGS[product],
+    startBarriers: product === 'consul' ? ['offline-too-long'] : [],
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     foundsWithoutRevision: product === 'consul',

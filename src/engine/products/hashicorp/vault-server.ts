@@ -42,10 +42,18 @@ const SEAL_STATUS = z
 
 export type SealStatus = z.output<typeof SEAL_STATUS>;
 
-/** Looks for `binary`, then for `VAULT_BINARY` or `BAO_BINARY`, then for `vault` or `bao` on PATH. */
-export async function findVault(binary?: string, env = process.env): Promise<FoundVault | null> {
-  const named = binary ?? (env['VAULT_BINARY'] || env['BAO_BINARY'] || null);
-  for (const program of named === null ? ['vault', 'bao'] : [named]) {
+/**
+ * Looks for `binary`, then for `VAULT_BINARY` or `BAO_BINARY`, then for `vault` or `bao` on PATH.
+ * @param preferred The one that is taken if both are there.
+ */
+export async function findVault(
+  binary?: string,
+  env = process.env,
+  preferred: 'vault' | 'bao' = 'vault',
+): Promise<FoundVault | null> {
+  const programs = [preferred, preferred === 'vault' ? 'bao' : 'vault'];
+  const named = binary ?? programs.map((name) => env[`${name.toUpperCase()}_BINARY`]).find(Boolean);
+  for (const program of named === undefined ? programs : [named]) {
     const found = await findProgram(program, ['version'], /((?:Vault|OpenBao) v?\d+\.\d+\.\d+[\w.+-]*)/, env);
     if (found === null) continue;
     const [title, version = ''] = found.version.split(/ v?/);

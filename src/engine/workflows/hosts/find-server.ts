@@ -16,6 +16,7 @@ import { type ServerFacts, serverFacts } from '../../places/from.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
 import { commandProgram, type Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
+import { findFork } from '../../products/forks.ts';
 import type { Product } from '../../products/product.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { resultOrError } from '../../live/failures.ts';
@@ -61,7 +62,10 @@ export interface ServerHints {
 /** The server that is installed on a host, whether it runs or not. All paths are paths on the host. */
 export interface HostServer {
   readonly host: Host;
+  /** If it runs a fork, this has the title of that. */
   readonly product: Product;
+  /** The name of that fork. */
+  readonly fork?: string;
   /** The file or directory in which its settings were found. */
   readonly foundIn: string;
   /** While the server runs, these and the `facts` are those of its process. */
@@ -114,10 +118,13 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
     const { dataDir } = chosen.facts;
     await writeNote(host, kind, { notedAt: Date.now(), dataDir, source, unit, user: owner ?? 'root', overrides });
   };
+  const product = productNamed(kind.profile.kind);
+  const fork = findFork(product, [program ?? [], all.flatMap(startWords)].flat());
   const isDisabled = service.kind === 'systemd' && survey.inventory.findUnit(service.title)?.isEnabled === false;
   return {
     host,
-    product: productNamed(kind.profile.kind),
+    product: fork === undefined ? product : { ...product, title: fork.title },
+    ...(fork && { fork: fork.name }),
     foundIn: survey.from ?? describeSource(chosen),
     settings: withConfiguration(chosen, settings),
     nextStart: {

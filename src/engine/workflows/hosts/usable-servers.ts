@@ -64,7 +64,7 @@ export async function findServers(
   const unusable = results.filter((result) => 'error' in result);
   const [first] = servers;
   if (first === undefined) throw noUsableHost(unusable);
-  const other = servers.find(({ product }) => product !== first.product);
+  const other = servers.find(({ product }) => product.name !== first.product.name);
   if (other !== undefined)
     throw new UsageError(
       `${first.host.name} has a server of ${first.product.title}, and ${other.host.name} one of ${other.product.title}`,

@@ -21,6 +21,8 @@ import { refusalHint } from '../../live/failures.ts';
 /** The steps of a membership command, computed from the current member list without side effects. */
 export interface MembershipPlan {
   readonly clusterId: string;
+  /** As in `MemberList`. */
+  readonly fork?: string;
   readonly title: string;
   readonly steps: readonly PlannedStep[];
   readonly before: ConfigurationView;
@@ -61,6 +63,7 @@ export function planMembership(
   const { after, severe } = simulate(list.members, steps);
   return {
     clusterId: list.clusterId,
+    ...(list.fork !== undefined && { fork: list.fork }),
     title: describeRequest(asked),
     steps: joinsByItself ? waitInsteadOfJoining(steps, list) : steps,
     before: toConfigurationView(list.members),

@@ -30,6 +30,8 @@ export const UPGRADE_PLAN = z.object({
   createdAt: z.string(),
   tool: z.string(),
   kind: z.enum(CLUSTER_KINDS),
+  /** Set if the servers run a fork of the product. */
+  fork: z.string().exactOptional(),
   clusterId: z.string(),
   from: z.string(),
   to: z.string().regex(FULL_VERSION, 'not a version'),
@@ -210,6 +212,7 @@ export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, t
     createdAt,
     tool,
     kind,
+    ...(list.fork !== undefined && { fork: list.fork }),
     clusterId: list.clusterId,
     from,
     to,

@@ -3,9 +3,19 @@ import type { Connection } from '../../../live/connection.ts';
 import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
-import { APIS, CONFIGURATION, type HashicorpKind, HEALTH, openApi, parseAs, raftAddressOf } from './api.ts';
+import {
+  APIS,
+  CONFIGURATION,
+  type HashicorpKind,
+  HEALTH,
+  openApi,
+  parseAnswer,
+  parseAs,
+  raftAddressOf,
+} from './api.ts';
 import { isLeaderless } from './failures.ts';
 import { hasLostMajority } from './lost-majority.ts';
+import { isOpenBao } from './openbao.ts';
 
 /** Returns null if no answer came. */
 export type Get = (path: string) => Promise<HttpAnswer | null>;
@@ -20,14 +30,17 @@ export async function askHashicorpEndpoint(
   const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
   const endsAt = performance.now() + timeoutMs;
   const { client, urls } = openApi(kind, connection, stoppableLookup(signal));
-  const get: Get = (path) =>
-    client.ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now() }).catch((error: unknown) => {
-      if (!(error instanceof NoAnswerError)) throw error;
-      if (error.isMismatch) learn({ state: 'denied', problem: error.message });
-      else if (!error.wasConnected && !error.isTimeout) learn({ problem: error.message });
-      return null;
-    });
-  await (kind === 'vault' ? askVault(get, learn) : askAgent(kind, get, learn));
+  const get = (path: string, headers = {}): ReturnType<Get> =>
+    client
+      .ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now(), headers })
+      .catch((error: unknown) => {
+        if (!(error instanceof NoAnswerError)) throw error;
+        if (error.isMismatch) learn({ state: 'denied', problem: error.message });
+        else if (!error.wasConnected && !error.isTimeout) learn({ problem: error.message });
+        return null;
+      });
+  const getAnonymously: Get = (path) => get(path, { [APIS[kind].tokenHeader]: '' });
+  await (kind === 'vault' ? askVault(get, learn, getAnonymously) : askAgent(kind, get, learn));
 }
 
 function unexpected(kind: HashicorpKind, { status, body }: HttpAnswer): EndpointFacts {
@@ -104,7 +117,8 @@ const VAULT_HEALTH = z.object({
 const VAULT_LEADER = z.object({ raftappliedindex: count });
 const VAULT_SEAL = z.object({ initialized: z.boolean() });
 
-export async function askVault(get: Get, learn: Learn): Promise<void> {
+/** @param getAnonymously Without it, a standby of OpenBao counts as serving if it refuses the token. */
+export async function askVault(get: Get, learn: Learn, getAnonymously?: Get): Promise<void> {
   const answer = await get('/v1/sys/health');
   if (answer === null) return;
   const health = parseAs(VAULT_HEALTH, answer);
@@ -123,8 +137,15 @@ export async function askVault(get: Get, learn: Learn): Promise<void> {
   // A standby keeps naming the last active node for ever. Only a request that it passes on shows that there is one.
   const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
   learn({ index: parseAs(VAULT_LEADER, leader)?.raftappliedindex ?? null });
-  if (passedOn?.status === 200 || passedOn?.status === 403) learn({ state: 'serving', problem: null });
   const servers = parseAs(CONFIGURATION, passedOn)?.servers ?? [];
+  let hasActive = passedOn?.status === 200 || passedOn?.status === 403;
+  // A standby of OpenBao answers a known token itself, and names its Raft leader. It passes on a request without one.
+  if (hasActive && health.standby && isOpenBao(parseAnswer(answer.body)))
+    hasActive =
+      passedOn?.status === 200
+        ? servers.some((server) => server.leader)
+        : getAnonymously === undefined || (await getAnonymously(APIS.vault.configuration))?.status === 403;
+  if (hasActive) learn({ state: 'serving', problem: null });
   const active = health.standby ? undefined : servers.find((server) => server.leader);
   if (active !== undefined) learn({ memberId: active.id, name: active.name });
   if (servers.length > 1 && hasLostMajority(servers, parseAs(HEALTH, await get(APIS.vault.health))?.servers ?? []))

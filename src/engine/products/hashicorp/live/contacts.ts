@@ -1,5 +1,5 @@
 import type { MemberId } from '../../../raft/core/types.ts';
-import type { ServerHealth } from './api.ts';
+import { goDurationMs, type ServerHealth } from './api.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { UnreachableError } from '../../../errors.ts';
 import type { SilentMember } from '../../../live/cluster.ts';
@@ -10,6 +10,15 @@ const SILENT_MS = 5000;
 const RECHECK_MS = 500;
 /** A Vault standby reports every 5 s, and autopilot shows that up to 2 s later. */
 const HEARD_WITHIN_MS = 10_000;
+
+/**
+ * A new active node of Vault lists every other node with term 0, as last heard when it took over. A node that has
+ * reported may also still have had the term before the election.
+ */
+export function isUnreported(health: ServerHealth | undefined, leader: ServerHealth): boolean {
+  if (health === undefined || health.id === leader.id || health.healthy || health.term > 0) return false;
+  return (goDurationMs(health.contact ?? '') ?? Infinity) < HEARD_WITHIN_MS;
+}
 
 /**
  * Finds out whether a server is running. Autopilot's verdict is not enough, because a new leader reports all others as

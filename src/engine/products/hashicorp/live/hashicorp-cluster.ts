@@ -30,7 +30,7 @@ import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import { ConsulKv } from './consul-kv.ts';
 import { CUBBYHOLE, NomadVariables, VaultSecrets } from './drill-keys.ts';
-import { Contacts, isRunning } from './contacts.ts';
+import { Contacts, isRunning, isUnreported } from './contacts.ts';
 import { findFailingFollowers } from './confirm-followers.ts';
 import {
   isLeaderless,
@@ -41,6 +41,7 @@ import {
   toNoAnswerFailure,
   type Effect,
 } from './failures.ts';
+import { findActiveNode, isOpenBao } from './openbao.ts';
 import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
 import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
@@ -63,6 +64,7 @@ import {
 import { commandText } from '../../../model/command.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
+import { OPENBAO } from '../client.ts';
 import { membership } from '../membership.ts';
 import { hasLostMajority } from './lost-majority.ts';
 
@@ -89,6 +91,7 @@ export class HashicorpCluster implements LiveCluster {
   private readonly contacts = new Contacts();
   private readonly patience: Patience;
   private name: string | null = null;
+  private fork: { fork?: string } = {};
   /** The endpoints that gave the last configuration. They are asked first, so that no call waits for a lost host. */
   private answering: readonly string[] = [];
   readonly choosesLeader: boolean;
@@ -128,6 +131,7 @@ export class HashicorpCluster implements LiveCluster {
       const lag = last?.lastIndex == null || matchIndex === null ? null : Math.max(0, last.lastIndex - matchIndex);
       const own = agents.filter(({ id }) => id === server.id);
       const alive = own.find(({ isAlive }) => isAlive);
+      const isAwaited = this.kind === 'vault' && server.voter && last !== undefined && isUnreported(health, last);
       const hasFailed = own.length > 0 && alive === undefined;
       return {
         id: server.id,
@@ -142,12 +146,14 @@ export class HashicorpCluster implements LiveCluster {
         lastContactMs: silentMs ?? health?.lastContactMs ?? null,
         problem: hasFailed ? SILENT_SERVER : describeProblem(health, lag, leader !== null, silentMs),
         ...(leader === null && !hasFailed && { isUnknown: true }),
+        ...(isAwaited && { isUnknown: true, problem: 'it has not reported to the new leader yet' }),
         ...(alive?.address != null && alive.address !== server.address && { movedTo: alive.address }),
       };
     });
     const { quorum, failuresTolerated } = toleranceOf(members);
     return {
       clusterId,
+      ...this.fork,
       leader,
       term: Math.max(0, ...[...healths.values()].map((health) => health.term)),
       // Autopilot reports only the last index of each log. The leader's last entry is committed within a heartbeat.
@@ -181,7 +187,7 @@ export class HashicorpCluster implements LiveCluster {
   async leader(options: CallOptions): Promise<LeaderView> {
     const list = await this.memberList(options);
     const name = list.leader === null ? null : nameOf(list, list.leader);
-    return { leader: list.leader, ...(name === null ? {} : { name }), term: list.term, since: null };
+    return { leader: list.leader, ...(name === null ? {} : { name }), ...this.fork, term: list.term, since: null };
   }
 
   async changeMembership(
@@ -257,7 +263,11 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   async probe(options: CallOptions): Promise<void> {
-    this.read(PROBED, await this.askAny('probe', this.product.probe, { ...options, isFrequent: true }, 'none'));
+    const answer = await this.askAny('probe', this.product.probe, { ...options, isFrequent: true }, 'none');
+    this.read(PROBED, answer);
+    // A standby of OpenBao answers this itself.
+    if (this.kind === 'vault' && parseAs(CONFIGURATION, answer)?.servers?.some(({ leader }) => leader) === false)
+      throw new UnreachableError('probe: the cluster has no leader', commandText('member list'));
   }
 
   async checkMayOperate(options: CallOptions): Promise<void> {
@@ -289,6 +299,7 @@ export class HashicorpCluster implements LiveCluster {
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client, anonymous } = this;
     const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
+    const findActive = this.kind === 'vault' ? findActiveNode : undefined;
     const left = startTimeout(timeoutMs);
     const leader = await this.findLeader(left());
     if (leader === null)
@@ -301,7 +312,8 @@ export class HashicorpCluster implements LiveCluster {
       term: null,
       // The leader verifies its leadership before it takes a snapshot.
       isCurrent: true,
-      chunks: () => downloadSnapshot({ client, anonymous, product, endpoints: this.bestFirst }, left().timeoutMs),
+      chunks: () =>
+        downloadSnapshot({ client, anonymous, product, endpoints: this.bestFirst, findActive }, left().timeoutMs),
     };
   }
 
@@ -434,8 +446,15 @@ export class HashicorpCluster implements LiveCluster {
 
   /** The name that `--confirm` takes: the datacenter, the region, or the cluster id. */
   private async clusterId(options: CallOptions): Promise<string> {
+    const questions = this.product.identity.map(({ path, read }) => ({
+      path,
+      read: (answer: unknown) => {
+        if (isOpenBao(answer)) this.fork = { fork: OPENBAO.name };
+        return read(answer);
+      },
+    }));
     // An agent names its own region, also when it passes requests on to another one.
-    this.name ??= this.named.scope?.region ?? (await this.firstFact('identity', this.product.identity, options));
+    this.name ??= this.named.scope?.region ?? (await this.firstFact('identity', questions, options));
     return this.name ?? this.kind;
   }
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
-import { type HttpClient, readAnswer } from '../../../system/http.ts';
+import { type HttpAnswer, type HttpClient, readAnswer } from '../../../system/http.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
 import { type HashicorpApi, parseAnswer } from './api.ts';
 import { mostUsefulFailure, toForeignAnswer, toHttpFailure, toNoAnswerFailure } from './failures.ts';
@@ -23,6 +23,8 @@ export interface SnapshotServers {
   readonly anonymous: HttpClient | null;
   readonly product: HashicorpApi;
   readonly endpoints: readonly string[];
+  /** For servers that do not redirect by themselves. Returns the origin to ask instead of the endpoint, or null. */
+  readonly findActive?: ((get: (path: string) => Promise<HttpAnswer>) => Promise<string | null>) | undefined;
 }
 
 type Download = { readonly endpoint: string; readonly body: AsyncIterable<Buffer> };
@@ -133,13 +135,17 @@ const LOCATION = z.url({ protocol: /^https?$/ }).transform((url) => new URL(url)
 
 /** Returns null if the server cannot take a snapshot yet. */
 async function open(
-  { client, product }: SnapshotServers,
+  { client, product, findActive }: SnapshotServers,
   endpoint: string,
   endsAt: number,
 ): Promise<Download | Redirect | null> {
   const silent = (error: unknown): never => {
     throw toNoAnswerFailure(error, DOWNLOAD, endpoint, 'none');
   };
+  const active = await findActive?.((route) =>
+    client.ask(`${endpoint}${route}`, { timeoutMs: endsAt - performance.now() }).catch(silent),
+  );
+  if (active != null) return { endpoint, active };
   const path = product.snapshot;
   const response = await client.open(`${endpoint}${path}`, { timeoutMs: endsAt - performance.now() }).catch(silent);
   if (response.statusCode === 200) {

@@ -55,12 +55,16 @@ const LEADER = z.object({ isself: z.boolean().default(false), raftcommittedindex
 
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
   const { member, directory } = copy;
-  const found = await findVault(copy.binary, copy.env);
-  if (found === null) return { why: programMissing('vault', copy.binary) };
-  if (!isFile(path.join(directory, STATE_FILE)) || member.id === null)
-    return { why: `the plan does not cover ${STATE_FILE}, which Vault needs to start` };
+  const hasState = isFile(path.join(directory, STATE_FILE));
   // A preview asks with the files from before the recovery, whose database may have to be rebuilt.
-  const seal = unlessThrown(CorruptDataError, () => readSeal(directory), undefined);
+  const stored = hasState ? unlessThrown(CorruptDataError, () => readSeal(directory), null) : null;
+  const program = stored?.isOpenBao === true ? 'bao' : 'vault';
+  const found = await findVault(copy.binary, copy.env, program);
+  if (found === null) return { why: programMissing(program, copy.binary) };
+  if (!hasState && copy.needs === undefined)
+    return { why: `the plan does not cover ${STATE_FILE}, which ${found.title} needs to start` };
+  if (member.id === null) return { why: `the data does not show the node id, which ${found.title} needs to start` };
+  const seal = stored?.seal ?? copy.needs?.[0];
   if (seal?.kind === 'auto-unseal')
     return {
       why:
@@ -71,12 +75,14 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   return { software: `${found.title} ${found.version}`, start: () => start(copy, found, id) };
 }
 
-function readSeal(directory: string): SnapshotNeed | undefined {
+function readSeal(directory: string): { seal: SnapshotNeed | undefined; isOpenBao: boolean } {
   using source = FileSource.open(path.join(directory, STATE_FILE));
   const key = Buffer.from('core/seal-config');
   const settings = new SealSettings();
-  settings.read(key, Buffer.from(BoltFile.open(source).bucket(DATA_BUCKET)?.get(key) ?? []));
-  return settings.needs()[0];
+  const data = BoltFile.open(source).bucket(DATA_BUCKET);
+  settings.read(key, Buffer.from(data?.get(key) ?? []));
+  // Vault calls this key core/master.
+  return { seal: settings.needs()[0], isOpenBao: data?.get(Buffer.from('core/root-key')) != null };
 }
 
 async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<RunningCopy> {
@@ -144,7 +150,7 @@ function clientVariables(url: string): Record<string, string> {
 
 function checkSeal(status: SealStatus | null): CheckLine {
   if (status?.initialized !== true)
-    return { name: 'seal', ok: false, detail: 'the server finds no initialised Vault in the data' };
+    return { name: 'seal', ok: false, detail: 'the server finds no initialised storage in the data' };
   const keys = `${status.threshold} of ${counted(status.shares, 'unseal key')}`;
   return { name: 'seal', ok: true, detail: `the server opens the storage, and asks for ${keys}` };
 }
@@ -256,7 +262,7 @@ async function withToken(
     // A request that is refused anyway fails in the same way only if it cannot be audited.
     const anonymous = await new HttpClient().ask(`${url}/v1/sys/mounts`, options).catch(() => null);
     if (error.status === 500 && anonymous?.status === 500)
-      return unread('Vault answers no request, as happens when its only audit device is on another machine');
+      return unread('the server answers no request, as happens when its only audit device is on another machine');
     throw error;
   }
 }
@@ -318,7 +324,7 @@ export const backupRules: BackupRules = {
         { name: 'state', ok, detail: `${counted(found.count, 'stored entry', 'stored entries')}, ${comparison}` },
       ],
       limits: [
-        'Vault decrypts a secret only when it is read, so use --check to read one of yours. External plugins and ' +
+        'The server decrypts a secret only when it is read, so use --check to read one of yours. External plugins and ' +
           'the systems behind secrets engines were not used',
       ],
     };

@@ -31,7 +31,7 @@ export class SealSettings {
       const keys = shares === 1 ? 'the one unseal key' : `${threshold} of the ${shares} unseal keys`;
       const detail =
         entry === undefined
-          ? `${keys} that the Vault had when the snapshot was taken (seal: shamir)`
+          ? `${keys} that the cluster had when the snapshot was taken (seal: shamir)`
           : `${keys} made at entry ${entry}, and no earlier one (seal: shamir)`;
       return [{ kind: 'unseal-keys', provider, shares, threshold, detail, ...made }];
     }

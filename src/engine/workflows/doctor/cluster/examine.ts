@@ -270,6 +270,8 @@ export interface DoctorReport {
   /** `unverified` if nothing failed but something required could not be read; `done` after a successful `--execute`. */
   state: 'well' | 'ill' | 'unverified' | 'done';
   kind: string;
+  /** Set if the servers run a fork of the product, such as `openbao`. */
+  fork?: string | undefined;
   clusterId: string;
   /** Null if all is well. */
   diagnosis: Diagnosis | null;
@@ -292,6 +294,7 @@ export function buildReport(
   return {
     state: state === 'well' && isDone ? 'done' : state,
     kind,
+    fork: list.fork ?? hosts.find(({ fork }) => fork !== undefined)?.fork,
     clusterId: list.clusterId,
     diagnosis,
     checks,

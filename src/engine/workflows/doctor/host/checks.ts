@@ -19,6 +19,8 @@ export interface HostReport {
   /** Null if no member was found, in which case only the host was examined. */
   readonly dataDir: string | null;
   readonly kind: string | null;
+  /** Set if the server is a fork of that product. */
+  readonly fork?: string | undefined;
   /** The member's server, if it is running and visible. */
   readonly pid: number | null;
   readonly checks: readonly DoctorCheck[];

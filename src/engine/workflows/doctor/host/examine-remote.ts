@@ -101,7 +101,8 @@ export async function examineFound(
     const report = await runChecks(facts, options);
     const place = facts.kind !== null && facts.data !== 'empty' ? `${host.target}:${report.dataDir}` : null;
     const checks = report.checks.map((check) => fixOn(host, check));
-    return { report: { ...report, host: host.name, place, fault: null, checks }, facts };
+    const fork = found instanceof InspectorError ? undefined : found.fork;
+    return { report: { ...report, fork, host: host.name, place, fault: null, checks }, facts };
   } catch (error) {
     if (error instanceof InspectorError) return unusableHost(host, error);
     throw error;
@@ -126,7 +127,7 @@ async function examineContained(
   const [{ name: host, target }, { dataDir }] = [found.host, found.data];
   const place = data === 'empty' ? null : `${target}:${dataDir}`;
   const report = { state: overallState(checks), dataDir, kind: found.product.name, pid: null, checks };
-  return { report: { ...report, host, place, fault: null }, facts: { server, data } };
+  return { report: { ...report, fork: found.fork, host, place, fault: null }, facts: { server, data } };
 }
 
 /** Makes the command of a fix one that can be typed on this machine. That of the unit is one already. */

@@ -48,7 +48,7 @@ export async function buildRunPage(given: RunReport, tool?: string): Promise<Rep
     id: path.basename(path.resolve(run.caseDir)),
     date: showTime(run.startedAt),
     facts: listFacts({
-      product: run.product,
+      product: run.fork ?? run.product,
       cluster: run.clusterId,
       'confirmed by': run.operators.join(', ') || null,
     }),
@@ -128,7 +128,8 @@ function isServing(run: RunReport): boolean {
   return run.voters.healthy > 0 && (run.servingAt !== null || !wasOutage(run));
 }
 
-function titleOf({ situation, product, source }: RunReport): string {
+function titleOf(run: RunReport): string {
+  const { situation, source, fork: product = run.product } = run;
   const from = source === null ? '' : ` from ${situation === 'restore' ? path.basename(source) : source}`;
   return {
     healthy: `Check of the ${product} cluster`,

@@ -22,6 +22,7 @@ const runSchema = z.object({
   summary: z.string(),
   confirm: z.string(),
   product: z.string(),
+  fork: z.string().optional(),
   clusterId: maybeText,
   source: maybeText,
   loss: z.object({ verdict: z.enum(['none', 'possible', 'certain']), lines: texts }),

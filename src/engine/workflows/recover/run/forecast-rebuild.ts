@@ -10,6 +10,7 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { listFiles } from '../../../system/tree.ts';
 import { prepareServer, SPARE_BYTES } from '../../rehearsal/rehearse.ts';
+import { describeBarredStart } from './barred-start.ts';
 import { type Course, hostsWith } from './course.ts';
 import { dataOf, partialCopyFor } from './disks.ts';
 import type { RunOptions } from './options.ts';
@@ -42,6 +43,10 @@ export async function forecastRebuild(
     { warnings: course.hosts.flatMap(({ host }) => describeFetched(host, context)) },
   ];
   if (pick !== null) {
+    for (const { name, server } of hostsWith(course, 'start')) {
+      const findings = pick.disks.find(({ host }) => host.name === name)?.evidence.findings ?? [];
+      forecasts.push({ warnings: describeBarredStart(server, findings) });
+    }
     for (const host of hostsWith(course, 'recover')) forecasts.push(await forecastRecovery(host, pick, context));
     for (const host of hostsWith(course, 'restore')) forecasts.push(await forecastRestore(host, course, context));
   }
@@ -170,7 +175,13 @@ async function forecastRestore(host: SurveyedHost, course: Course, { runCase, op
   const member = { id: report.member.id, name: null, clusterId: null, generation: null };
   // A driver looks for its program first, and fails only afterwards on the data, which does not exist yet.
   const prepared = await driver
-    .prepareRehearsal({ ...rehearsal, directory, scratch: runCase.directory, member })
+    .prepareRehearsal({
+      ...rehearsal,
+      directory,
+      scratch: runCase.directory,
+      member,
+      needs: report.snapshot.needs ?? [],
+    })
     .catch((error: unknown) => (error instanceof InspectorError ? {} : Promise.reject(error as Error)));
   return mergeForecasts([forecast, 'why' in prepared ? skipped(prepared.why) : {}]);
 }
