@@ -47,7 +47,7 @@ export async function examineRepository(repo: string, cluster?: ExaminedCluster)
     findings,
     next: catalog.backups.length === 0 ? [] : [command('snapshot list', [], { repo })],
     screen: (style) => [
-      ...head(style, verdict, repo, findKnownRecord(catalog)?.product),
+      ...head(style, verdict, repo, findKnownRecord(catalog)?.fork ?? findKnownRecord(catalog)?.product),
       ...protectionLines(protection, style),
     ],
   };

@@ -2,7 +2,7 @@
 import { EXIT } from '../../engine/errors.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
-import { counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
+import { asSentence, counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
 import { openRepository, readExistingCatalog } from '../../engine/workflows/repository/catalog.ts';
 import { type Catalog, isFuture } from '../../engine/workflows/repository/history/types.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
@@ -107,8 +107,14 @@ function describeCatalog(repository: string, { timelines, backups }: Catalog): R
 
 function* repositoryLines(verdict: string, data: RepositoryData, findings: readonly Finding[], style: Style): Lines {
   const { repository, ranges, snapshots, protection, verified } = data;
+  const keyChanges = findings.filter(({ rule }) => rule === 'unseal-keys-changed');
   const hasTimelines = new Set([...ranges, ...snapshots].map(({ timeline }) => timeline)).size > 1;
-  yield* head(style, verdict, repository, `${snapshots[0]?.product}  ${counted(snapshots.length, 'snapshot')}`);
+  yield* head(
+    style,
+    verdict,
+    repository,
+    `${snapshots[0]?.fork ?? snapshots[0]?.product}  ${counted(snapshots.length, 'snapshot')}`,
+  );
   yield* table(style, ranges, [
     { header: 'RESTORABLE FROM', cell: ({ from }) => showTime(from, 'up') },
     { header: 'TO', cell: ({ from, to }) => (from === to ? 'only that moment' : showTime(to, 'up')) },
@@ -127,6 +133,7 @@ function* repositoryLines(verdict: string, data: RepositoryData, findings: reado
   if (protection !== undefined) yield* ['', ...protectionLines(protection, style)];
   if (verified !== undefined)
     yield* paragraphs(style, [
+      ['keys', keyChanges.map(({ message }) => asSentence(message, []))],
       ['read', `${counted(verified.snapshots, 'snapshot')} and ${counted(verified.segments, 'log segment')}`],
       [
         'encrypted',
@@ -135,5 +142,8 @@ function* repositoryLines(verdict: string, data: RepositoryData, findings: reado
           : `Only the checksums of ${counted(verified.undecrypted, 'object')} were checked. To check their content, add --identity`,
       ],
     ]);
-  yield* findingLines(findings, style);
+  yield* findingLines(
+    findings.filter((each) => !keyChanges.includes(each)),
+    style,
+  );
 }

@@ -48,6 +48,8 @@ export interface SnapshotFileReport {
   } | null;
   /** Absent if the snapshot is not known to need anything else. */
   needs?: SnapshotNeed[];
+  /** Set if a fork of the product has written it, such as `openbao`. */
+  fork?: string;
   /** Null if the format has no version. */
   formatVersion: number | string | null;
   /** When the snapshot was taken, in RFC 3339, according to its content or its name. Null if neither says so. */

@@ -32,6 +32,8 @@ export const RECORD = z.object({
   recipients: z.array(z.string()),
   takenAt: z.iso.datetime(),
   product: z.string(),
+  /** Set if the servers run a fork of the product. */
+  fork: z.string().optional(),
   clusterId: z.string().nullable(),
   members: z.array(z.string()),
   addresses: z.array(z.string()),

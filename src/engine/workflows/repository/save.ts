@@ -118,6 +118,7 @@ export async function saveToRepository(
       recipients,
       takenAt: new Date(taken.takenAtMs).toISOString(),
       ...facts,
+      fork: taken.report.fork,
       clusterId,
       history: isShipper ? nameHistory(name, place.timeline, tagCluster({ clusterId, recipients })) : null,
       ...(!keepsFormat && place),

@@ -7,7 +7,7 @@ import { decodeVaultWrites, type VaultWrite } from './vault-operations.ts';
 const STORED_ROOT_KEY = 'core/hsm/barrier-unseal-keys';
 const SHAMIR_KEY = 'core/shamir-kek';
 const SEAL_SETTINGS = 'core/seal-config';
-/** The root key under the keyring, by the names of Vault and of OpenBao. */
+/** The root key under the keyring, by the names of Vault and of OpenBao. OpenBao also deletes the first. */
 const ROOT_KEYS = ['core/master', 'core/root-key'];
 
 /**
@@ -27,17 +27,18 @@ export function changesUnsealKeys(entry: ReplicatedEntry): boolean {
  */
 export function listKeyChanges(entries: Iterable<ReplicatedEntry>): KeyChange[] {
   const changes: KeyChange[] = [];
-  let open: KeyChange | null = null;
-  let awaits: 'root key' | 'any entry' | 'settings' | null = null;
+  let open = null as KeyChange | null;
+  let awaits = null as 'root key' | 'any entry' | 'settings' | null;
   let rootKeyAt = 0;
   for (const entry of entries) {
     const { index, appendedAt = null } = entry;
-    if (open !== null && awaits === 'any entry') open.to = rootKeyAt;
-    for (const { key, value } of listSmallWrites(entry)) {
-      if (awaits === 'root key' && ROOT_KEYS.includes(key)) {
-        awaits = 'any entry';
-        rootKeyAt = index;
-      }
+    const writes = listSmallWrites(entry);
+    const isAfterKeyring = awaits === 'root key' || (awaits === 'any entry' && open?.to === null);
+    if (isAfterKeyring && writes.some(({ key }) => ROOT_KEYS.includes(key))) {
+      awaits = 'any entry';
+      rootKeyAt = index;
+    } else if (open !== null && awaits === 'any entry') open.to = rootKeyAt;
+    for (const { key, value } of writes) {
       if (!UNSEAL_KEYS.includes(key)) continue;
       if (open === null || key === STORED_ROOT_KEY) {
         open = { from: index, to: null, at: appendedAt, needs: null };

@@ -4,6 +4,7 @@ import type { Recipe } from '../../../disk/restore-recipe.ts';
 import { firstSetting } from '../../../model/host-rules.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import { OPENBAO } from '../client.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { HashicorpKind } from '../live/api.ts';
 import { COPY_WARNINGS, RESTORE_EFFECTS } from './host-advice.ts';
@@ -109,7 +110,8 @@ function nomadAdvice(
   };
 }
 
-function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: SnapshotFileReport): StartAdvice {
+function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [], fork }: SnapshotFileReport): StartAdvice {
+  const program = fork === OPENBAO.name ? 'bao' : 'vault';
   const { ip, port } = splitAddress(address);
   // By default, Vault's cluster port is the one after its API port.
   const api = `127.0.0.1:${port - 1}`;
@@ -119,20 +121,22 @@ function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [] }: 
     `listener "tcp" { address = "${api}" cluster_address = "${listenAt}" tls_disable = true }`,
     `api_addr = "http://${api}" cluster_addr = "https://${address}" disable_mlock = true`,
   ];
-  const start = withSettings(settings, 'vault server');
+  const start = withSettings(settings, `${program} server`);
   const isAutomatic = needs.some(({ kind }) => kind === 'auto-unseal');
   const { threshold, madeAtIndex } = needs.find(({ kind }) => kind === 'unseal-keys') ?? {};
   const age = madeAtIndex === undefined ? 'original' : 'new';
   const keys = threshold === 1 ? `the ${age} unseal key` : `${threshold ?? 'enough'} of the ${age} unseal keys`;
+  // The data of an early OpenBao looks like that of Vault.
+  const forOlder = fork === undefined ? '. For OpenBao, type bao instead of vault' : '';
   const unseal = {
-    text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address. For OpenBao, type bao instead of vault:`,
-    command: `vault operator unseal -address=http://${api}`,
+    text: `Unseal it with ${keys}${threshold === 1 ? '' : ', one in each call'}. With its usual configuration, use its usual address${forOlder}:`,
+    command: `${program} operator unseal -address=http://${api}`,
   };
   return {
     start: isAutomatic ? `${start} -config seal.hcl` : start,
     notes: [
       `Its usual configuration must have node_id = ${JSON.stringify(id)} or no node_id, and cluster_addr = ` +
-        `"https://${address}". Do not run "vault operator init": the tokens from the time of the snapshot are valid`,
+        `"https://${address}". Do not run "${program} operator init": the tokens from the time of the snapshot are valid`,
       ...RESTORE_EFFECTS.vault,
       `The start command below is for a first look: it serves the API at http://${api}, without TLS` +
         (isAutomatic ? '. Put the original seal block into seal.hcl first' : ''),

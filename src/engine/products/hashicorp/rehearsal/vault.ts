@@ -36,7 +36,7 @@ import { VaultCommands } from '../disk/vault-replay.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import { APIS, parseAnswer } from '../live/api.ts';
 import { isLeaderRecord } from '../recover/vault-leader.ts';
-import { SealSettings } from '../snapshot/vault-seal.ts';
+import { OPENBAO_ROOT_KEY, SealSettings } from '../snapshot/vault-seal.ts';
 import { findVault, type FoundVault, readSealStatus, type SealStatus, startVault } from '../vault-server.ts';
 import { call, CallFailedError, LoneCluster } from './lone-server.ts';
 import { SetDigest } from './records.ts';
@@ -81,8 +81,7 @@ function readSeal(directory: string): { seal: SnapshotNeed | undefined; isOpenBa
   const settings = new SealSettings();
   const data = BoltFile.open(source).bucket(DATA_BUCKET);
   settings.read(key, Buffer.from(data?.get(key) ?? []));
-  // Vault calls this key core/master.
-  return { seal: settings.needs()[0], isOpenBao: data?.get(Buffer.from('core/root-key')) != null };
+  return { seal: settings.needs()[0], isOpenBao: data?.get(OPENBAO_ROOT_KEY) != null };
 }
 
 async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<RunningCopy> {

@@ -124,6 +124,7 @@ function checkContents(
   const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
   const report = { ...blankReport(path, format, source.size), ...(meta && metaFields(meta)) };
   report.parts = contents.state?.parts ?? [];
+  if (contents.state?.fork !== undefined) report.fork = contents.state.fork;
   if (contents.state?.needs?.length) report.needs = contents.state.needs;
   report.formatVersion = contentVersion(contents.state, meta);
   // Vault has no time in the id of a snapshot.

@@ -28,6 +28,8 @@ export interface StateContent {
   problem: { byteOffset: number; message: string } | null;
   /** The keys without which the content cannot be used. */
   needs?: SnapshotNeed[];
+  /** Set if a fork of the program has written it. */
+  fork?: string;
   /** Only where a trial restore was asked for. */
   trial?: TrialResult;
 }

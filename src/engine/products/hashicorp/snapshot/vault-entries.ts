@@ -1,8 +1,9 @@
 import type { RecordSink } from '../../../disk/snapshots/reader.ts';
 import { ProtobufError, ProtobufReader } from '../../../formats/protobuf.ts';
+import { OPENBAO } from '../client.ts';
 import type { PartCounter, StateContent } from './part-counter.ts';
 import { MAX_TRIAL_BYTES } from './trial-restore.ts';
-import { SealSettings } from './vault-seal.ts';
+import { OPENBAO_ROOT_KEY, SealSettings } from './vault-seal.ts';
 
 /** Field 1 of a StorageEntry (the key), length-delimited; every entry begins with it. */
 const KEY_TAG = 0x0a;
@@ -86,10 +87,12 @@ export class StorageEntryReader {
 export class StorageEntryCounter implements PartCounter {
   private readonly seal = new SealSettings();
   private readonly reader: StorageEntryReader;
+  private fork: Pick<StateContent, 'fork'> = {};
 
   constructor(records?: RecordSink) {
     this.reader = new StorageEntryReader((key, value, whole) => {
       this.seal.read(key, value);
+      if (key.length === OPENBAO_ROOT_KEY.length && OPENBAO_ROOT_KEY.equals(key)) this.fork = { fork: OPENBAO.name };
       records?.put('StorageEntry', Buffer.from(key).toString('utf8'), Buffer.from(whole));
     });
   }
@@ -102,6 +105,14 @@ export class StorageEntryCounter implements PartCounter {
     this.reader.end();
     const { count, bytes, problem } = this.reader;
     const parts = [{ type: 'StorageEntry', count, bytes }];
-    return { kind: 'vault', parts, lastIndex: null, formatVersion: null, problem, needs: this.seal.needs() };
+    return {
+      kind: 'vault',
+      parts,
+      lastIndex: null,
+      formatVersion: null,
+      problem,
+      needs: this.seal.needs(),
+      ...this.fork,
+    };
   }
 }

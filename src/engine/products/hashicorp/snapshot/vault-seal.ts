@@ -3,6 +3,8 @@ import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
 
 const SEAL = Buffer.from('core/seal-config');
 const RECOVERY = Buffer.from('core/recovery-config');
+/** Vault calls this key `core/master`. */
+export const OPENBAO_ROOT_KEY = Buffer.from('core/root-key');
 const MAX_SETTINGS_BYTES = 1 << 20;
 
 interface Settings {
