@@ -21,7 +21,7 @@ export const LONG = [
   ...named('scenarios/', 'native'),
   // Sequences and drills that take minutes each.
   ...named('live/', 'kubernetes-recovery', 'runbooks-etcd', 'runbooks-consul', 'runbooks-hashicorp'),
-  ...named('live/', 'healthy-disks', 'server-drills', 'vault-staging-drill'),
+  ...named('live/', 'healthy-disks', 'server-drills', 'vault-staging-drill', 'openbao-conflicts'),
   ...named('engine/products/etcd/recover/long/', 'rebuild-segments'),
   ...named('live/data/', 'drill', 'sequences'),
   /^test\/hosts\/campaigns\//,

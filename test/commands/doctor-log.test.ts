@@ -45,6 +45,13 @@ describe('doctor --log', () => {
       assert.match(diagnosis!.evidence[0]!, /^line 1: discovery failed: member \w+ has already been bootstrapped$/);
     });
 
+  for (const [server, product] of Object.entries({ 'etcd-3.6': 'etcd', 'etcd-3.7': 'etcd', openbao: 'vault' }))
+    it(`finds the lost majority in the log of a real ${server}`, async () => {
+      const packed = fs.readFileSync(path.join(ROOT, `fixtures/logs/lost-majority/${server}.txt.gz`));
+      const { kind, diagnosis } = await explain(zlib.gunzipSync(packed));
+      assert.deepEqual([kind, diagnosis?.cause], [product, 'majority-lost']);
+    });
+
   for (const product of ['etcd', 'vault', 'consul', 'nomad']) {
     it(`tells the log of a real ${product} from the others`, async () => {
       const [{ kind, lines, messages }] = await explainLog(captured(product), undefined);

@@ -11,9 +11,12 @@ const SCRIPT = path.resolve(import.meta.dirname, '../../scripts/etcd-binaries.sh
 
 let fetched: { reason: string | null } | undefined;
 
-/** Directory of the binaries of one minor, as `scripts/etcd-binaries.sh` unpacks them. */
+const VARIABLES = { '3.6': 'RAFT_INSPECTOR_ETCD_36', '3.7': 'RAFT_INSPECTOR_ETCD_37' };
+
+/** Directory of the binaries of one minor, as its variable names it or `scripts/etcd-binaries.sh` unpacks it. */
 export function etcdBinaries(minor: EtcdMinor): string {
-  return path.join(CACHE, minor, 'usr/bin');
+  const named = isUnpackaged(minor) ? process.env[VARIABLES[minor]] : undefined;
+  return named ? path.resolve(named) : path.join(CACHE, minor, 'usr/bin');
 }
 
 /**
@@ -45,12 +48,12 @@ function fetch(): { reason: string | null } {
 /** Whether no package has this minor version. */
 export const isUnpackaged = (minor: string): minor is '3.6' | '3.7' => minor === '3.6' || minor === '3.7';
 
-/** The version of an etcd that was put beside those of Debian by hand, or why no test can use one. */
+/** The version of an etcd that no package has, or why no test can use one. */
 export function unpackagedEtcd(minor: '3.6' | '3.7'): { version: string } | { missing: string } {
   const binaries = etcdBinaries(minor);
   return fs.existsSync(path.join(binaries, 'etcd'))
     ? { version: versionIn(binaries) }
-    : { missing: `no package has etcd ${minor}, and none lies in ${binaries}` };
+    : { missing: `no package has etcd ${minor}, and ${VARIABLES[minor]} names no directory with it` };
 }
 
 function versionIn(binaries: string): string {

@@ -44,7 +44,7 @@ export function readEvents({ stdout }: Running): any[] {
     .map((line) => JSON.parse(line) as unknown);
 }
 
-export async function readCompleteMs(bed: Bed): Promise<number> {
-  const text = await bed.client(['curl', '-sf', '-m', '20', `http://${METRICS}/metrics`]);
+export async function readCompleteMs(bed: Bed, machine = LAPTOP): Promise<number> {
+  const text = await bed.root(machine, 'curl -sf -m 20 "$1"', `http://${METRICS}/metrics`);
   return Number(/^raft_backup_complete_timestamp_seconds\S* (\S+)$/m.exec(text)![1]) * 1000;
 }

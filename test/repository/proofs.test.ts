@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import type { CommitAnswer } from '../../src/engine/live/status-reader.ts';
+import { PRODUCTS } from '../../src/engine/products/index.ts';
+import { type Batch, readBatch } from '../../src/engine/workflows/repository/shipping/batch.ts';
 import { chooseAnswer } from '../../src/engine/workflows/repository/shipping/commit-watch.ts';
 import { RESUMING, type ShipperInput, transition } from '../../src/engine/workflows/repository/shipping/states.ts';
 
@@ -32,6 +34,50 @@ describe('what a shipper calls complete', () => {
       const state = ([resumed, ...inputs] as ShipperInput[]).reduce(transition, RESUMING);
       assert.equal(state.name, name);
       assert.equal(state.name === 'resuming' ? undefined : state.history?.complete?.at, completeAt);
+    });
+});
+
+describe('a shipper that cannot decode an entry', () => {
+  const history = (index: number) => ({ cursor: { index }, complete: null, probedAt: null });
+  const upload = (index: number, undecodable: number | null) => ({
+    type: 'uploaded',
+    batch: { tip: { index }, undecodable },
+  });
+  const ask = (at: number) => ({ type: 'asked', index: 99, at });
+  const stored = { type: 'snapshot-stored', history: history(12), continues: true, at: 1000 };
+  const first = [{ type: 'resumed', history: history(10) }, upload(11, 11), ask(0)];
+
+  for (const [title, inputs, reason] of [
+    ['takes a snapshot in its next round', first, 'undecodable-entry'],
+    ['takes no other without a further one', [...first, stored, upload(13, null), ask(9e6)], null],
+    ['goes on shipping if it has just taken one', [...first, stored, upload(13, 13), ask(600_000)], null],
+    [
+      'takes the next one after ten minutes',
+      [...first, stored, upload(13, 13), upload(14, null), ask(602_000)],
+      'undecodable-entry',
+    ],
+  ] as const)
+    it(title, () => {
+      const state = (inputs as unknown as ShipperInput[]).reduce(transition, RESUMING);
+      assert.equal(state.name === 'needs-snapshot' ? state.reason : null, reason);
+    });
+
+  for (const product of PRODUCTS)
+    it(`finds such an entry in a log of ${product.title}`, async () => {
+      const rules = await product.data!.loadReplayRules();
+      // The commands of the embedded engine belong to its state machine.
+      const kind = product.name === 'native' ? 'confChange' : 'command';
+      const entries = [
+        { index: 11, term: 2, kind: 'noop', data: Buffer.alloc(0) },
+        { index: 12, term: 2, kind, data: Buffer.from([0x3f, 0xc1, 0xff]) },
+        { index: 13, term: 2, kind: 'noop', data: Buffer.alloc(0) },
+      ];
+      const tail = { isUnchecked: false, entries: () => entries };
+      const cursor = { index: 10, term: 2, digest: null, isSnapshot: true } as const;
+      const read = async (index: number) => (await readBatch(tail, cursor, { term: 2, index }, rules)) as Batch;
+      assert.equal((await read(11)).undecodable, null);
+      const { undecodable, tip } = await read(13);
+      assert.deepEqual([undecodable, tip.index], [12, 13]);
     });
 });
 

@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../../../helpers/etcd-binaries.ts';
+import {
+  etcdBinaries,
+  etcdBinariesMissing,
+  type EtcdMinor,
+  isUnpackaged,
+  unpackagedEtcd,
+} from '../../../helpers/etcd-binaries.ts';
 import type { Bed } from '../bed.ts';
 import type { Disk } from '../disk.ts';
 import type { Installer } from '../installer.ts';
@@ -73,7 +79,11 @@ export function etcdInstaller(minor: EtcdMinor): Installer {
     service: 'etcd',
     dataDir: DATA_DIR,
     settings: SETTINGS,
-    missing: etcdBinariesMissing,
+    missing() {
+      if (!isUnpackaged(minor)) return etcdBinariesMissing();
+      const found = unpackagedEtcd(minor);
+      return 'missing' in found ? found.missing : null;
+    },
 
     async installHost(bed, disk, n, isEnabled) {
       installPrograms(disk);

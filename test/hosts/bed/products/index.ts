@@ -2,6 +2,7 @@ import { consulInstaller } from './consul.ts';
 import { etcdInstaller } from './etcd.ts';
 import { nativeInstaller } from './native.ts';
 import { nomadInstaller } from './nomad.ts';
+import { openbaoInstaller } from './openbao.ts';
 import { vaultInstaller } from './vault.ts';
 
 export const INSTALLERS = {
@@ -10,6 +11,13 @@ export const INSTALLERS = {
   nomad: nomadInstaller,
   vault: vaultInstaller,
   native: nativeInstaller,
+};
+
+/** No package has these servers, so variables name their programs. */
+export const UNPACKAGED_INSTALLERS = {
+  openbao: openbaoInstaller,
+  'etcd-3.6': etcdInstaller('3.6'),
+  'etcd-3.7': etcdInstaller('3.7'),
 };
 
 export type ProductName = keyof typeof INSTALLERS;

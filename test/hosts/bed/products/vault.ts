@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import path from 'node:path';
 import type { Bed } from '../bed.ts';
 import type { Installer } from '../installer.ts';
 import { waitFor } from '../processes.ts';
@@ -38,32 +39,33 @@ LimitNOFILE=65536
 WantedBy=multi-user.target
 `;
 
-function settingsOf(bed: Bed, n: number): string {
+/** @param tls The certificate and its key, without `.crt` and `.key`. `ca.crt` lies beside them. */
+export function settingsOf(bed: Bed, n: number, tls: string): string {
+  const authority = `${path.dirname(tls)}/ca.crt`;
   const joins = bed.members
     .filter((other) => other !== n)
     .map(
       (other) => `
   retry_join {
     leader_api_addr = "${bed.endpoint(other)}"
-    leader_ca_cert_file = "/opt/vault/tls/ca.crt"
-    leader_client_cert_file = "/opt/vault/tls/server.crt"
-    leader_client_key_file = "/opt/vault/tls/server.key"
+    leader_ca_cert_file = "${authority}"
+    leader_client_cert_file = "${tls}.crt"
+    leader_client_key_file = "${tls}.key"
   }
 `,
     );
   return `api_addr = "${bed.endpoint(n)}"
 cluster_addr = "https://${bed.address(n)}:8201"
-disable_mlock = true
 
 listener "tcp" {
   address = "0.0.0.0:8200"
-  tls_cert_file = "/opt/vault/tls/server.crt"
-  tls_key_file = "/opt/vault/tls/server.key"
-  tls_client_ca_file = "/opt/vault/tls/ca.crt"
+  tls_cert_file = "${tls}.crt"
+  tls_key_file = "${tls}.key"
+  tls_client_ca_file = "${authority}"
 }
 
 storage "raft" {
-  path = "/opt/vault/data"
+  path = "${bed.installer.dataDir}"
   node_id = "${bed.name(n)}"
   performance_multiplier = ${raftMultiplier(bed)}
   autopilot_reconcile_interval = "1s"
@@ -112,7 +114,8 @@ export const vaultInstaller: Installer = {
     disk.addUser('vault', 8200, this.settings);
     disk.addVolume(this.dataDir, 'vault');
     await bed.installCertificate(disk, n, { directory: '/opt/vault/tls', file: 'server', owner: 'vault' });
-    disk.write(`${this.settings}/vault.hcl`, settingsOf(bed, n), { mode: 0o640, owner: 'vault' });
+    const settings = `disable_mlock = true\n${settingsOf(bed, n, '/opt/vault/tls/server')}`;
+    disk.write(`${this.settings}/vault.hcl`, settings, { mode: 0o640, owner: 'vault' });
     disk.write(`${this.settings}/vault.env`, '');
     disk.addService({ name: 'vault', unit: UNIT, user: 'vault', command: COMMAND, isEnabled });
   },
