@@ -59,18 +59,10 @@ describe('a rejected transaction of OpenBao that spans a snapshot', function () 
     const original = path.join(root, 'original');
     fs.mkdirSync(original);
     await withServer(original, async (call) => {
-      await call('sys/mounts/ssh', { type: 'ssh' });
-      await call('sys/mounts/pki', { type: 'pki' });
-      await call('sys/auth/userpass', { type: 'userpass' });
-      for (let round = 0; round < 10; round++)
-        await Promise.all(
-          [1, 2, 3, 4].flatMap((n) => [
-            call('ssh/roles/shared', { key_type: 'otp', default_user: `user-${n}` }),
-            call('pki/roles/shared', { ttl: 60 + n }),
-            call('pki/keys/generate/internal', { key_type: 'ec' }),
-            call('ssh/config/ca', { generate_signing_key: true, key_type: 'ed25519' }),
-          ]),
-        );
+      await call('sys/mounts/secret', { type: 'kv', options: { version: '2' } });
+      await until('the engine', () => call('secret/data/first', { data: { a: 1 } }), 60_000);
+      for (let round = 0; round < 20; round++)
+        await Promise.all([2, 3, 4, 5].map((count) => call('secret/config', { max_versions: count })));
     });
     const whole = new WholeLog(original);
     const secrets = (state: Map<string, Buffer>) => new Map([...state].filter(([key]) => key.startsWith('logical/')));

@@ -53,7 +53,11 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     ...noteLines(report.risks, style),
     ...(isIdle ? missingPodLines(report, style) : []),
     ...storedValueLines(report, style),
-    ...labelled(style, 'Confirm', isRebuild && clusterId === null ? NO_CLUSTER_ID : null),
+    ...labelled(
+      style,
+      'Confirm',
+      isRebuild && hosts.some(({ host }) => host === report.confirm) ? NO_CLUSTER_ID : null,
+    ),
     ...labelled(style, 'Decide', decision === undefined ? null : `${decision}. Nothing was changed.`, style.bad),
     ...labelled(style, 'Blocked', isLeftToOperator ? null : obstacleLines(obstacles), style.bad),
   ];

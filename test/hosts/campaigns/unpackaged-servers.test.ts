@@ -102,8 +102,9 @@ async function restoreAcrossRotation(bed: Bed, unseal: readonly string[]): Promi
   assert.doesNotMatch(preview, /skipped/);
   const result = await previewAndExecute(bed, 'restore', flags);
   await assertFullStrength(bed, result, keys);
-  assert.equal(result.data.events.findLast(({ step }) => step === 'rehearse')?.status, 'done');
   await assertSurvivesRestart(bed, keys);
+  const rehearsal = result.data.events.findLast(({ step }) => step === 'rehearse');
+  assert.match(rehearsal?.detail ?? '', /runs on the snapshot/);
 }
 
 async function issueBackupToken(bed: Bed): Promise<string> {

@@ -101,10 +101,6 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
   if (to > after) findings.push(...(await rules.review(job, options.overrides ?? [])));
   if (rules.splitsCalls) findings.push(...warnOfTornCall(stream, to, rules));
   const newKeys = rules.listKeyChanges?.(log.entries()).findLast(({ needs }) => needs !== null)?.needs;
-  if (newKeys != null) {
-    const message = `the unseal keys were changed after the snapshot, so the restored server needs ${newKeys.detail}`;
-    findings.push(finding('unseal-keys-changed', 'info', message));
-  }
   const base = { file: snapshot.file, snapshot: { ...snapshot.report, ...(newKeys && { needs: [newKeys] }) } };
   const rangeAfter = (index: LogIndex, end: LogIndex) => (end > index ? { from: index + 1, to: end } : null);
   const inDoubt = rangeAfter(stream.reachFrom(after, { isCommitted: true }), to);
