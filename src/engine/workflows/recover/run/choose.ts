@@ -15,6 +15,7 @@ import { costlyProbes } from '../../hosts/probes.ts';
 import type { Replay } from '../../replay/plan.ts';
 import { forecastServer, orObstacle } from '../../hosts/forecast.ts';
 import { chooseReplay, describeRestoreCourse } from './backup.ts';
+import { describeBarredStart } from './barred-start.ts';
 import type { Course } from './course.ts';
 import { type Decision, hostsWith } from '../../../cluster/situation/decision.ts';
 import type { About, AnswerTo } from '../../../cluster/situation/facts.ts';
@@ -126,7 +127,12 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
         ? null
         : findCutOff(joiner, [this.host(joins)]),
     ]);
-    return mergeForecasts([forecast, { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] }]);
+    const findings = change === 'restart' ? (this.disks.get(host)?.evidence.findings ?? []) : [];
+    return mergeForecasts([
+      forecast,
+      { warnings: describeBarredStart(joiner.server, findings) },
+      { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] },
+    ]);
   }
 
   connection({ host }: About<'connection'>): Promise<InspectorError | null> {

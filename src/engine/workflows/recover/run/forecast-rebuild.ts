@@ -10,7 +10,6 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { listFiles } from '../../../system/tree.ts';
 import { prepareServer, SPARE_BYTES } from '../../rehearsal/rehearse.ts';
-import { describeBarredStart } from './barred-start.ts';
 import { type Course, hostsWith } from './course.ts';
 import { dataOf, partialCopyFor } from './disks.ts';
 import type { RunOptions } from './options.ts';
@@ -43,10 +42,6 @@ export async function forecastRebuild(
     { warnings: course.hosts.flatMap(({ host }) => describeFetched(host, context)) },
   ];
   if (pick !== null) {
-    for (const { name, server } of hostsWith(course, 'start')) {
-      const findings = pick.disks.find(({ host }) => host.name === name)?.evidence.findings ?? [];
-      forecasts.push({ warnings: describeBarredStart(server, findings) });
-    }
     for (const host of hostsWith(course, 'recover')) forecasts.push(await forecastRecovery(host, pick, context));
     for (const host of hostsWith(course, 'restore')) forecasts.push(await forecastRestore(host, course, context));
   }
