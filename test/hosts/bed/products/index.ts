@@ -5,19 +5,20 @@ import { nomadInstaller } from './nomad.ts';
 import { openbaoInstaller } from './openbao.ts';
 import { vaultInstaller } from './vault.ts';
 
+/** No package has these servers, so variables name their programs. */
+export const UNPACKAGED_INSTALLERS = {
+  openbao: openbaoInstaller,
+  'etcd-3.6': etcdInstaller('3.6'),
+  'etcd-3.7': etcdInstaller('3.7'),
+};
+
 export const INSTALLERS = {
   etcd: etcdInstaller('3.5'),
   consul: consulInstaller,
   nomad: nomadInstaller,
   vault: vaultInstaller,
   native: nativeInstaller,
-};
-
-/** No package has these servers, so variables name their programs. */
-export const UNPACKAGED_INSTALLERS = {
-  openbao: openbaoInstaller,
-  'etcd-3.6': etcdInstaller('3.6'),
-  'etcd-3.7': etcdInstaller('3.7'),
+  ...UNPACKAGED_INSTALLERS,
 };
 
 export type ProductName = keyof typeof INSTALLERS;

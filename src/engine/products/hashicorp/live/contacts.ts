@@ -11,10 +11,7 @@ const RECHECK_MS = 500;
 /** A Vault standby reports every 5 s, and autopilot shows that up to 2 s later. */
 const HEARD_WITHIN_MS = 10_000;
 
-/**
- * A new active node of Vault lists every other node with term 0, as last heard when it took over. A node that has
- * reported may also still have had the term before the election.
- */
+/** Until a node reports, a new active node of Vault lists it with term 0, as last heard at the change. */
 export function isUnreported(health: ServerHealth | undefined, leader: ServerHealth): boolean {
   if (health === undefined || health.id === leader.id || health.healthy || health.term > 0) return false;
   return (goDurationMs(health.contact ?? '') ?? Infinity) < HEARD_WITHIN_MS;
