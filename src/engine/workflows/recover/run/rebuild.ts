@@ -42,12 +42,13 @@ import { withFirstTime } from './first-loss.ts';
 import { checkAgainstCopy, chooseNewLogin, refuseMisfit, withLoginHint } from './logins.ts';
 import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
+import { fenceMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { type Prepared, rehearseRecovery } from './rehearsal.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
 import { makeClusterOfOne } from './sequence.ts';
 import type { Steps } from './steps.ts';
-import type { SurveyedHost } from './survey.ts';
+import type { Survey, SurveyedHost } from './survey.ts';
 
 const VERIFY_MS = 60_000;
 /** For this long, an answer of the old voters is as good as a new one, which can take as long to get. */
@@ -55,12 +56,18 @@ const FRESH_MS = 2000;
 /** So many terms of the source's log are recorded, for a comparison with hosts that come back later. */
 const KEPT_TERMS = 200;
 
+interface Confirmed {
+  readonly survey: Survey;
+  readonly course: Course;
+  /** The ranking that the operator confirmed, unless an interrupted rebuild is continued. */
+  readonly pick: HostsPick | null;
+}
+
 /**
  * Makes a verified cluster of one on the source, from its own data or from a snapshot. It continues an interrupted
  * rebuild. The data of the other hosts is not touched, and their servers are left stopped.
- * @param pick The ranking that the operator confirmed, unless an interrupted rebuild is continued.
  */
-export async function rebuildCluster(steps: Steps, course: Course, source: SurveyedHost, pick: HostsPick | null) {
+export async function rebuildCluster(steps: Steps, { survey, course, pick }: Confirmed, source: SurveyedHost) {
   const { journal } = steps;
   const begun = journal.rebuild?.stage === 'verified' ? null : journal.rebuild;
   const isInstalled = begun?.stage === 'rebuilt';
@@ -73,6 +80,7 @@ export async function rebuildCluster(steps: Steps, course: Course, source: Surve
         begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
       const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInstalled);
       if (begun === null && restored === null) await keepServerProgram(source, steps.options);
+      await fenceMissing(steps, survey);
       await settleAll(hosts.map((host) => steps.stop(host)));
 
       if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });

@@ -21,7 +21,7 @@ import {
 } from './earlier-run.ts';
 import { withFirstLoss } from './first-loss.ts';
 import { growCluster } from './grow.ts';
-import { awaitReadyPods, fenceMissing, withPodStates } from './on-orchestrator.ts';
+import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
@@ -230,8 +230,7 @@ class Run {
     const steps = new Steps(runCase, options, this.lock, publish);
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
-      if (source !== undefined) await fenceMissing(steps, survey);
-      if (source !== undefined) await rebuildCluster(steps, course, source, pick);
+      if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
       const health = await growCluster(steps, course);
       const pods = await awaitReadyPods(survey, true);
       const state = judgeOutcome(health, preview.voters.wanted);
