@@ -48,8 +48,13 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
     enlarge: enlargeCommand(workload, claims),
     replaceVolume: isWell
       ? []
-      : [...replaceClaims(workload, claims, volumes), ...replacePod(workload, name, pod, claims)],
+      : chain([...replaceClaims(workload, claims, volumes), ...replacePod(workload, name, pod, claims)]),
   };
+}
+
+/** Whoever administers a namespace may delete its claims, but not keep their volumes. So a failure must end the rest. */
+function chain(commands: readonly ShellCommand[]): ShellCommand[] {
+  return commands.length === 0 ? [] : [{ line: commands.map(({ line }) => line).join(' && ') }];
 }
 
 async function readVolume({ api }: Workload, { spec }: Claim): Promise<PersistentVolume | null> {
