@@ -63,6 +63,7 @@ describe('a StatefulSet on three nodes', function () {
       const isLeftAlone = async () => {
         const { data, said } = await operator.run('recover run');
         assert.equal(data.situation, 'healthy', said);
+        assert.doesNotMatch(said, /delete pvc/);
       };
       await waitFor('the third pod to follow', isLeftAlone, 30_000);
       const { checks } = await operator.run<DoctorReport>('doctor').then(({ data }) => data);

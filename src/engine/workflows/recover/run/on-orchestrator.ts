@@ -24,16 +24,16 @@ export async function fenceMissing(steps: Steps, { missing, workload }: Survey):
   );
 }
 
-/** The pods that cannot be reached, and the way to go on without their volumes. */
-export function listMissingPods({ missing, workload }: Survey): MissingPod[] {
-  return (workload?.pods ?? [])
-    .filter(({ name }) => missing.some(({ host }) => host === name))
-    .map(({ name, node, reason, replaceVolume }) => ({
-      pod: name,
-      node,
-      reason,
-      commands: replaceVolume.map(({ line }) => line),
-    }));
+/**
+ * The pods that cannot be reached, and the way to go on without their volumes.
+ * @param healthyVoters If they are more than the hosts, such pods still serve, and must keep their volumes.
+ */
+export function listMissingPods({ hosts, missing, workload }: Survey, healthyVoters: number): MissingPod[] {
+  return (workload?.pods ?? []).flatMap(({ name, node, standing, reason, replaceVolume }) => {
+    if (!missing.some(({ host }) => host === name)) return [];
+    const commands = healthyVoters > hosts.length ? [] : replaceVolume.map(({ line }) => line);
+    return { pod: name, node, reason: standing === 'ready' ? 'Kubernetes still calls it ready' : reason, commands };
+  });
 }
 
 /** @param isRebuild Whether the pods hold the data of a cluster that is being replaced. */
@@ -41,10 +41,12 @@ export function describeMissingPods(pods: readonly MissingPod[], isRebuild: bool
   if (pods.length === 0) return [];
   const nodes = showList([...new Set(pods.flatMap(({ node }) => node ?? []))]);
   const fenced = `The run gives ${showList(pods.map(({ pod }) => pod))} the stop mark, which keeps a pod from starting on its old data.`;
-  const cutOff = ` That cannot reach a node that is only cut off, so keep ${nodes} switched off until the run has ended.`;
+  // A pod that was deleted by force, or with its Node, may still run on a machine that Kubernetes no longer names.
+  const machines = pods.every(({ node }) => node !== null) ? nodes : 'the nodes on which they last ran';
+  const cutOff = ` That cannot reach a node that is only cut off, so keep ${machines} switched off until the run has ended.`;
   return [
     ...pods.map(({ pod, reason }) => `${pod} cannot be reached: ${reason}.`),
-    ...(isRebuild ? [nodes === '' ? fenced : fenced + cutOff] : []),
+    ...(isRebuild ? [fenced + cutOff] : []),
   ];
 }
 
@@ -74,6 +76,6 @@ export function withPodStates(report: RunReport, survey: Survey, workload: Workl
   );
   const risks =
     unready.length === 0 ? [] : [`Clients are not sent to a pod that is not ready. ${describeUnready(unready)}.`];
-  const missingPods = report.missingPods && listMissingPods({ ...survey, workload });
+  const missingPods = report.missingPods && listMissingPods({ ...survey, workload }, report.voters.healthy);
   return { ...report, risks: [...report.risks, ...risks], missingPods };
 }

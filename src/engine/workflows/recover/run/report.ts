@@ -32,7 +32,15 @@ export function previewCourse(
   const named = order.length - (order.length % 2 === 0 ? 1 : 0);
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
+  const missing = survey.missing.map(({ host }) => host);
+  const isChanging = course.situation !== 'conflict';
   const givenUp = previewGivenUp(course);
+  const missingPods = listMissingPods(survey, course.health?.healthyVoters ?? 0);
+  // The advice for pods takes the place of that for machines.
+  const arePods = missingPods.length > 0;
+  const oldVoters = arePods ? [] : describeOldVoters(course);
+  // The case of an older release does not list the old voters.
+  const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return {
     state: 'preview',
     situation: course.situation,
@@ -40,12 +48,18 @@ export function previewCourse(
     // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
     confirm: earlier[0]?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
     product: survey.hosts[0]?.server.product.name ?? '',
-    fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
     source: course.source,
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
     givenUp,
-    ...describeAbsent(course, survey, journal),
+    risks: [
+      ...course.risks,
+      ...oldVoters,
+      ...describeMissingPods(missingPods, course.source !== null),
+      ...(isChanging && !arePods ? describeMissing(missing, isUnexplained) : []),
+    ],
+    ...(arePods && isChanging && { missingPods }),
+    oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
     ...(course.procedure && { installer: course.procedure }),
@@ -58,30 +72,6 @@ export function previewCourse(
     servingAt: null,
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
-  };
-}
-
-/** The risks of a course, with those of the members that it does not reach. */
-function describeAbsent(
-  course: Course,
-  survey: Survey,
-  journal: RunJournal,
-): Pick<RunReport, 'risks' | 'oldVoters' | 'missingPods'> {
-  const isChanging = course.situation !== 'conflict';
-  const missingPods = listMissingPods(survey);
-  if (missingPods.length > 0)
-    return {
-      risks: [...course.risks, ...describeMissingPods(missingPods, course.source !== null)],
-      oldVoters: course.oldVoters && { ...course.oldVoters, warning: [] },
-      ...(isChanging && { missingPods }),
-    };
-  const missing = survey.missing.map(({ host }) => host);
-  const warning = describeOldVoters(course);
-  // The case of an older release does not list the old voters.
-  const isUnexplained = warning.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
-  return {
-    risks: [...course.risks, ...warning, ...(isChanging ? describeMissing(missing, isUnexplained) : [])],
-    oldVoters: course.oldVoters && { ...course.oldVoters, warning },
   };
 }
 
