@@ -26,7 +26,7 @@ function checkReplicas(workload: WorkloadState, voters: readonly ListedMember[])
   return warning(
     name,
     `${detail}, and ${showList(leftClaims.map(({ claim }) => claim))} ${leftClaims.length === 1 ? 'is' : 'are'} left over`,
-    'Delete such a claim before you scale up, or its pod starts on old data',
+    'A larger scale would start a pod on that old data. Delete such a claim first, if you are sure that the data is not needed',
   );
 }
 
