@@ -94,8 +94,8 @@ function missingPodLines({ missingPods = [] }: RunReport, style: Style): string[
   const commands = missingPods.flatMap((pod) => pod.commands);
   if (commands.length === 0) return [];
   const advice =
-    `Run the same command again when the nodes of ${showList(missingPods.map(({ pod }) => pod))} are back. If they are lost ` +
-    'for good, make sure that they are off, and first run these commands. They keep the old volumes, and give the pods empty ones.';
+    `Run the same command again when ${showList(missingPods.map(({ pod }) => pod))} can be reached. If a node is lost for good, ` +
+    "make sure that it is off, and first run its pod's line, once. That keeps the old volume, and gives the pod an empty one.";
   return [...labelled(style, 'Pods', advice, style.caution), ...labelled(unwrapped(style), '', commands)];
 }
 

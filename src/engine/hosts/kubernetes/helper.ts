@@ -60,7 +60,7 @@ export interface HelpedServer {
 
 /** The error for a pod that counts as a missing host. */
 export function outOfReach(pod: string, reason: string): HostError {
-  const hint = 'Its volume may be intact. Bring its node back, or let doctor with the same flags say how to go on';
+  const hint = 'Its volume may be intact. Bring its node back, or follow the diagnosis of doctor';
   return new HostError(pod, 'unreachable', `${pod} cannot be reached, because ${reason}`, hint);
 }
 
