@@ -43,7 +43,8 @@ export function describeShortfall({ title, pods }: WorkloadState, { claims, repl
 /** The pods that last ran on a node from which nothing is heard. @param missing The hosts that cannot be reached. */
 export function findUnseenRunners({ pods }: WorkloadState, missing: readonly string[]): PodState[] {
   return pods.filter(
-    ({ name, standing, wasRunning }) => wasRunning && (standing === 'node-lost' || missing.includes(name)),
+    ({ name, standing, wasRunning, strandedOn = [] }) =>
+      strandedOn.length > 0 || (wasRunning && (standing === 'node-lost' || missing.includes(name))),
   );
 }
 

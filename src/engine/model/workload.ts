@@ -19,6 +19,11 @@ export interface PodState {
   readonly node: string | null;
   /** Whether its server ran when its node last reported, and no stop has been confirmed since. */
   readonly wasRunning: boolean;
+  /**
+   * For a pod without a node: the nodes that reach its volume, if none of them reports. A predecessor that was deleted by
+   * force may still run there.
+   */
+  readonly strandedOn?: readonly string[];
   /** How long its probe may take to notice that its server has become ready. */
   readonly probeMs: number;
   /** The command that lets it go on with its data, if that is known. */

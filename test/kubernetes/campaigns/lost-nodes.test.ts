@@ -38,6 +38,15 @@ describe('a StatefulSet on three nodes', function () {
     return { execute, partial };
   }
 
+  it('rebuilds nothing after the pods on nodes that are cut off were deleted by force', async () => {
+    const operator = await Operator.deploy(bed(), 'etcd');
+    await bed().cut(...LOST);
+    await awaitNodes('Unknown');
+    await operator.workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1', '--force');
+    await operator.workload.from(0).write(5, { pod: 0 });
+    await assertRefused(operator, /Bring back node-0 and node-1/);
+  });
+
   const SHAPES: ['etcd' | 'vault', WorkloadOptions][] = [
     ['etcd', { tls: true }],
     ['vault', { tls: true }],

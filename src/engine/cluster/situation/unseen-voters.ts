@@ -68,11 +68,12 @@ function refuseLostNodes(
 }
 
 function describeUnseen(unseen: readonly PodState[]): string {
-  return `a majority, ${showList(names(unseen))}, was last seen running on ${nodesOf(unseen)}, with which Kubernetes has lost contact`;
+  const verb = unseen.every(({ wasRunning }) => wasRunning) ? 'was last seen running' : 'may still be running';
+  return `a majority, ${showList(names(unseen))}, ${verb} on ${nodesOf(unseen)}, with which Kubernetes has lost contact`;
 }
 
 function nodesOf(pods: readonly PodState[]): string {
-  return showList([...new Set(pods.flatMap(({ node }) => node ?? []))]);
+  return showList([...new Set(pods.flatMap(({ node, strandedOn = [] }) => node ?? strandedOn))]);
 }
 
 function whileAnswering(unseen: readonly PodState[], from: string): RefusedError {

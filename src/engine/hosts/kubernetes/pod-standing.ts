@@ -13,12 +13,16 @@ const PROBE = { initialDelaySeconds: 0, periodSeconds: 10, timeoutSeconds: 1, su
 /** The node of a pod is `gone` if it was deleted, and `unread` without the right to read nodes. */
 export type NodeOfPod = Node | 'gone' | 'unread';
 
+/** A node that says that it is not ready still has a kubelet, which runs and stops containers. */
+export function isSilent(node: Node): boolean {
+  return conditionOf(node, 'Ready')?.status === 'Unknown';
+}
+
 /** Whether the node of a pod has stopped reporting. Null if that cannot be told. */
 export function isNodeLost(pod: Pod, node: NodeOfPod): boolean | null {
   if (pod.spec.nodeName === undefined) return false;
   if (node === 'gone') return true;
-  // A node that says that it is not ready still has a kubelet, which runs and stops containers.
-  if (node !== 'unread') return conditionOf(node, 'Ready')?.status === 'Unknown';
+  if (node !== 'unread') return isSilent(node);
   // The control plane withdraws the readiness of the pods on a silent node, and leaves that of their containers.
   const isWithdrawn =
     conditionOf(pod, 'Ready')?.status === 'False' && conditionOf(pod, 'ContainersReady')?.status === 'True';

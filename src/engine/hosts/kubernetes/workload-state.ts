@@ -4,7 +4,7 @@ import { printable } from '../../model/control-characters.ts';
 import type { PodState, ServiceState, WorkloadState } from '../../model/workload.ts';
 import { unless } from './api.ts';
 import { type Claim, matchesLabels, type Node, type PersistentVolume, type Pod } from './objects.ts';
-import { isRunning, judgePod, measureProbes } from './pod-standing.ts';
+import { isRunning, isSilent, judgePod, measureProbes } from './pod-standing.ts';
 import { formatQuantity, parseQuantity } from './quantity.ts';
 import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
@@ -36,6 +36,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
   const { standing, reason } = judgePod(pod, await workload.nodeOf(pod));
   const isWell = standing === 'ready';
   const volumes = isWell ? [] : await Promise.all(claims.map((claim) => readVolume(workload, claim)));
+  const nodes = standing === 'unschedulable' ? await findFittingNodes(workload, volumes) : [];
   const failure = standing === 'unready' && pod !== null ? await readProbeFailure(workload, pod) : null;
   return {
     name,
@@ -43,8 +44,9 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
     reason: failure ?? reason,
     node: pod?.spec.nodeName ?? null,
     wasRunning: isRunning(pod),
+    strandedOn: nodes.every(isSilent) ? nodes.map(({ metadata }) => metadata.name) : [],
     probeMs: measureProbes(pod ?? workload.podFromTemplate(name)),
-    repair: standing === 'unschedulable' ? await findUncordon(workload, volumes) : findRelease(workload, pod, standing),
+    repair: standing === 'unschedulable' ? findUncordon(workload, nodes) : findRelease(workload, pod, standing),
     enlarge: enlargeCommand(workload, claims),
     replaceVolume: isWell
       ? []
@@ -76,11 +78,15 @@ function findRelease(workload: Workload, pod: Pod | null, standing: PodState['st
   return isHeld ? workload.releaseCommand(pod.metadata.name) : null;
 }
 
-/** A drained node is the usual reason why the only node that reaches a volume takes no pod. */
-async function findUncordon({ api }: Workload, volumes: readonly (PersistentVolume | null)[]) {
-  if (volumes.length === 0 || volumes.includes(null)) return null;
+/** The nodes that reach all of these volumes. It is empty if that may not be read. */
+async function findFittingNodes({ api }: Workload, volumes: readonly (PersistentVolume | null)[]): Promise<Node[]> {
+  if (volumes.length === 0 || volumes.includes(null)) return [];
   const nodes = await api.list('nodes').catch(unless([403], []));
-  const fitting = nodes.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume)));
+  return nodes.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume)));
+}
+
+/** A drained node is the usual reason why the only node that reaches a volume takes no pod. */
+function findUncordon({ api }: Workload, fitting: readonly Node[]): ShellCommand | null {
   const [cordoned] = fitting;
   const areAllCordoned = fitting.every(({ spec }) => spec.unschedulable === true);
   return cordoned !== undefined && areAllCordoned ? api.command('uncordon', cordoned.metadata.name) : null;

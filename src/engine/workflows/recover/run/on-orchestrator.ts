@@ -5,8 +5,10 @@ import { PODS_UNREADY } from '../../../model/causes.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { MissingPod, RunReport } from '../../../model/run-report.ts';
 import type { WorkloadState } from '../../../model/workload.ts';
+import { quorumOf } from '../../../raft/core/types.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { REAL_CLOCK } from '../../../system/wait.ts';
+import type { Course } from './course.ts';
 import type { Steps } from './steps.ts';
 import type { Survey } from './survey.ts';
 
@@ -24,14 +26,19 @@ export async function fenceMissing(steps: Steps, { missing, workload }: Survey):
   );
 }
 
-/**
- * The pods that cannot be reached, and the way to go on without their volumes.
- * @param healthyVoters If they are more than the hosts, such pods still serve, and must keep their volumes.
- */
-export function listMissingPods({ hosts, missing, workload }: Survey, healthyVoters: number): MissingPod[] {
+/** Whether the cluster serves with the votes of pods that cannot be reached. Those must keep their volumes. */
+export function servesThroughMissing(
+  { health, voters }: Pick<Course, 'health' | 'voters'>,
+  { hosts }: Survey,
+): boolean {
+  return health !== null && Math.max(health.healthyVoters, quorumOf(voters)) > hosts.length;
+}
+
+/** The pods that cannot be reached, and the way to go on without their volumes. */
+export function listMissingPods({ missing, workload }: Survey, keepsVolumes: boolean): MissingPod[] {
   return (workload?.pods ?? []).flatMap(({ name, node, standing, reason, replaceVolume }) => {
     if (!missing.some(({ host }) => host === name)) return [];
-    const commands = healthyVoters > hosts.length ? [] : replaceVolume.map(({ line }) => line);
+    const commands = keepsVolumes ? [] : replaceVolume.map(({ line }) => line);
     return { pod: name, node, reason: standing === 'ready' ? 'Kubernetes still calls it ready' : reason, commands };
   });
 }
@@ -76,6 +83,7 @@ export function withPodStates(report: RunReport, survey: Survey, workload: Workl
   );
   const risks =
     unready.length === 0 ? [] : [`Clients are not sent to a pod that is not ready. ${describeUnready(unready)}.`];
-  const missingPods = report.missingPods && listMissingPods({ ...survey, workload }, report.voters.healthy);
+  const keepsVolumes = report.missingPods?.every(({ commands }) => commands.length === 0) ?? true;
+  const missingPods = report.missingPods && listMissingPods({ ...survey, workload }, keepsVolumes);
   return { ...report, risks: [...report.risks, ...risks], missingPods };
 }

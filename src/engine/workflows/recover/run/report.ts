@@ -12,7 +12,7 @@ import { RUN_FILE } from '../report/run-record.ts';
 import type { Course } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
-import { describeMissingPods, listMissingPods } from './on-orchestrator.ts';
+import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { describeReturningVoters } from './returning-voters.ts';
 import { describeStoredValues } from './stored-values.ts';
@@ -32,15 +32,8 @@ export function previewCourse(
   const named = order.length - (order.length % 2 === 0 ? 1 : 0);
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
-  const missing = survey.missing.map(({ host }) => host);
-  const isChanging = course.situation !== 'conflict';
   const givenUp = previewGivenUp(course);
-  const missingPods = listMissingPods(survey, course.health?.healthyVoters ?? 0);
-  // The advice for pods takes the place of that for machines.
-  const arePods = missingPods.length > 0;
-  const oldVoters = arePods ? [] : describeOldVoters(course);
-  // The case of an older release does not list the old voters.
-  const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
+  const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
     situation: course.situation,
@@ -52,13 +45,8 @@ export function previewCourse(
     source: course.source,
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
     givenUp,
-    risks: [
-      ...course.risks,
-      ...oldVoters,
-      ...describeMissingPods(missingPods, course.source !== null),
-      ...(isChanging && !arePods ? describeMissing(missing, isUnexplained) : []),
-    ],
-    ...(arePods && isChanging && { missingPods }),
+    risks: [...course.risks, ...risks],
+    ...(missingPods && { missingPods }),
     oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
@@ -73,6 +61,20 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
   };
+}
+
+/** The advice about the hosts that cannot be reached, and about old voters without a host. */
+function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
+  const isChanging = course.situation !== 'conflict';
+  const pods = listMissingPods(survey, servesThroughMissing(course, survey));
+  // The advice for pods takes the place of that for machines.
+  if (pods.length > 0)
+    return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
+  const missing = survey.missing.map(({ host }) => host);
+  const oldVoters = describeOldVoters(course);
+  // The case of an older release does not list the old voters.
+  const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
+  return { risks: [...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])], oldVoters };
 }
 
 function countHealthy(health: Health | null): number {
