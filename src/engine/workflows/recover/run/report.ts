@@ -41,6 +41,7 @@ export function previewCourse(
     // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
     confirm: earlier[0]?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
     product: survey.hosts[0]?.server.product.name ?? '',
+    fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
     source: course.source,
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
