@@ -36,7 +36,7 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
   const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster, health);
   if (refusal !== null) return refusal;
   const hosts = decideHosts(notes, cluster);
-  const conflict = refuseRepeatedStart(notes, hosts) ?? compareBackup(notes, cluster, hosts);
+  const conflict = refuseRepeatedStart(notes, cluster, hosts) ?? compareBackup(notes, cluster, hosts);
   if (conflict !== null) return conflict;
   const isGrowing = hostsWith({ hosts }, 'rejoin', 'join').length > 0;
   if (isGrowing) checkOnlyMember(notes, cluster);
@@ -137,15 +137,22 @@ function isStray({ relations }: Deliberation, host: HostFacts, { hosts }: Servin
 }
 
 /** The last run has waited in vain for this server. It still runs, so starting it again would do nothing. */
-function refuseRepeatedStart(notes: Deliberation, hosts: readonly HostDecision[]): Draft | null {
+function refuseRepeatedStart(
+  notes: Deliberation,
+  cluster: ServingCluster,
+  hosts: readonly HostDecision[],
+): Draft | null {
+  // A follower whose log its leader cannot continue knows that leader, and never gets an entry.
+  const isBehind = (host: HostFacts): boolean =>
+    cluster.hosts.includes(host) && findMember(cluster.list, host)?.healthy === false;
   const stuck = notes.hosts
     .filter((host) => hostsWith({ hosts }, 'start').includes(host.name) && notes.historyOf(host).failedStart !== null)
-    .find((host) => mayServe(host) && !notes.inquiry.ask('leader', { hosts: [host.name] }));
+    .find((host) => isBehind(host) || (mayServe(host) && !notes.inquiry.ask('leader', { hosts: [host.name] })));
   if (stuck === undefined) return null;
   return notes.conflict(
     new RefusedError(
       'start-cannot-help',
-      `the server on ${stuck.name} runs, and has not found the leader since the last run waited for it`,
+      `the server on ${stuck.name} runs, and has not ${isBehind(stuck) ? 'caught up with' : 'found'} the leader since the last run waited for it`,
       `Run doctor on the same hosts, which tests the connections between them. To set its data aside, add --replace ${stuck.name}`,
     ),
   );

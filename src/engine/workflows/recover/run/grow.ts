@@ -66,7 +66,7 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
     members.push(host);
     await restartClients(steps, [host]);
   }
-  return checkMembers(steps, members);
+  return checkMembers(steps, members, starters);
 }
 
 /** The members start together, because none of them may get a leader before the others have started. */
@@ -253,11 +253,16 @@ async function restartClients(steps: Steps, hosts: readonly SurveyedHost[]): Pro
  * Waits until the members on these hosts are healthy voters, and judges the cluster whether they are or not.
  * @throws {CheckFailedError} If the members hold different data.
  */
-async function checkMembers(steps: Steps, hosts: readonly SurveyedHost[]): Promise<Health> {
+async function checkMembers(
+  steps: Steps,
+  hosts: readonly SurveyedHost[],
+  starters: readonly SurveyedHost[] = [],
+): Promise<Health> {
   let health!: Health;
   await steps.take('check', null, () =>
     withCluster(steps, hosts, async (cluster) => {
       const list = await waitForVoters(steps, cluster, hosts);
+      for (const host of starters) noteFutileStart(steps, host, list);
       health = judgeHealth(list, await findStateDifference(cluster, list));
       if (health.verdict === 'diverged')
         throw new CheckFailedError(
@@ -268,6 +273,15 @@ async function checkMembers(steps: Steps, hosts: readonly SurveyedHost[]): Promi
     }),
   );
   return health;
+}
+
+/** The start of a server that ran already has done nothing. If that is still no healthy member, it must not be offered again. */
+function noteFutileStart({ journal }: Steps, host: SurveyedHost, list: MemberList): void {
+  const member = findMember(list, host);
+  if (!host.isRunning || member === undefined || member.healthy) return;
+  const start = { step: 'start', host: host.name } as const;
+  journal.note({ event: 'step', ...start });
+  journal.note({ event: 'step-ended', ...start, status: 'failed', detail: member.problem ?? 'it does not catch up' });
 }
 
 async function waitForVoters(steps: Steps, cluster: LiveCluster, hosts: readonly SurveyedHost[]): Promise<MemberList> {
