@@ -95,7 +95,7 @@ function missingPodLines({ missingPods = [] }: RunReport, style: Style): string[
   if (commands.length === 0) return [];
   const advice =
     `Run the same command again when ${showList(missingPods.map(({ pod }) => pod))} can be reached. If a node is lost for good, ` +
-    "make sure that it is off, and first run its pod's line, once. That keeps the old volume, and gives the pod an empty one.";
+    "make sure that it is off, and first run its pod's line. That keeps the old volume, and gives the pod an empty one.";
   return [...labelled(style, 'Pods', advice, style.caution), ...labelled(unwrapped(style), '', commands)];
 }
 

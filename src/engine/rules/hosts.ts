@@ -9,7 +9,8 @@ export const RUNNING = {
       remedy: 'Check the host names. Choose the data with `--keep <host>`, or give it up with `--replace <host>`.',
     },
     'start-cannot-help': {
-      cause: 'A server runs without finding the leader, and the last `recover run` has already waited for it in vain.',
+      cause:
+        'A server runs without finding the leader or catching up with it, and the last `recover run` has already waited for it in vain.',
       remedy:
         'Run `doctor` on the hosts, and repair what it finds. Otherwise give up its data with `--replace <host>`.',
     },
@@ -25,7 +26,7 @@ export const RUNNING = {
     },
     'nodes-unreachable': {
       cause:
-        'The cluster would be rebuilt, and a majority of its voters was last seen running on nodes that Kubernetes has lost contact with.',
+        'The cluster would be rebuilt, and a majority of its voters may still run on nodes that Kubernetes has lost contact with.',
       remedy:
         'Bring back the nodes or their kubelets. Otherwise switch those machines off, and attest that with the override.',
     },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
-import { useKubernetes, waitFor, type WorkloadOptions } from '../bed/bed.ts';
+import { LIMITED_USER, useKubernetes, waitFor, type WorkloadOptions } from '../bed/bed.ts';
 import { type Answer, Operator } from '../operator.ts';
 
 const LOST = [0, 1];
@@ -45,6 +45,12 @@ describe('a StatefulSet on three nodes', function () {
     await operator.workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1', '--force');
     await operator.workload.from(0).write(5, { pod: 0 });
     await assertRefused(operator, /Bring back node-0 and node-1/);
+
+    const resources = 'statefulsets,pods,pods/exec,pods/portforward,configmaps,persistentvolumeclaims,leases';
+    await operator.workload.kubectl('create', 'role', 'own', '--verb=*', `--resource=${resources}`);
+    await operator.workload.kubectl('create', 'rolebinding', 'own', '--role=own', `--user=${LIMITED_USER}`);
+    const { findings, said } = await operator.run('recover run', '--context', LIMITED_USER);
+    assert.equal(findings[0]?.rule, 'nodes-unreachable', said);
   });
 
   const SHAPES: ['etcd' | 'vault', WorkloadOptions][] = [
@@ -88,8 +94,10 @@ describe('a StatefulSet on three nodes', function () {
       await awaitNodes('Unknown');
       const { execute, partial } = await rebuild(operator);
       await workload.write(10, { pod: 2 });
-      await operator.follow(partial.data.missingPods?.flatMap(({ commands }) => commands) ?? []);
+      const lines = partial.data.missingPods?.flatMap(({ commands }) => commands) ?? [];
+      await operator.follow(lines);
       assert.equal((await operator.succeed('recover run', ...execute)).state, 'done');
+      await assert.rejects(operator.follow(lines), /condition/);
       await workload.waitHealthy({ unseal: false });
 
       await onLost((n) => bed().powerOn(n));

@@ -9,6 +9,7 @@ import { formatQuantity, parseQuantity } from './quantity.ts';
 import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
+const UNREACHABLE_TAINT = 'node.kubernetes.io/unreachable';
 const SERVICE_NAME = 'kubernetes.io/service-name';
 
 export async function readWorkloadState(workload: Workload): Promise<WorkloadState> {
@@ -36,7 +37,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
   const { standing, reason } = judgePod(pod, await workload.nodeOf(pod));
   const isWell = standing === 'ready';
   const volumes = isWell ? [] : await Promise.all(claims.map((claim) => readVolume(workload, claim)));
-  const nodes = standing === 'unschedulable' ? await findFittingNodes(workload, volumes) : [];
+  const nodes = standing === 'unschedulable' ? await findFittingNodes(workload, volumes) : null;
   const failure = standing === 'unready' && pod !== null ? await readProbeFailure(workload, pod) : null;
   return {
     name,
@@ -44,9 +45,9 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
     reason: failure ?? reason,
     node: pod?.spec.nodeName ?? null,
     wasRunning: isRunning(pod),
-    strandedOn: nodes.every(isSilent) ? nodes.map(({ metadata }) => metadata.name) : [],
+    strandedOn: standing === 'unschedulable' ? findSilentNodes(nodes, reason) : [],
     probeMs: measureProbes(pod ?? workload.podFromTemplate(name)),
-    repair: standing === 'unschedulable' ? findUncordon(workload, nodes) : findRelease(workload, pod, standing),
+    repair: standing === 'unschedulable' ? findUncordon(workload, nodes ?? []) : findRelease(workload, pod, standing),
     enlarge: enlargeCommand(workload, claims),
     replaceVolume: isWell
       ? []
@@ -78,11 +79,17 @@ function findRelease(workload: Workload, pod: Pod | null, standing: PodState['st
   return isHeld ? workload.releaseCommand(pod.metadata.name) : null;
 }
 
-/** The nodes that reach all of these volumes. It is empty if that may not be read. */
-async function findFittingNodes({ api }: Workload, volumes: readonly (PersistentVolume | null)[]): Promise<Node[]> {
-  if (volumes.length === 0 || volumes.includes(null)) return [];
-  const nodes = await api.list('nodes').catch(unless([403], []));
-  return nodes.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume)));
+/** The nodes that reach all of these volumes. Null if that may not be read. */
+async function findFittingNodes({ api }: Workload, volumes: readonly (PersistentVolume | null)[]) {
+  if (volumes.length === 0) return [];
+  const nodes = volumes.includes(null) ? null : await api.list('nodes').catch(unless([403], null));
+  return nodes?.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume))) ?? null;
+}
+
+/** Without the nodes, only the scheduler's words show that it has passed over one that does not report. */
+function findSilentNodes(fitting: readonly Node[] | null, said: string): string[] {
+  if (fitting === null) return said.includes(UNREACHABLE_TAINT) ? ['their former nodes'] : [];
+  return fitting.every(isSilent) ? fitting.map(({ metadata }) => metadata.name) : [];
 }
 
 /** A drained node is the usual reason why the only node that reaches a volume takes no pod. */
@@ -125,7 +132,15 @@ function replaceClaims(
     const lookUp = `"$(${api.command('get', 'pvc', name, '--output=jsonpath={.spec.volumeName}').line})"`;
     return uid === undefined ? [api.patchCommand('pv', { unquoted: lookUp }, retain)] : [];
   });
-  return [...keep, api.command('delete', 'pvc', ...claims.map(({ metadata }) => metadata.name), '--wait=false')];
+  // A line that is run a second time must not delete the new claim.
+  const isSame = claims.flatMap(({ metadata: { name, uid } }) =>
+    uid === undefined ? [] : api.command('wait', `pvc/${name}`, `--for=jsonpath={.metadata.uid}=${uid}`, '--timeout=0'),
+  );
+  return [
+    ...isSame,
+    ...keep,
+    api.command('delete', 'pvc', ...claims.map(({ metadata }) => metadata.name), '--wait=false'),
+  ];
 }
 
 /** A pod with the stop mark and without a node takes the new claim as it is, and so cannot found an empty cluster. */
