@@ -44,7 +44,7 @@ export function describeShortfall({ title, pods }: WorkloadState, { claims, repl
 export function findUnseenRunners({ pods }: WorkloadState, missing: readonly string[]): PodState[] {
   return pods.filter(
     ({ name, standing, wasRunning, strandedOn = [] }) =>
-      strandedOn.length > 0 || (wasRunning && (standing === 'node-lost' || missing.includes(name))),
+      strandedOn?.length !== 0 || (wasRunning && (standing === 'node-lost' || missing.includes(name))),
   );
 }
 

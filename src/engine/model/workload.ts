@@ -21,9 +21,9 @@ export interface PodState {
   readonly wasRunning: boolean;
   /**
    * For a pod without a node: the nodes that reach its volume, if none of them reports. A predecessor that was deleted by
-   * force may still run there.
+   * force may still run there. Null if there may be such nodes, and the operator may not read them.
    */
-  readonly strandedOn?: readonly string[];
+  readonly strandedOn?: readonly string[] | null;
   /** How long its probe may take to notice that its server has become ready. */
   readonly probeMs: number;
   /** The command that lets it go on with its data, if that is known. */

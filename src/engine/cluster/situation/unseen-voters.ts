@@ -69,11 +69,16 @@ function refuseLostNodes(
 
 function describeUnseen(unseen: readonly PodState[]): string {
   const verb = unseen.every(({ wasRunning }) => wasRunning) ? 'was last seen running' : 'may still be running';
-  return `a majority, ${showList(names(unseen))}, ${verb} on ${nodesOf(unseen)}, with which Kubernetes has lost contact`;
+  const contact = unseen.some(({ strandedOn }) => strandedOn === null)
+    ? 'and you may not read whether Kubernetes still hears from those'
+    : 'with which Kubernetes has lost contact';
+  return `a majority, ${showList(names(unseen))}, ${verb} on ${nodesOf(unseen)}, ${contact}`;
 }
 
 function nodesOf(pods: readonly PodState[]): string {
-  return showList([...new Set(pods.flatMap(({ node, strandedOn = [] }) => node ?? strandedOn))]);
+  return showList([
+    ...new Set(pods.flatMap(({ node, strandedOn = [] }) => node ?? strandedOn ?? 'their former nodes')),
+  ]);
 }
 
 function whileAnswering(unseen: readonly PodState[], from: string): RefusedError {

@@ -9,7 +9,6 @@ import { formatQuantity, parseQuantity } from './quantity.ts';
 import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
-const UNREACHABLE_TAINT = 'node.kubernetes.io/unreachable';
 const SERVICE_NAME = 'kubernetes.io/service-name';
 
 export async function readWorkloadState(workload: Workload): Promise<WorkloadState> {
@@ -86,9 +85,9 @@ async function findFittingNodes({ api }: Workload, volumes: readonly (Persistent
   return nodes?.filter((node) => volumes.every((volume) => volume !== null && reaches(node, volume))) ?? null;
 }
 
-/** Without the nodes, only the scheduler's words show that it has passed over one that does not report. */
-function findSilentNodes(fitting: readonly Node[] | null, said: string): string[] {
-  if (fitting === null) return said.includes(UNREACHABLE_TAINT) ? ['their former nodes'] : [];
+/** A node that does not report has a taint. The scheduler says that it has passed over tainted nodes, but not which. */
+function findSilentNodes(fitting: readonly Node[] | null, said: string): string[] | null {
+  if (fitting === null) return said.includes('taint') ? null : [];
   return fitting.every(isSilent) ? fitting.map(({ metadata }) => metadata.name) : [];
 }
 
