@@ -1,11 +1,9 @@
 import net from 'node:net';
 import path from 'node:path';
 import { InspectorError, UsageError } from '../../errors.ts';
-import { isLoopback } from '../../live/client-listener.ts';
 import { resultOrError, unlessFailed, unlessRejected } from '../../live/failures.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { WorkloadState } from '../../model/workload.ts';
-import { joinAddress, splitAddress } from '../../system/route.ts';
 import { isBelow } from '../../system/scope.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import {
@@ -21,7 +19,6 @@ import {
   type ReachOptions,
 } from '../host.ts';
 import type { Service } from '../service.ts';
-import { tryConnection } from '../try-connection.ts';
 import { fencePod, unfencePod } from './fence.ts';
 import { lastingMounts, mainDirectory } from './helper-spec.ts';
 import { type HelpedServer, Helper, outOfReach } from './helper.ts';
@@ -29,9 +26,10 @@ import { formatKubectl } from './kubectl.ts';
 import { addressesOf, type ContainerSpec, type Pod } from './objects.ts';
 import { OwnContainer } from './own-container.ts';
 import { isProjected } from './pod-content.ts';
+import { PodNetwork } from './pod-network.ts';
 import { PodService } from './pod-service.ts';
 import { describeLostNode, isRunning } from './pod-standing.ts';
-import { Relay, type RelayPlace } from './relay.ts';
+import type { RelayPlace } from './relay.ts';
 import type { PodSession } from './session.ts';
 import { isStopped, withoutStopMark } from './stop-mark.ts';
 import { readWorkloadState } from './workload-state.ts';
@@ -40,7 +38,7 @@ const MAX_FILE_BYTES = 1024 ** 2;
 
 /**
  * One pod of a StatefulSet, whether it exists or not. Scripts run in the container of the server while that runs and has
- * a shell, and otherwise in a helper pod. Connections use port-forwards.
+ * a shell, and otherwise in a helper pod.
  */
 export class PodHost implements Host, Container, Orchestrator {
   readonly container: Container = this;
@@ -53,13 +51,14 @@ export class PodHost implements Host, Container, Orchestrator {
   /** It mounts no volume. */
   private networkHelper: Helper | null = null;
   private readonly supplied = new Map<string, ContainerFile>();
-  private readonly relays = new Map<RelayPlace, Relay>();
+  private readonly network: PodNetwork;
 
   constructor(
     readonly session: PodSession,
     readonly name: string,
   ) {
     this.target = `k8s://${session.namespace}/${name}`;
+    this.network = new PodNetwork(session, name, () => this.openNetworkPlace());
     session.hosts.add(this);
   }
 
@@ -99,30 +98,17 @@ export class PodHost implements Host, Container, Orchestrator {
     }
   }
 
-  async forward(address: string): Promise<string> {
-    const pod = await this.findPodAt(address);
-    if (pod === null)
-      throw new HostError(this.name, 'forwarding', `${address} is not a pod of the same StatefulSet`, '');
-    const { port } = splitAddress(address);
-    const lost = await this.findLostAddress(pod, port);
-    return lost === null ? (await this.session.forwardTo(pod, port)).address() : (await this.openRelay()).forward(lost);
+  forward(address: string): Promise<string> {
+    return this.network.forward(address);
   }
 
-  async reach(address: string, timeoutMs: number, options: ReachOptions = {}): Promise<Reach> {
-    const pod = await this.findPodAt(address);
-    if (pod === null) return options.toForward === true ? 'silent' : this.reachFromInside(address, timeoutMs);
-    const { port } = splitAddress(address);
-    const lost = await this.findLostAddress(pod, port);
-    if (lost !== null) return this.reachFromInside(lost, timeoutMs);
-    const forwarded = await (await this.session.forwardTo(pod, port)).reach(timeoutMs);
-    // A port-forward that fails says nothing about the server. Its kubelet may have ended a moment ago.
-    const isOpenQuestion = forwarded === 'silent' && options.toForward !== true && pod !== this.name;
-    return isOpenQuestion ? this.reachFromInside(address, timeoutMs) : forwarded;
+  reach(address: string, timeoutMs: number, options: ReachOptions = {}): Promise<Reach> {
+    return this.network.reach(address, timeoutMs, options);
   }
 
   async close(): Promise<void> {
     this.closeOwn();
-    await Promise.all([...this.relays.values()].map((relay) => relay.close()));
+    await this.network.close();
     await Promise.all([this.helper?.remove(), this.networkHelper?.remove()]).finally(() => (this.helper = null));
     await this.session.leave(this);
   }
@@ -213,42 +199,20 @@ export class PodHost implements Host, Container, Orchestrator {
   }
 
   /**
-   * Opens the way to the pods that may run on lost nodes, so that its start does not count towards the time of a call.
+   * Opens the way to the pods that may run on lost nodes.
    * @throws {HostError} `unreachable`, if this pod is on such a node itself.
    */
   async checkNodes(): Promise<void> {
     const lost = await (await this.session.workload()).findPodsOnLostNodes();
     const own = lost.find(({ metadata }) => metadata.name === this.name);
     if (own !== undefined) throw outOfReach(this.name, describeLostNode(own));
-    if (lost.some(isRunning) && isRunning(await this.look())) await unlessFailed(this.openRelay());
-  }
-
-  /** The address of another pod that was last seen running on a lost node. Its name may be gone from the DNS. */
-  private async findLostAddress(name: string, port: number): Promise<string | null> {
-    if (name === this.name) return null;
-    const lost = await (await this.session.workload()).findPodsOnLostNodes();
-    const [ip] = addressesOf(lost.find((pod) => pod.metadata.name === name && isRunning(pod)) ?? null);
-    return ip === undefined ? null : joinAddress(ip, port);
-  }
-
-  private async reachFromInside(address: string, timeoutMs: number): Promise<Reach> {
-    const answer = await tryConnection((await this.openRelay()).place, address, timeoutMs);
-    if (answer !== null) return answer;
-    const hint = 'Name an image that has nc with --helper-image';
-    throw new HostError(this.name, 'forwarding', `the helper pod of ${this.name} cannot try a connection`, hint);
+    if (lost.some(isRunning) && isRunning(await this.look())) await this.network.prepareRelay();
   }
 
   /** The server's own container is preferred, because a NetworkPolicy may let only that through. */
-  private async openRelay(): Promise<Relay> {
+  private async openNetworkPlace(): Promise<RelayPlace> {
     const own = await this.openOwn();
-    const mayStay = this.avoidsHelpers || (await own.hasNetcat());
-    const place = mayStay ? own : await this.openNetworkHelper();
-    const relay = this.relays.get(place) ?? new Relay(place);
-    this.relays.set(place, relay);
-    return relay;
-  }
-
-  private async openNetworkHelper(): Promise<Helper> {
+    if (this.avoidsHelpers || (await own.hasNetcat())) return own;
     const [workload, subject] = await Promise.all([this.session.workload(), this.describeServer()]);
     this.networkHelper ??= new Helper(workload, this.name, this.session.helperImage, subject, false);
     await this.networkHelper.open();
@@ -302,10 +266,5 @@ export class PodHost implements Host, Container, Orchestrator {
   private closeOwn(): void {
     this.own?.close();
     this.own = null;
-  }
-
-  private async findPodAt(address: string): Promise<string | null> {
-    const { host } = splitAddress(address);
-    return isLoopback(host) ? this.name : (await this.session.workload()).findPodAt(host);
   }
 }

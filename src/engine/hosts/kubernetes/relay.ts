@@ -14,7 +14,7 @@ export class Relay {
   private readonly servers = new Map<string, Promise<net.Server>>();
   private readonly sockets = new Set<net.Socket>();
 
-  constructor(readonly place: RelayPlace) {}
+  constructor(private readonly place: RelayPlace) {}
 
   async forward(address: string): Promise<string> {
     const listening = this.servers.get(address) ?? this.listen(address);
