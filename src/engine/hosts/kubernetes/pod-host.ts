@@ -154,6 +154,9 @@ export class PodHost implements Host, Container, Orchestrator {
     if (found.kind !== 'denied' && isProjected(pod, container, file)) return found;
     // Only the server's own container shows the files of its image, and those that another program has written.
     const own = await this.openOwn();
+    // A command that runs for months must try again after one call has failed.
+    if (found.kind === 'denied' && this.avoidsHelpers)
+      return (await unlessRejected(MissingProgramError, this.readWithScript(own, file))) ?? found;
     return ((await own.canRead()) ? await unlessFailed(this.readWithScript(own, file)) : null) ?? found;
   }
 

@@ -92,7 +92,7 @@ export class Workload {
   /** The calls that a command makes at one moment share the answer. */
   findPodsOnLostNodes(): Promise<Pod[]> {
     const check = async (name: string): Promise<Pod[]> => {
-      const pod = await this.api.get('pods', name);
+      const pod = await this.api.get('pods', name).catch(unless([403], null));
       return pod !== null && isNodeLost(pod, await this.nodeOf(pod)) === true ? [pod] : [];
     };
     const forget = (): void => void (this.lost = null);
