@@ -168,7 +168,7 @@ async function dryRun(call: Promise<Pod>): Promise<Pod | ApiError | null> {
   }
 }
 
-export function describeControllers({ metadata, spec }: StatefulSet): string[] {
+function describeControllers({ metadata, spec }: StatefulSet): string[] {
   const sidecars =
     spec.template.spec.containers.length > 1
       ? ' Its other containers in the pods go on running, and may initialise an empty server or join it to others.'
