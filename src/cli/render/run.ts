@@ -94,8 +94,8 @@ function missingPodLines({ missingPods = [] }: RunReport, style: Style): string[
   const commands = missingPods.flatMap((pod) => pod.commands);
   if (commands.length === 0) return [];
   const advice =
-    `Run the same command again when ${showList(missingPods.map(({ pod }) => pod))} can be reached. If a node is lost for good, ` +
-    "make sure that it is off, and first run its pod's line. That keeps the old volume, and gives the pod an empty one.";
+    `Run the same command again when ${showList(missingPods.map(({ pod }) => pod))} can be reached. If a node is permanently lost, ` +
+    'make sure that it is off, and first run the command below for its pod. That keeps the old volume, and gives the pod an empty one.';
   return [...labelled(style, 'Pods', advice, style.caution), ...labelled(unwrapped(style), '', commands)];
 }
 

@@ -79,7 +79,7 @@ export const NODE_LOST: Cause = {
   summary: 'Kubernetes has lost contact with the node of the pod',
   check: 'The node has stopped reporting. Its containers may still run and serve',
   repair:
-    'Bring back the node or its kubelet. If it is lost for good, switch the machine off, and let recover run say how to go on',
+    'Bring back the node or its kubelet. If the node cannot be brought back, switch it off and recover the cluster without it',
   returns: 'recover',
 };
 
@@ -88,7 +88,7 @@ export const POD_UNSCHEDULABLE: Cause = {
   summary: 'No node takes the pod',
   check: 'The pod is pending, and the scheduler gives the reason',
   repair:
-    'Make room on a node that can reach its volume. If that node or zone is lost for good, let recover run say how to go on',
+    'Make room on a node that can reach its volume. If that node or zone cannot be brought back, recover the cluster without it',
   returns: 'recover',
 };
 

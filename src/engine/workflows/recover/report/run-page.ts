@@ -268,7 +268,9 @@ function whatRemains(run: RunReport): string {
   parts.push(...run.risks.map(sentence));
   for (const { pod, commands } of run.missingPods ?? [])
     if (commands.length > 0)
-      parts.push(`If the node of ${pod} is off and lost for good, give it a new volume: ${commands.join(' && ')}`);
+      parts.push(
+        `If the node of ${pod} is switched off and permanently lost, give the pod a new volume: ${commands.join(' && ')}`,
+      );
   if ((['apply', 'restore', 'set-aside'] as const).some((step) => doneEvents(run, step).length > 0))
     parts.push(
       'The earlier data is still on the hosts. Never start a server on it, and delete it only when it is no longer needed.',
