@@ -79,7 +79,7 @@ export const NODE_LOST: Cause = {
   summary: 'Kubernetes has lost contact with the node of the pod',
   check: 'The node has stopped reporting. Its containers may still run and serve',
   repair:
-    'Bring back the node or its kubelet. If the node cannot be brought back, switch it off and recover the cluster without it',
+    'Bring back the node or its kubelet. If the node cannot be brought back, switch it off and follow the advice of recover run',
   returns: 'recover',
 };
 
