@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { BIN } from '../../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
-import { KUBERNETES_CACHE } from '../../helpers/kubernetes.ts';
+import { HELM, KUBERNETES_CACHE } from '../../helpers/kubernetes.ts';
 import { programMissing } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { initOf, ownCgroup, type RunOptions, startInit } from '../../hosts/bed/machines.ts';
@@ -230,6 +230,20 @@ export class Cluster {
       'if mountpoint -q "$1"; then mount -o "remount,size=$2" "$1"; else mount -t tmpfs -o "size=$2" tmpfs "$1"; fi';
     const words = ['-t', String(this.pidOf('node')), '-m', '-p', 'sh', '-c', script, 'sh', directory, size];
     outputOf('mount', await new Running(words).ended);
+  }
+
+  /** Moves the files of such a volume to a file system that has no room for more. */
+  async fillVolume(directory: string): Promise<void> {
+    const script = `cp -a "$1" "$1.copy"; mount -t tmpfs -o size=1g tmpfs "$1"; cp -a --sparse=always "$1.copy/." "$1"
+      rm -r "$1.copy"; mount -o "remount,size=$(df --output=used "$1" | tail -n 1 | tr -d ' ')k" "$1"`;
+    const words = ['-t', String(this.pidOf('node')), '-m', '-p', 'sh', '-ec', script, 'sh', directory];
+    outputOf('mount', await new Running(words).ended);
+  }
+
+  /** Runs helm with all rights, and returns its output. @throws If it fails. */
+  async helm(words: readonly string[], values: object = {}): Promise<string> {
+    const own = ['env', `HOME=${this.directory}/node`, HELM, '--kubeconfig', `${this.directory}/node/kubeconfig`];
+    return outputOf(`helm ${words[0]}`, await this.onNetwork([...own, ...words, '--values=-'], JSON.stringify(values)));
   }
 
   volumeDirectory(volume: string): string {

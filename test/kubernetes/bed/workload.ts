@@ -91,10 +91,11 @@ export class Workload {
     readonly cluster: Cluster,
     readonly namespace: string,
     private readonly clientNode?: Worker,
+    product?: Product,
   ) {
     this.files = filesOf(cluster, namespace);
     if (!fs.existsSync(this.file('workload.json'))) throw new Error(`There is no workload in ${namespace}.`);
-    this.product = PRODUCTS[this.saved.product];
+    this.product = product ?? PRODUCTS[this.saved.product];
     this.options = this.saved.options;
     this.name = this.product.name;
   }
@@ -161,7 +162,7 @@ export class Workload {
    * has replaced them. Keys that are written there count as written.
    */
   from(node: number): Workload {
-    return new Workload(this.cluster, this.namespace, this.cluster.worker(node));
+    return new Workload(this.cluster, this.namespace, this.cluster.worker(node), this.product);
   }
 
   /** Adds this many keys, and resolves once all are acknowledged. */
@@ -220,12 +221,20 @@ export class Workload {
     await this.explained(() => waitFor(`a healthy ${this.name} in ${this.namespace}`, check, withinMs, 500));
   }
 
+  /** Loses the disks of these pods at the same moment. */
+  emptyClaims(ordinals: readonly number[]): Promise<void> {
+    return this.crash(ordinals, (volume) => {
+      for (const name of fs.readdirSync(volume))
+        if (name !== 'lost+found') fs.rmSync(path.join(volume, name), { recursive: true });
+    });
+  }
+
   /**
-   * Loses the disks of these pods at the same moment. The servers get no chance to leave the cluster. Resolves once the
-   * new pods have started, or with `orderedReady`, where they wait for each other, once the old ones are gone. The
-   * kubelets of these pods have to be at work.
+   * Kills these pods at the same moment, and changes their volumes. The servers get no chance to leave the cluster.
+   * Resolves once the new pods have started, or with `orderedReady`, where they wait for each other, once the old ones
+   * are gone. The kubelets of these pods have to be at work.
    */
-  async emptyClaims(ordinals: readonly number[]): Promise<void> {
+  async crash(ordinals: readonly number[], change: (volume: string) => void | Promise<void>): Promise<void> {
     const volumes = await Promise.all(ordinals.map((n) => this.volumePath(n)));
     const pods = (await this.pods()).filter(({ metadata }) => ordinals.some((n) => this.podName(n) === metadata.name));
     const names = pods.map(({ metadata }) => `pod/${metadata.name}`);
@@ -234,7 +243,7 @@ export class Workload {
     const oldPods = async (): Promise<Pod[]> =>
       (await this.pods()).filter(({ metadata }) => pods.some((old) => old.metadata.uid === metadata.uid));
 
-    // The finalizer keeps the new pods away until the volumes are empty.
+    // The finalizer keeps the new pods away until the volumes have been changed.
     if (names.length > 0) {
       await setFinalizers(['bed.invalid/emptying']);
       this.signalServers(volumes, 'SIGSTOP');
@@ -244,9 +253,7 @@ export class Workload {
       this.signalServers(volumes, 'SIGKILL') === 0 &&
       (await oldPods()).every(({ status }) => ['Failed', 'Succeeded'].includes(status.phase));
     await waitFor('the pods to end', haveEnded, PATIENCE_MS, 200);
-    for (const volume of volumes)
-      for (const name of fs.readdirSync(volume))
-        if (name !== 'lost+found') fs.rmSync(path.join(volume, name), { recursive: true });
+    for (const volume of volumes) await change(volume);
     if (names.length > 0) await setFinalizers(null);
     await waitFor('the pods to be gone', async () => (await oldPods()).length === 0, PATIENCE_MS, 200);
     if (!this.options.orderedReady) for (const n of ordinals) await this.waitStarted(n);
@@ -338,10 +345,14 @@ export class Workload {
   }
 
   /** Issues one certificate for all pods, and returns the files of its Secret. The laptop gets no copy. */
-  async issueCertificate(otherNames: readonly string[] = []): Promise<Record<string, string>> {
-    const authority = await makeAuthority(this.namespace);
+  issueCertificate(otherNames: readonly string[] = []): Promise<Record<string, string>> {
     const suffixes = ['', `.${this.namespace}`, `.${this.namespace}.svc`, `.${this.namespace}.svc.cluster.local`];
     const hosts = [...ORDINALS.flatMap((n) => suffixes.map((suffix) => this.hostName(n) + suffix)), ...otherNames];
+    return this.issueCertificateFor(hosts);
+  }
+
+  async issueCertificateFor(hosts: readonly string[]): Promise<Record<string, string>> {
+    const authority = await makeAuthority(this.namespace);
     const own = await issueMember(authority, { clusterId: this.namespace, memberId: this.name, hosts });
     const files = { 'ca.crt': authority.certificatePem, 'tls.crt': own.certificatePem, 'tls.key': own.privateKeyPem };
     writeFiles(this.files, files);
@@ -396,7 +407,12 @@ export class Workload {
     return JSON.parse(fs.readFileSync(this.file('workload.json'), 'utf8')) as Saved;
   }
 
-  private expectKeys(keys: number): void {
+  /** How many keys have been written. */
+  get keys(): number {
+    return this.saved.keys;
+  }
+
+  expectKeys(keys: number): void {
     writeFiles(this.files, { 'workload.json': { ...this.saved, keys } });
   }
 
@@ -426,7 +442,7 @@ export class Workload {
   }
 
   /** Adds the state of the pods and the ends of their logs to a failure. */
-  private async explained(act: () => Promise<unknown>): Promise<void> {
+  async explained(act: () => Promise<unknown>): Promise<void> {
     try {
       await act();
     } catch (error) {

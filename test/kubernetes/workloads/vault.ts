@@ -230,7 +230,7 @@ export const vault: Product = {
     }
     const { data } = await workload.call<Configuration>(n, '/v1/sys/storage/raft/configuration');
     return data.config.servers.map(({ address, voter }) => ({
-      pod: address.replace(/\.vault-internal:8201$/, ''),
+      pod: address.replace(`.${workload.product.service}:8201`, ''),
       isVoter: voter,
     }));
   },

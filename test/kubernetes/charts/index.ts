@@ -1,0 +1,8 @@
+import type { Chart } from './chart.ts';
+import { openbao, vault, vaultWithTls } from './vault.ts';
+
+export const CHARTS: Record<string, Chart> = {
+  vault,
+  'vault-tls': vaultWithTls,
+  openbao,
+};
