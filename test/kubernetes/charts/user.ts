@@ -10,6 +10,8 @@ const COMMAND_LIMIT_MS = 600_000;
 
 export interface Screen extends Result {
   readonly text: string;
+  /** Whether the tool has carried out a change. */
+  readonly isChange: boolean;
 }
 
 /** The commands that stand on lines of their own. After `Next:`, only those count. */
@@ -60,7 +62,7 @@ export class User {
     }
     const result = await running.ended;
     this.note(`$ ${line}\n${result.stdout}[exit ${result.code}, ${Math.round((Date.now() - startedAt) / 1000)} s]\n`);
-    const screen = { ...result, text: result.stdout };
+    const screen = { ...result, text: result.stdout, isChange: result.code === 0 && line.includes('--execute') };
     if (/recover run .*--execute/.test(line)) this.lastRecovery = screen;
     return screen;
   }
@@ -71,9 +73,11 @@ export class User {
     if (depth > 3) return last;
     for (const line of findPrinted(screen).filter((each) => !/<[\w :-]+>/.test(each))) {
       last = await this.type(line);
-      const isDone = last.code === 0 && line.includes('--execute');
-      if (line.startsWith('raft-inspector') && !isDone && !/^raft-inspector doctor/.test(line))
+      if (last.isChange) break;
+      if (line.startsWith('raft-inspector') && !line.startsWith('raft-inspector doctor')) {
         last = await this.follow(last, depth + 1);
+        if (last.isChange) break;
+      }
       // Whoever has changed an object watches its pods for a moment.
       else if (line.startsWith('kubectl') && !line.includes('operator unseal')) await delay(15_000);
     }
