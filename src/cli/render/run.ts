@@ -179,7 +179,14 @@ export function* runUndoLines(report: RunUndoReport, style: Style): Lines {
     ['Loss', state === 'preview' && mayHaveWrites ? lost : null, style.caution],
     ['Set aside', hosts.flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`))],
     ['Blocks', describeUnblocking(report)],
+    ['Old pods', describeUnfencing(report)],
   ]);
+}
+
+function describeUnfencing({ state, unfences }: RunUndoReport): string | null {
+  if (unfences === undefined) return null;
+  const change = `The stop mark ${state === 'preview' ? 'is' : 'was'} taken off ${showList(unfences)}.`;
+  return `${change} When a node returns, its pod starts on the old data.`;
 }
 
 function describeUnblocking({ state, unblocks, hosts }: RunUndoReport): string[] {

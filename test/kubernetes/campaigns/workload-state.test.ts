@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
+import type { RunUndoReport } from '../../../src/engine/workflows/recover/run/undo.ts';
 import { useKubernetes, waitFor, type Workload } from '../bed/bed.ts';
 import { Operator } from '../operator.ts';
 
@@ -109,6 +110,7 @@ describe("Kubernetes' own state", function () {
     const execute = await operator.preview('recover');
     const partial = await operator.run('recover run', ...execute);
     assert.deepEqual([partial.exit.code, partial.data.voters.healthy], [8, 1], partial.said);
+    assert.deepEqual((await operator.succeed<RunUndoReport>('recover undo')).unfences, ['etcd-0', 'etcd-1']);
 
     await bed().kubectl('label', 'pv', ...volumes, `${zone}-`);
     for (const n of [0, 1]) {

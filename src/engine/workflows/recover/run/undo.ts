@@ -32,6 +32,8 @@ export interface RunUndoReport {
   readonly mayHaveWrites: boolean;
   /** The machines of the old voters that the operator was told to block. Such blocks are lifted. */
   readonly unblocks: readonly string[];
+  /** The pods that were out of reach and got the stop mark, which is taken off. Absent if there are none. */
+  readonly unfences?: readonly string[];
   readonly hosts: readonly UndoneHost[];
 }
 
@@ -94,12 +96,14 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
     const isSupervised = first?.targets.some((target) => transportOf(target).restartsServers) === true;
     return { host, isChanged, isStarted, ...(isSupervised && { isSupervised }), keptIn: [], unblocked: [] };
   });
+  const unfences = [...new Set(events.flatMap(({ step, host }) => (step === 'fence' ? (host ?? []) : [])))].sort();
   return {
     state: journal.all('undone').length > 0 ? 'already-undone' : 'preview',
     caseDir,
     confirm: confirmed[0]?.preview.confirm ?? '',
     mayHaveWrites: journal.all('starting').length > 0 && journal.all('undoing').length === 0,
     unblocks: [...new Set(confirmed.flatMap(({ preview }) => machinesToBlock(preview)))],
+    ...(unfences.length > 0 && { unfences }),
     hosts,
   };
 }
@@ -141,7 +145,7 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
     const touched = hosts.filter(({ name }) => preview.hosts.some(({ host }) => host === name));
     const lock = isLocked ? null : await lockHosts(touched, `${operatorName()}, recover undo`);
     try {
-      const options = { hints, isLocked, fenced: hosts.filter(({ name }) => isFenced(journal, name)) };
+      const options = { hints, isLocked, fenced: hosts.filter(({ name }) => preview.unfences?.includes(name)) };
       return { ...preview, state: 'undone', hosts: await putBack(journal, preview, touched, options) };
     } finally {
       await lock?.release();
@@ -149,10 +153,6 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
   } finally {
     runCase.close();
   }
-}
-
-function isFenced({ events }: RunJournal, name: string): boolean {
-  return events.some(({ step, host }) => step === 'fence' && host === name);
 }
 
 async function putBack(
