@@ -355,8 +355,13 @@ export class Workload {
     const authority = await makeAuthority(this.namespace);
     const own = await issueMember(authority, { clusterId: this.namespace, memberId: this.name, hosts });
     const files = { 'ca.crt': authority.certificatePem, 'tls.crt': own.certificatePem, 'tls.key': own.privateKeyPem };
-    writeFiles(this.files, files);
+    this.keepCertificates(files);
     return files;
+  }
+
+  /** Gives the clients of the bed their `ca.crt`, `tls.crt` and `tls.key`. */
+  keepCertificates(files: Readonly<Record<string, string>>): void {
+    writeFiles(this.files, files);
   }
 
   /** The name of pod `n` within its namespace. */
