@@ -1,8 +1,10 @@
 import type { Chart } from './chart.ts';
+import { consul } from './consul.ts';
 import { openbao, vault, vaultWithTls } from './vault.ts';
 
 export const CHARTS: Record<string, Chart> = {
   vault,
   'vault-tls': vaultWithTls,
   openbao,
+  consul,
 };
