@@ -56,6 +56,8 @@ export interface KnownMessage {
   readonly weight: 'fatal' | 'lasting' | 'fault' | 'symptom';
   /** The most likely comes first. */
   readonly causes: readonly [Cause, ...Cause[]];
+  /** Set if it is also logged whenever a pod returns under its name at a new address, so that it shows nothing there. */
+  readonly isUsualInPods?: true;
 }
 
 /** What is known about the log of one product. */

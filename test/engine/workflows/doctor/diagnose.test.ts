@@ -67,6 +67,16 @@ describe('the diagnosis of doctor', () => {
     assert.deepEqual(decide(EMPTY, EMPTY, WAITS), ['majority-lost a,b', RECOVER]);
   });
 
+  it('does not take the gossip about the predecessor of a pod for two agents with one name', () => {
+    const rules = hashicorpRules.consul;
+    const log = 'serf: Node name conflicts with another node at 10.0.0.7:8302. Names must be unique!';
+    const empty = { ...EMPTY, state: 'empty', rules, log };
+    const survivor = { ...WAITS, rules, log: 'memberlist: Conflicting address for a. Mine: 10.0.0.7:8301' };
+    const inPods = [empty, empty, survivor].map((host) => ({ ...host, pod: { standing: 'unready' } }));
+    assert.deepEqual(decide(...inPods), ['majority-lost a,b', RECOVER]);
+    assert.equal(third(empty)[0], 'name-conflict c');
+  });
+
   it('mounts a disk instead of calling its data lost', () => {
     const mounts = {
       wanted: '# x /data/etcd\nUUID=1 /data/ ext4 defaults\n',

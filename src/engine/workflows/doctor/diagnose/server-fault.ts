@@ -178,7 +178,7 @@ function withCourse(fault: Fault | null, { course, brokenLinks }: Patient): Faul
   return { ...fault, repair: 'Leave its start to recover run, which keeps a copy of its data first', command: null };
 }
 
-function fromLog({ checks, brokenLinks, member, unseal }: Patient, server: ServerFacts): Fault | null {
+function fromLog({ checks, brokenLinks, member, unseal, pod }: Patient, server: ServerFacts): Fault | null {
   const hasFailed = failsToStart(server);
   const { state } = server.state ?? {};
   if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || state === 'denied')) return null;
@@ -186,6 +186,7 @@ function fromLog({ checks, brokenLinks, member, unseal }: Patient, server: Serve
     const [{ weight }, [cause]] = [message, message.causes];
     if (weight === 'fatal') return hasFailed || cause !== causes.START_FAILED;
     if (hasFailed || weight !== 'fault' || unseal !== null || OF_CLIENTS.includes(cause)) return false;
+    if (pod !== undefined && message.isUsualInPods === true) return false;
     // Members call each other all the time, unless they are sealed.
     if (isAboutTls(cause)) return count >= REPEATS && state !== 'sealed';
     return cause !== causes.MEMBER_REMOVED || member === undefined;
