@@ -26,6 +26,7 @@ describe('recover run --statefulset, after two of three claims were emptied', fu
 
       const report = await operator.recover('recover');
       assert.equal(report.source, workload.podName(2));
+      assert.doesNotMatch(report.risks.join(' '), /switched off/);
       for (const n of [0, 1, 2]) {
         await workload.deletePod(n);
         await workload.waitHealthy();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { productNamed } from '../../../../src/engine/products/index.ts';
 import {
+  describeEarlierPods,
   describeReturningVoters,
   isBlockCommand,
   type ReturningVotersFacts,
@@ -38,6 +39,14 @@ describe('the advice on old voters that are unaccounted for', () => {
     const lines = advise(['10.0.0.1:8301', 'vault-4:8201', '127.0.0.1:8201', '$(id):1', '-x:1', '0/0'], { members });
     assert.deepEqual(commands(lines), []);
     assert.match(lines.at(-1)!, /id-1, id-2, id-3, id-4, id-5 or id-6/);
+  });
+
+  it('speaks of volumes, and not of machines, if they were probably pods', () => {
+    const voters = [{ id: 'id-1', name: null, addresses: ['10.0.0.1:8300'] }];
+    const facts = { product: productNamed('consul'), voters, formerVoterCount: 3, rebuild: 'recover' } as const;
+    const advice = describeEarlierPods(facts, 'the StatefulSet consul');
+    assert.match(advice, /id-1 \(10\.0\.0\.1\).*pod of the StatefulSet consul, never give its volume.*by gossip/);
+    assert.doesNotMatch(advice, /switched off|machine/);
   });
 
   it('has no commands where the new cluster rejects old voters', () => {

@@ -14,7 +14,7 @@ import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
 import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
-import { describeReturningVoters } from './returning-voters.ts';
+import { describeEarlierPods, describeReturningVoters } from './returning-voters.ts';
 import { describeStoredValues } from './stored-values.ts';
 import type { Survey } from './survey.ts';
 
@@ -72,7 +72,7 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   if (pods.length > 0)
     return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
   const missing = survey.missing.map(({ host }) => host);
-  const oldVoters = describeOldVoters(course);
+  const oldVoters = describeOldVoters(course, survey);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return { risks: [...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])], oldVoters };
@@ -98,7 +98,7 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
   ];
 }
 
-function describeOldVoters({ oldVoters, hosts, procedure }: Course): string[] {
+function describeOldVoters({ oldVoters, hosts, procedure }: Course, { workload }: Survey): string[] {
   const product = hosts[0]?.host.server.product;
   if (oldVoters === null || product === undefined) return [];
   const { voters, formerCount, rebuild } = oldVoters;
@@ -108,6 +108,8 @@ function describeOldVoters({ oldVoters, hosts, procedure }: Course): string[] {
         `their machines still exist, keep ${procedure.title} from running there until their data has been set aside. ` +
         'A majority of them would serve the old cluster again.',
     ];
+  const facts = { product, voters, formerVoterCount: formerCount, rebuild };
+  if (workload !== undefined) return [describeEarlierPods(facts, workload.title)];
   if (voters.every(({ addresses }) => addresses.length === 0))
     return [
       `No host shows where the old voters ${showList(voters.map(({ id, name }) => name ?? id))} are. If their ` +
@@ -115,7 +117,7 @@ function describeOldVoters({ oldVoters, hosts, procedure }: Course): string[] {
         `aside. ${product.recovery.returningVoters[rebuild].effect}`,
     ];
   const members = hosts.map(({ host, move }) => ({ host: host.name, address: move?.to ?? host.identity.address }));
-  const lines = describeReturningVoters({ product, voters, formerVoterCount: formerCount, rebuild, members });
+  const lines = describeReturningVoters({ ...facts, members });
   // The commands that block a machine are typed on the machines of the members.
   return hosts.some(({ host }) => machineOf(host.server.host) === null) ? lines.slice(0, 1) : lines;
 }

@@ -38,6 +38,21 @@ export function describeReturningVoters(facts: ReturningVotersFacts): string[] {
   return [`${who} ${clients} ${effect}`, ...(areIgnored ? [] : describeBlock(facts))];
 }
 
+/**
+ * The same if every pod of an orchestrator was reached. A pod has a new address at each start, so nothing proves that
+ * a voter which is known only by its address was one of them.
+ * @param title For example `the StatefulSet consul`.
+ */
+export function describeEarlierPods({ product, voters, rebuild }: ReturningVotersFacts, title: string): string {
+  const names = showList(voters.map(showVoter));
+  const who =
+    voters.length === 1
+      ? `No pod has the data of the old voter ${names}. If it was an earlier pod of ${title}, never give its volume`
+      : `No pod has the data of the old voters ${names}. If they were earlier pods of ${title}, never give their volumes`;
+  const { areIgnored, effect } = product.recovery.returningVoters[rebuild];
+  return `${who} to a pod again. Stop any old server that still runs elsewhere.${areIgnored ? '' : ` ${effect}`}`;
+}
+
 /** Whether an element of `describeReturningVoters` is a command. */
 export function isBlockCommand(line: string): boolean {
   return line.startsWith('sudo ip ');
