@@ -5,7 +5,7 @@ import {
   type ConfiguredServer,
   isOn,
 } from '../../live/host-checks.ts';
-import { firstSetting } from '../../model/host-rules.ts';
+import { firstSetting, listUnread } from '../../model/host-rules.ts';
 import { addressOf, hostOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { repeatedBlocks } from './listener.ts';
 import type { HashicorpKind } from './live/api.ts';
@@ -45,8 +45,8 @@ const consul: NetworkSettings = {
     return [...forClients, ...(rpc === undefined ? [] : [{ name, ...rpc, names }])];
   },
   listeners(settings) {
-    // The flag -hcl can set any port, and is not parsed.
-    if (settings.has('hcl')) return [];
+    // A value of -hcl or a file that could not be read may set any port.
+    if (listUnread(settings).length > 0) return [];
     const setting = (...names: string[]): string | null => firstSetting(settings, ...names);
     const port = (name: string, usual: number): number =>
       Number(setting(`${name.replace('_', '-')}-port`, `ports.${name}`) ?? usual);
