@@ -95,6 +95,8 @@ export interface JoinRules {
   findForcingSetting?(server: InstalledServer): string | null;
   /** What the operator should know before the server gets a new id, as a sentence, or null if there is nothing. */
   newIdentityRisk(server: InstalledServer, issuing: Issuing): Promise<string | null>;
+  /** What a joining server lacks that the cluster does not send to it, as sentences, or null if there is nothing. */
+  describeLostFiles?(server: ServerDescription): Promise<string | null>;
   /** The settings to change before a server starts on recovered data as a cluster of one. */
   firstSettings(
     server: InstalledServer,

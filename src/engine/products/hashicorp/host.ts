@@ -10,6 +10,7 @@ import {
   type Settings,
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
+import { addAgentTokenSetting } from './agent-token.ts';
 import { CONSUL_IMAGE, VAULT_IMAGES } from './images.ts';
 import { addListenerSettings } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
@@ -135,8 +136,9 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
   for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);
   for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled', 'authoritative-region']))
     settings.set(`server.${name}`, value);
-  for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy']))
+  for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy', 'enable-token-persistence']))
     settings.set(`acl.${name}`, value);
+  addAgentTokenSetting(settings, document);
   addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
   for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);

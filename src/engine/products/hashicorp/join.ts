@@ -16,6 +16,7 @@ import { firstSetting, joinItems, splitItems } from '../../model/host-rules.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
 import { hostOf, joinAddress, splitAddress } from '../../system/route.ts';
+import { describeLostAgentToken } from './agent-token.ts';
 import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
@@ -250,4 +251,8 @@ const vault: JoinRules = {
   seal,
 };
 
-export const joinRules: Readonly<Record<HashicorpKind, JoinRules>> = { consul, nomad, vault };
+export const joinRules: Readonly<Record<HashicorpKind, JoinRules>> = {
+  consul: { ...consul, describeLostFiles: describeLostAgentToken },
+  nomad,
+  vault,
+};

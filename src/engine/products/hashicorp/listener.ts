@@ -84,7 +84,7 @@ export function repeatedBlocks(settings: ReadonlyMap<string, string>, kind: keyo
 const VAULT_DEFAULTS = { address: '127.0.0.1:8200', tls_disable: false, tls_require_and_verify_client_cert: false };
 
 /** In JSON, a block can be a record or a list of records. */
-function records(block: unknown): Record<string, unknown>[] {
+export function records(block: unknown): Record<string, unknown>[] {
   return (Array.isArray(block) ? (block as unknown[]).slice(0, MAX_RECORDS) : [block]).filter(isRecord);
 }
 

@@ -3,6 +3,7 @@ import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../hosts/command-service.ts';
 import { HostError } from '../../hosts/host.ts';
 import { findUnwritable, type PlannedWrite } from '../../hosts/unwritable.ts';
+import { unlessFailed } from '../../live/failures.ts';
 import {
   type DraftedSettings,
   type InstalledServer,
@@ -67,6 +68,7 @@ export async function forecastServer(
         ? forecastStart(server, issuing.isOnlyMember)
         : forecastIdentity(server, change, issuing, cluster),
     ),
+    orObstacle(change === 'join' ? forecastLostFiles(server) : undefined),
   ]);
   const drift = (change === 'join' ? nextStart?.driftAtJoin : undefined) ?? nextStart?.drift;
   const all = mergeForecasts([drift ?? {}, ...parts]);
@@ -91,6 +93,12 @@ async function forecastStart(server: HostServer, isOnlyMember = false): Promise<
     `${setting} is set on ${server.host.name}, so a start would split it from the other members`,
     'Remove that setting, then run the same command again',
   );
+}
+
+async function forecastLostFiles(server: HostServer): Promise<Partial<Forecast>> {
+  const rules = await server.product.loadJoinRules();
+  const warning = await unlessFailed(Promise.resolve(rules.describeLostFiles?.(installedServer(server))));
+  return { warnings: warning == null ? [] : [warning] };
 }
 
 async function forecastIdentity(

@@ -94,6 +94,22 @@ describe('the settings of a server in a container', () => {
     assert.deepEqual([port, isSecure, settings['data-dir'], settings['hcl']], [8501, true, '/flag', undefined]);
   });
 
+  it('show whether a Consul without its old disk has an agent token, and do not keep that token', async () => {
+    const acl = '-hcl=acl { enabled = true default_policy = "deny" enable_token_persistence = true }';
+    const { describeLostFiles } = await productNamed('consul').loadJoinRules();
+    const warn = async (flags: string[], files: Record<string, string> = {}) => {
+      const words = ['consul', 'agent', '-server', '-data-dir=/data', ...flags];
+      const settings = new Map(Object.entries(await settingsOf({ image: 'consul', words })));
+      assert.ok(![...settings.values()].includes('secret'));
+      const readFile = async (file: string) => files[file] ?? null;
+      return describeLostFiles!({ host: 'pod-0', foundIn: '', settings, hostname: async () => 'pod-0', readFile });
+    };
+    assert.match((await warn([acl]))!, /^pod-0 has no agent token.*set-agent-token/);
+    assert.equal(await warn([acl], { '/data/acl-tokens.json': '{"agent": "secret"}' }), null);
+    assert.equal(await warn([acl, '-hcl=acl { tokens { agent = "secret" } }']), null);
+    assert.equal(await warn([]), null);
+  });
+
   it('name what could not be read, if it may say how to reach the server', async () => {
     const unreadWith = async (...flags: string[]): Promise<string[]> => {
       const words = ['consul', 'agent', '-server', '-data-dir=/data', ...flags];
