@@ -121,6 +121,9 @@ describe('a restore of Vault', function () {
     const flags = [...SNAPSHOT, '--unseal-command', `vault write sys/unseal key=- <${UNSEAL_KEY_FILE}`];
     const preview = await run(bed, {}, ...flags);
     assert.match(preview.data.risks.join('\n'), /not known whether the token is in the backup/);
+    assert.doesNotMatch(preview.data.risks.join('\n'), /skipped/);
+    const sealed = await run(bed, {}, ...SNAPSHOT);
+    assert.match(sealed.data.risks.join('\n'), /be recorded as skipped: without --unseal-command/);
     const execute = [...flags, '--execute', '--confirm', preview.data.confirm];
     const other = await run(bed, { VAULT_TOKEN: `hvs.${'a'.repeat(24)}` }, ...execute);
     assert.equal(other.code, 4, other.said);
@@ -130,5 +133,8 @@ describe('a restore of Vault', function () {
     );
     const known = await run(bed, {}, ...execute);
     assert.equal(known.code, 0, known.said);
+    const rehearsal = known.data.events.findLast(({ step }) => step === 'rehearse');
+    assert.equal(rehearsal?.status, 'done', rehearsal?.detail);
+    assert.match(rehearsal.detail, /serves the state of the snapshot$/);
   });
 });

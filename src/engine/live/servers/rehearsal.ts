@@ -52,6 +52,8 @@ export interface ServerCopy extends RehearsalServerOptions {
 export interface Rehearsable {
   /** The name and version of the server, such as `etcd 3.4.23`. */
   readonly software: string;
+  /** Set if it is known beforehand that the server will start, but not serve. */
+  readonly whyNotServing?: string;
   /** Starts the server and connects to it. The connection must reach no other address. @throws {UnprovenError} */
   start(): Promise<RunningCopy>;
 }

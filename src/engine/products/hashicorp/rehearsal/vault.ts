@@ -72,7 +72,15 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         'and a rehearsed server may not reach another machine',
     };
   const { id } = member;
-  return { software: `${found.title} ${found.version}`, start: () => start(copy, found, id) };
+  return {
+    software: `${found.title} ${found.version}`,
+    ...(!getsKeys(copy) && { whyNotServing: 'without --unseal-command, the copy stays sealed' }),
+    start: () => start(copy, found, id),
+  };
+}
+
+function getsKeys({ unsealCommand, askToUnseal }: ServerCopy): boolean {
+  return unsealCommand !== undefined || askToUnseal !== undefined;
 }
 
 function readSeal(directory: string): { seal: SnapshotNeed | undefined; isOpenBao: boolean } {
@@ -89,7 +97,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
   const configFile = path.join(scratch, 'vault.hcl');
   fs.writeFileSync(configFile, '', { mode: 0o600 });
   // Once it is unsealed, Vault writes to the files and sockets of the audit devices in its data.
-  const hasKeys = copy.unsealCommand !== undefined || copy.askToUnseal !== undefined;
+  const hasKeys = getsKeys(copy);
   const licence = process.env['VAULT_LICENSE_PATH'];
   const paths = [directory, configFile, ...(licence ? [path.resolve(licence)] : [])];
   const { isolation, isConfined, launch } = await isolate(

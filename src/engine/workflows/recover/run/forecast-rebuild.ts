@@ -4,6 +4,7 @@ import { contentOf } from '../../../hosts/data.ts';
 import { type Change, checkRoom } from '../../../hosts/data/change.ts';
 import { listData, type Listing } from '../../../hosts/data/listing.ts';
 import { isSpareFile } from '../../../hosts/data/shape.ts';
+import type { Rehearsable } from '../../../live/servers/rehearsal.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
 import { showList, showSize } from '../../../model/measure-words.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
@@ -115,6 +116,11 @@ function skipped(why: string): Partial<Forecast> {
   };
 }
 
+function cutShort({ whyNotServing: why }: Pick<Rehearsable, 'whyNotServing'>): Partial<Forecast> {
+  if (why === undefined) return {};
+  return { warnings: [`The rehearsal will only show that the server starts, and be recorded as skipped: ${why}.`] };
+}
+
 async function forecastRehearsal(
   source: SurveyedHost,
   listing: Listing,
@@ -129,7 +135,7 @@ async function forecastRehearsal(
   if (place.kind === 'nowhere') return skipped(place.why);
   const obstacles = findLackOfRoomHere(runCase.directory, sizeOf(copy));
   const prepared = await prepareServer({ ...rehearsal, plan, directory: copy, scratch: runCase.directory });
-  if (!('why' in prepared)) return { obstacles };
+  if (!('why' in prepared)) return { obstacles, ...cutShort(prepared) };
   return {
     obstacles,
     ...skipped(place.whyNotOnHost === null ? prepared.why : `${place.whyNotOnHost}, and ${prepared.why}`),
@@ -178,5 +184,5 @@ async function forecastRestore(host: SurveyedHost, course: Course, { runCase, op
       needs: report.snapshot.needs ?? [],
     })
     .catch((error: unknown) => (error instanceof InspectorError ? {} : Promise.reject(error as Error)));
-  return mergeForecasts([forecast, 'why' in prepared ? skipped(prepared.why) : {}]);
+  return mergeForecasts([forecast, 'why' in prepared ? skipped(prepared.why) : cutShort(prepared)]);
 }

@@ -367,16 +367,17 @@ async function rehearseRestore({ options, runCase }: Steps, { replay }: Course, 
   const newLogin = await chooseNewLogin(server, options);
   let missing = null as MissingCredentials | null;
   const whileServing = async (copy: RunningCopy) => void (missing = await checkAgainstCopy(server, options, copy));
-  const { verdict, detail } = await rehearseSnapshot({ ...request, openReplay, newLogin, whileServing }).catch(
-    (error: unknown) => {
-      const isFull = error instanceof RefusedError && error.rule === 'no-space';
-      throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
-    },
-  );
+  const { token = null } = await options.access.connection([server]);
+  const own = { openReplay, newLogin, whileServing, token: () => token };
+  const { verdict, detail, restoreMs } = await rehearseSnapshot({ ...request, ...own }).catch((error: unknown) => {
+    const isFull = error instanceof RefusedError && error.rule === 'no-space';
+    throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
+  });
   if (verdict === 'fail') throw new CheckFailedError(`the rehearsal on this machine failed: ${detail}`, hint);
   refuseMisfit(missing, options);
   const found = missing === null ? detail : `${detail}; ${missing.reason}`;
-  return verdict === 'pass' ? found : { skipped: found };
+  // If the server has served, the rehearsal has taken place, and the detail names any check that was left out.
+  return restoreMs === null ? { skipped: found } : found;
 }
 
 export function describeAlarms({ alarms }: RestoreReport): string[] {
