@@ -10,6 +10,7 @@ import type { Installer } from '../bed/installer.ts';
 import { etcdInstaller } from '../bed/products/etcd.ts';
 import { callApi } from '../bed/products/hashicorp.ts';
 import { UNPACKAGED_INSTALLERS } from '../bed/products/index.ts';
+import { olderOpenbaoInstaller, openbaoInstaller, shareOpenBao } from '../bed/products/openbao.ts';
 import { UNSEAL_KEY_FILE } from '../bed/products/vault.ts';
 import { CLIENT_TLS, installTool } from '../bed/system.ts';
 import { ownFlags } from '../recover-product.ts';
@@ -100,11 +101,15 @@ async function restoreAcrossRotation(bed: Bed, unseal: readonly string[]): Promi
   const preview = await run(bed, 'recover', 'run', ...bed.hostFlags(), ...flags);
   assert.match(preview, /made\s+at\s+entry/);
   assert.doesNotMatch(preview, /skipped/);
+  const sealed = await run(bed, 'recover', 'run', ...bed.hostFlags(), '--snapshot', 'night.snap');
+  assert.match(sealed, /the\s+copy\s+stays\s+sealed/);
   const result = await previewAndExecute(bed, 'restore', flags);
   await assertFullStrength(bed, result, keys);
   await assertSurvivesRestart(bed, keys);
   const rehearsal = result.data.events.findLast(({ step }) => step === 'rehearse');
-  assert.match(rehearsal?.detail ?? '', /runs on the snapshot/);
+  assert.equal(rehearsal?.status, 'done', rehearsal?.detail);
+  assert.match(rehearsal.detail, /(?:runs on|serves the state of) the snapshot/);
+  assert.doesNotMatch(rehearsal.detail, /Not checked/);
 }
 
 async function issueBackupToken(bed: Bed): Promise<string> {
@@ -135,6 +140,17 @@ async function assertLoneStandby(bed: Bed, narrowToken: string): Promise<void> {
     env: { BAO_TOKEN: narrowToken },
   });
   assert.notEqual(saved.code, 0, saved.stdout);
+}
+
+async function assertNamedOpenBao(bed: Bed, n: number): Promise<void> {
+  fs.writeFileSync(bed.laptopPath('/home/sre/server.log'), await bed.log(n, 2000));
+  for (const words of [
+    ['inspect', 'member', `${bed.name(n)}:${bed.installer.dataDir}`],
+    ['doctor', '--log', 'server.log'],
+  ]) {
+    const { stdout, stderr } = await bed.cli(words);
+    assert.match(stdout, /^.* openbao {2}/m, stdout + stderr);
+  }
 }
 
 for (const [name, product] of Object.entries(UNPACKAGED_INSTALLERS))
@@ -174,6 +190,7 @@ for (const [name, product] of Object.entries(UNPACKAGED_INSTALLERS))
       const preview = await run(bed, 'recover', 'run', ...bed.hostFlags());
       assert.doesNotMatch(preview, /does not cover|Vault/);
       await keepLog(bed, 3, name);
+      if (isOpenBao) await assertNamedOpenBao(bed, 3);
       await assertFullStrength(bed, await previewAndExecute(bed, 'recover', unseal), keys);
     });
 
@@ -217,22 +234,38 @@ for (const [name, product] of Object.entries(UNPACKAGED_INSTALLERS))
       await waitFor('the log', async () => (await countSnapshots(active)) > before[0]!);
       assert.equal(await countSnapshots(standby), before[1]);
     });
-
-    it('is restarted member by member, straight after a change of leader', async () => {
-      const bed = theBed();
-      keys = { ...(await bed.readAll(1)), ...(await writeKeys(bed, 'restarted', 1)) };
-      const to = /\d+\.\d+\.\d+/.exec(await bed.root(1, 'bao version'))![0];
-      for (const flags of [bed.hostFlags(), ['--endpoint', bed.endpoint(1)], bed.hostFlags()]) {
-        await run(bed, 'leader', 'stepdown', ...flags, '--execute');
-        assert.match(await run(bed, 'member', 'list', ...flags), /^HEALTHY .* openbao {2}cluster/s);
-      }
-      await run(bed, 'leader', 'stepdown', ...bed.hostFlags(), '--execute');
-      await run(bed, 'upgrade', 'plan', '--to', to, '-o', 'up.yaml', ...bed.hostFlags());
-      assert.match(await run(bed, 'upgrade', 'run', 'up.yaml', '--execute', ...unseal), /DONE .* all 3 members/);
-      await bed.waitHealthy();
-      for (const n of bed.members) assert.deepEqual(await bed.readAll(n), keys);
-    });
   });
+
+describe('an upgrade of OpenBao on three hosts', function () {
+  this.timeout(280_000);
+  const theBed = useUnpackaged(
+    { product: olderOpenbaoInstaller, customize: (disk) => shareOpenBao(disk, '/opt/next') },
+    openbaoInstaller,
+  );
+
+  it('ends in the new version, with all keys, straight after a change of leader', async () => {
+    const bed = theBed();
+    const release = (text: string) => /\d+\.\d+\.\d+/.exec(text)![0];
+    const readVersions = () =>
+      Promise.all(bed.members.map(async (n) => release((await callApi<any>(bed, n, 'sys/seal-status')).version)));
+    const keys = await writeKeys(bed, 'kept', 1);
+    const to = release(await bed.root(1, '/opt/next/bao version'));
+    assert.ok(!(await readVersions()).includes(to), 'the older program has the same version');
+    for (const flags of [bed.hostFlags(), ['--endpoint', bed.endpoint(1)], bed.hostFlags()]) {
+      await run(bed, 'leader', 'stepdown', ...flags, '--execute');
+      assert.match(await run(bed, 'member', 'list', ...flags), /^HEALTHY .* openbao {2}cluster/s);
+    }
+    await run(bed, 'leader', 'stepdown', ...bed.hostFlags(), '--execute');
+    await run(bed, 'upgrade', 'plan', '--to', to, '-o', 'up.yaml', ...bed.hostFlags());
+    for (const n of bed.members) await bed.root(n, 'ln -sfn /opt/next/bao /usr/bin/bao');
+    assert.match(await run(bed, 'upgrade', 'run', 'up.yaml', '--execute', ...UNSEAL), /DONE .* all 3 members/);
+    await bed.waitHealthy();
+    assert.deepEqual(await readVersions(), [to, to, to]);
+    const all = { ...keys, ...(await writeKeys(bed, 'upgraded', 1)) };
+    for (const n of bed.members) await waitFor('all keys', async () => assert.deepEqual(await bed.readAll(n), all));
+    await run(bed, 'doctor', ...bed.hostFlags());
+  });
+});
 
 describe('Vault on three hosts', function () {
   this.timeout(280_000);

@@ -4,8 +4,7 @@ import type { Installer } from '../installer.ts';
 import { callApi } from './hashicorp.ts';
 import { settingsOf, vaultInstaller } from './vault.ts';
 
-const VARIABLE = 'RAFT_INSPECTOR_OPENBAO';
-const PROGRAM = process.env[VARIABLE] ?? '';
+const CURRENT = 'RAFT_INSPECTOR_OPENBAO';
 const COMMAND = '/usr/bin/bao server -config=/etc/openbao/openbao.hcl';
 
 /** The settings of the package's unit that decide how the server starts, stops and sees its files. */
@@ -33,34 +32,47 @@ NoNewPrivileges=yes
 WantedBy=multi-user.target
 `;
 
-function installProgram(disk: Disk): void {
-  disk.share(fs.realpathSync(PROGRAM), '/usr/bin/bao');
+/** Shares the program that the variable names as `<directory>/bao`. */
+export function shareOpenBao(disk: Disk, directory: string, variable = CURRENT): void {
+  disk.share(fs.realpathSync(process.env[variable] ?? ''), `${directory}/bao`);
 }
 
 /** OpenBao with the unit name, user and paths of its own package. Its keys and secrets are as in `vaultInstaller`. */
-export const openbaoInstaller: Installer = {
-  ...vaultInstaller,
-  name: 'openbao',
-  service: 'openbao',
-  dataDir: '/opt/openbao/data',
-  settings: '/etc/openbao',
-  missing: () => (fs.existsSync(PROGRAM) ? null : `no package has OpenBao, and ${VARIABLE} names no program`),
+function installerFor(variable: string): Installer {
+  // An upgrade can replace a link, but not a shared file.
+  const installProgram = (disk: Disk): void => {
+    shareOpenBao(disk, '/opt/installed', variable);
+    disk.link('/usr/bin/bao', '/opt/installed/bao');
+  };
+  return {
+    ...vaultInstaller,
+    name: 'openbao',
+    service: 'openbao',
+    dataDir: '/opt/openbao/data',
+    settings: '/etc/openbao',
+    missing: () =>
+      fs.existsSync(process.env[variable] ?? '') ? null : `no package has OpenBao, and ${variable} names no program`,
 
-  async installHost(bed, disk, n, isEnabled) {
-    const owner = 'openbao';
-    installProgram(disk);
-    disk.addUser(owner, 8200, '/home/openbao');
-    disk.addVolume(this.dataDir, owner);
-    await bed.installCertificate(disk, n, { directory: '/opt/openbao/tls', file: 'tls', owner });
-    disk.write(`${this.settings}/openbao.hcl`, settingsOf(bed, n, '/opt/openbao/tls/tls'), { owner });
-    disk.write(`${this.settings}/openbao.env`, '', { owner });
-    disk.addService({ name: this.service, unit: UNIT, user: owner, command: COMMAND, isEnabled });
-  },
-  installLaptop: (_bed, disk) => installProgram(disk),
+    async installHost(bed, disk, n, isEnabled) {
+      const owner = 'openbao';
+      installProgram(disk);
+      disk.addUser(owner, 8200, '/home/openbao');
+      disk.addVolume(this.dataDir, owner);
+      await bed.installCertificate(disk, n, { directory: '/opt/openbao/tls', file: 'tls', owner });
+      disk.write(`${this.settings}/openbao.hcl`, settingsOf(bed, n, '/opt/openbao/tls/tls'), { owner });
+      disk.write(`${this.settings}/openbao.env`, '', { owner });
+      disk.addService({ name: this.service, unit: UNIT, user: owner, command: COMMAND, isEnabled });
+    },
+    installLaptop: (_bed, disk) => installProgram(disk),
 
-  credentials: (bed) =>
-    Object.fromEntries(
-      Object.entries(vaultInstaller.credentials(bed)).map(([name, value]) => [name.replace('VAULT_', 'BAO_'), value]),
-    ),
-  put: (bed, n, key, value) => callApi(bed, n, `secret/${key}`, { value }),
-};
+    credentials: (bed) =>
+      Object.fromEntries(
+        Object.entries(vaultInstaller.credentials(bed)).map(([name, value]) => [name.replace('VAULT_', 'BAO_'), value]),
+      ),
+    put: (bed, n, key, value) => callApi(bed, n, `secret/${key}`, { value }),
+  };
+}
+
+export const openbaoInstaller = installerFor(CURRENT);
+/** The start of an upgrade. */
+export const olderOpenbaoInstaller = installerFor('RAFT_INSPECTOR_OPENBAO_OLDER');
