@@ -48,9 +48,16 @@ describe('doctor --log', () => {
   for (const [server, product] of Object.entries({ 'etcd-3.6': 'etcd', 'etcd-3.7': 'etcd', openbao: 'vault' }))
     it(`finds the lost majority in the log of a real ${server}`, async () => {
       const packed = fs.readFileSync(path.join(ROOT, `fixtures/logs/lost-majority/${server}.txt.gz`));
-      const { kind, diagnosis } = await explain(zlib.gunzipSync(packed));
+      const { kind, fork, diagnosis } = await explain(zlib.gunzipSync(packed));
       assert.deepEqual([kind, diagnosis?.cause], [product, 'majority-lost']);
+      assert.equal(fork, server === 'openbao' ? server : undefined);
     });
+
+  it('knows OpenBao by the name in a journal, and not by an address', async () => {
+    const line = '[ERROR] core: failed to get raft challenge: leader_addr=https://openbao.service.consul:8200';
+    assert.equal((await explain(`host bao[7]: ${line}`)).fork, 'openbao');
+    assert.equal((await explain(`host vault[7]: ${line}`)).fork, undefined);
+  });
 
   for (const product of ['etcd', 'vault', 'consul', 'nomad']) {
     it(`tells the log of a real ${product} from the others`, async () => {

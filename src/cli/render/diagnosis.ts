@@ -35,7 +35,7 @@ export function logAnswer(report: LogReport, next: readonly Command[]): Answer<L
     findings: diagnosis === null ? [] : [finding('doctor-log', 'error', diagnosis.summary, { fix: diagnosis.repair })],
     next,
     *screen(style) {
-      const context = [kind ?? [], counted(lines, 'line')].flat().join('  ');
+      const context = [report.fork ?? kind ?? [], counted(lines, 'line')].flat().join('  ');
       if (diagnosis === null) {
         yield* head(
           style,

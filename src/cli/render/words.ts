@@ -30,8 +30,11 @@ export function healthWords(style: Style, health: string): string {
 /** `etcd 3.5  cluster 4e49d1ea54f219c5  voters n1 n2 n3`, as far as the members agree. */
 export function describeCluster(reports: readonly MemberReport[], voters = describeVoters(reports)): string {
   const known = (values: (string | null)[]): string[] => [...new Set(values.flatMap((value) => value ?? []))];
+  // The data of a damaged member may not show the fork that the others do.
+  const shown = (name: string): string =>
+    known(reports.map(({ software }) => (software?.name === name ? (software.fork ?? null) : null)))[0] ?? name;
   const programs = known(
-    reports.map(({ software }) => software && [software.name, software.version ?? []].flat().join(' ')),
+    reports.map(({ software }) => software && [shown(software.name), software.version ?? []].flat().join(' ')),
   );
   const clusters = known(reports.map((report) => report.clusterId));
   const cluster = clusters.length > 1 ? `${clusters.length} clusters` : clusters.map((id) => `cluster ${id}`)[0];

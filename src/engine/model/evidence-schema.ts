@@ -47,7 +47,8 @@ const reportSchema = z.strictObject({
   label: text.min(1),
   /** The name of a store in the registry of products. */
   store: text,
-  software: z.strictObject({ name: text, version: maybeText }).nullable(),
+  /** `fork` is set if the data shows that a fork of the program has written it, such as `openbao`. */
+  software: z.strictObject({ name: text, version: maybeText, fork: text.exactOptional() }).nullable(),
   memberId: maybeText,
   clusterId: maybeText,
   /**

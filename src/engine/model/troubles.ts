@@ -66,6 +66,8 @@ export interface LogRules {
   readonly messages: readonly KnownMessage[];
   /** Lines that tell this product from the others. */
   readonly signature: RegExp;
+  /** Lines that only a fork of this product writes, and the name of that fork. */
+  readonly fork?: { readonly name: string; readonly signature: RegExp };
   /** One of the first lines of each start. */
   readonly starts: RegExp;
   /** The line with which it begins a shutdown that it was asked for. What follows until the next start means nothing. */

@@ -2,6 +2,7 @@ import * as causes from '../../model/causes.ts';
 import { fatal, fault, type KnownMessage, lasting, type LogRules, symptom } from '../../model/troubles.ts';
 import * as own from './causes.ts';
 import type { HashicorpKind } from './live/api.ts';
+import { OPENBAO } from './client.ts';
 
 /** From the Raft library that all three use. */
 const RAFT: readonly KnownMessage[] = [
@@ -58,6 +59,11 @@ const VAULT: LogRules = {
   // Each active node makes such a certificate for itself, so a mismatch only shows that the active node has changed.
   ignores: /certificate is valid for fw-[\da-f-]+, not fw-/,
   signature: /vault|openbao|storage\.raft|core: /i,
+  // The name alone proves nothing, because it may be part of an address.
+  fork: {
+    name: OPENBAO.name,
+    signature: /==> OpenBao |Version: OpenBao v|(?:^|\s)(?:bao\[\d+\]:|openbao\.service[: ])/,
+  },
   starts: /==> (?:Vault|OpenBao) server configuration/,
   stops: /==> (?:Vault|OpenBao) shutdown triggered/,
   serves: /post-unseal setup complete|vault is unsealed/,

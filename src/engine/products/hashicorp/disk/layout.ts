@@ -6,10 +6,13 @@ import { META_FILE, parseSegmentFileName } from './raft-wal/meta.ts';
 import type { SnapshotStyle } from './file-snapshots.ts';
 import { isRqlite, isVault, markedProgram, rqliteSnapshots, holdsVaultLog, type Program } from './program.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
+import type { Fork } from '../../product.ts';
 
 /** The locations of a member's parts. All other paths are relative to `root`, with forward slashes. */
 export interface RaftLayout {
   program: Program;
+  /** Set by the reader of a member, if the data shows that a fork of that program has written it. */
+  fork?: Fork;
   /** The member's directory: findings name files below it. */
   root: string;
   store: 'raft-boltdb' | 'raft-wal';

@@ -17,10 +17,12 @@ import { scanLog, type ScannedLog } from './log-scan.ts';
 import { type StoreRead, unreadParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
 import { readNodeId, unlistedIdFindings } from './node-id.ts';
+import { holdsOpenBaoData, titleOf } from './program.ts';
 import { serverStart, type ServerStartFacts, startFindings, whyNotStartable, type StartFacts } from './startable.ts';
 import { downgradeSpareSnapshots, fitTogether, type Fit } from './snapshot-fit.ts';
 import { readVaultFile } from './vault-file.ts';
 import { waitingPeers } from './waiting-peers.ts';
+import { OPENBAO } from '../client.ts';
 import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 
@@ -32,11 +34,17 @@ export function storeReader(store: RaftLayout['store'], readParts: (reading: Sto
     read(place, options) {
       const layout = findLayout(place);
       if (layout?.store !== store) throw new UnreadableError(place, `holds no ${store} store`);
-      const reading: StoreRead = { layout, parts: unreadParts(), findings: [], options };
+      const reading: StoreRead = { layout: withFork(layout), parts: unreadParts(), findings: [], options };
       readParts(reading);
       return readMember(reading);
     },
   };
+}
+
+function withFork(layout: RaftLayout): RaftLayout {
+  const { root, vault, raft } = layout;
+  const isOpenBao = vault !== null && holdsOpenBaoData(path.join(root, vault), path.join(root, raft));
+  return isOpenBao ? { ...layout, fork: OPENBAO } : layout;
 }
 
 function readMember({ layout, parts, findings, options }: StoreRead): MemberReading {
@@ -61,7 +69,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
   const report = assemble(facts, owner.memberId);
   const start = serverStart({ ...facts, ...owner });
   if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
-  findings.push(...startFindings(report, layout.program, start, findings));
+  findings.push(...startFindings(report, titleOf(layout), start, findings));
   // Anything that keeps the server from starting counts as damage, whichever file it is in.
   if (report.health === 'ok' && findings.some((finding) => finding.severity === 'error')) report.health = 'damaged';
   if (usable !== undefined && isFromRecovery(usable) && !fit.isBornAlone) findings.push(fromRecovery(usable));
@@ -131,7 +139,7 @@ function assemble(facts: Facts, memberId: string | null): MemberReport {
     place: layout.root,
     mtimes: [...parts.files, ...snapshots].map((file) => file.mtimeMs),
     store: layout.store,
-    software: { name: layout.program, version: null },
+    software: { name: layout.program, version: null, ...(layout.fork && { fork: layout.fork.name }) },
     memberId,
     hardState,
     log: scan.log.entries > 0 ? scan.log : emptyLog(facts.base + 1),

@@ -6,10 +6,13 @@ import { decodeBinaryLog, FRAME, FrameWalker, framePayload } from './raft-wal/fr
 import { parseSegmentFileName } from './raft-wal/meta.ts';
 import { decodeMsgpackLog } from './msgpack-log.ts';
 import { LOG_TYPE } from './raft-log.ts';
-import { decodeVaultWrites, isEncryptedValue } from './vault-operations.ts';
+import { decodeVaultCommand, decodeVaultWrites, isEncryptedValue, KEYRING } from './vault-operations.ts';
+import { DATA_BUCKET } from './vault-pages.ts';
+import { OPENBAO_ROOT_KEY } from '../snapshot/vault-seal.ts';
 import { SNAPSHOT_NAME } from '../snapshot/name.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
-import { orElse } from '../../../system/or-else.ts';
+import { orElse, unlessThrown } from '../../../system/or-else.ts';
+import type { Fork } from '../../product.ts';
 
 export type Program = 'consul' | 'nomad' | 'vault' | 'rqlite' | 'hashicorp/raft';
 
@@ -21,6 +24,11 @@ export const PROGRAM_NAMES: Readonly<Record<Program, string>> = {
   rqlite: 'rqlite',
   'hashicorp/raft': 'the server',
 };
+
+/** The name of the program that has written a member's data, for use in sentences. */
+export function titleOf({ program, fork }: { readonly program: Program; readonly fork?: Fork }): string {
+  return fork?.title ?? PROGRAM_NAMES[program];
+}
 
 const MAX_INFO_BYTES = 4096;
 
@@ -116,11 +124,40 @@ const PROBED_ENTRIES = 64;
  * vault.db, nothing else distinguishes Vault's directory from that of another program.
  */
 export function holdsVaultLog(raft: string): boolean {
+  return hasEarlyCommand(raft, (command) =>
+    (decodeVaultWrites(command) ?? []).some(({ value }) => value !== null && isEncryptedValue(value)),
+  );
+}
+
+/**
+ * Whether the data in Vault's format has a key or a command that only OpenBao writes. Nothing is fetched for this if the
+ * data is on its host, where the program itself can be seen.
+ */
+export function holdsOpenBaoData(stateFile: string, raft: string): boolean {
+  const byState = unlessThrown(InspectorError, () => hasOpenBaoKey(stateFile), null);
+  // Without a usable state, the log decides.
+  return (
+    byState ??
+    hasEarlyCommand(raft, (bytes) => {
+      const command = decodeVaultCommand(bytes);
+      return typeof command !== 'string' && command.isOpenBao;
+    })
+  );
+}
+
+/** Null if the file is that of a server that is not initialised. */
+function hasOpenBaoKey(stateFile: string): boolean | null {
+  using source = FileSource.open(stateFile);
+  if (source.partial !== null) return false;
+  const data = BoltFile.open(source).bucket(DATA_BUCKET);
+  return data?.get(KEYRING) == null ? null : data.get(OPENBAO_ROOT_KEY) !== null;
+}
+
+function hasEarlyCommand(raft: string, fits: (command: Uint8Array) => boolean): boolean {
   try {
     let probed = 0;
     for (const command of isFile(path.join(raft, 'raft.db')) ? boltCommands(raft) : walCommands(raft)) {
-      const writes = command && decodeVaultWrites(command);
-      if (writes?.some(({ value }) => value !== null && isEncryptedValue(value))) return true;
+      if (command !== null && fits(command)) return true;
       if (++probed === PROBED_ENTRIES) break;
     }
   } catch (error) {

@@ -8,7 +8,7 @@ import type { ScannedLog } from './log-scan.ts';
 import type { VaultFile } from './vault-file.ts';
 import { finding, type Finding } from '../../../model/finding.ts';
 import { startableFindings } from '../../../disk/member-report.ts';
-import { PROGRAM_NAMES, type ServerStart, type Program } from './program.ts';
+import type { ServerStart, Program } from './program.ts';
 
 /** The facts that decide whether a server could start from these files. */
 export interface StartFacts {
@@ -134,16 +134,16 @@ function configurationRefused({ configuration }: StartFacts): string | null {
 /**
  * Reports that a recovery cannot start from this member, or that the server does not start. The latter is always an
  * error, and quotes the server. It is left out if one of the `known` findings already says so.
+ * @param name That of the program.
  */
 export function startFindings(
   report: MemberReport,
-  program: Program,
+  name: string,
   start: ServerStart,
   known: readonly Finding[],
 ): Finding[] {
   const { startable, serverStarts, serverSays = null } = report;
   const words = serverSays === null ? '' : `: "${serverSays}"`;
-  const name = PROGRAM_NAMES[program];
   if (serverStarts !== false) return startableFindings(report);
   const isTold = serverSays === null ? known.some(({ severity }) => severity === 'error') : start.isReported === true;
   if (startable.ok) {

@@ -4,20 +4,17 @@ import { isFile } from '../../../system/file-source.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
 import type { RaftLayout } from './layout.ts';
 import { danglingLink, type LogStore } from './log-store.ts';
-import { PROGRAM_NAMES } from './program.ts';
+import { titleOf } from './program.ts';
 import { configurationProblem, idsAreAddresses, type PlacedConfiguration } from './configuration.ts';
 import type { Hole, ScannedLog } from './log-scan.ts';
 
 /** Reports a missing log, which leaves only the newest snapshot. */
-export function logMissing(
-  { program, root, log }: RaftLayout,
-  usable: FileSnapshot | undefined,
-  hasNoPlace: boolean,
-): Finding {
+export function logMissing(layout: RaftLayout, usable: FileSnapshot | undefined, hasNoPlace: boolean): Finding {
+  const { root, log } = layout;
+  const name = titleOf(layout);
   const target = danglingLink(path.join(root, log));
-  if (target !== null) return logElsewhere({ program, log, target, hasNoPlace });
+  if (target !== null) return logElsewhere(name, { log, target, hasNoPlace });
   const isThere = isFile(path.join(root, log));
-  const name = PROGRAM_NAMES[program];
   const rest =
     usable === undefined
       ? `all entries, term and vote are lost, and there is no snapshot. ${name} starts without ` +
@@ -35,8 +32,7 @@ export function logMissing(
 }
 
 /** Reports a dangling link to the log. Most likely a disk is not mounted, and nothing is lost. */
-function logElsewhere(link: Pick<RaftLayout, 'program' | 'log'> & { target: string; hasNoPlace: boolean }): Finding {
-  const name = PROGRAM_NAMES[link.program];
+function logElsewhere(name: string, link: { log: string; target: string; hasNoPlace: boolean }): Finding {
   const does = link.hasNoPlace
     ? `${name} does not start: "no such file or directory"`
     : `${name} would start without complaint, and without everything after its newest snapshot`;
@@ -47,7 +43,8 @@ function logElsewhere(link: Pick<RaftLayout, 'program' | 'log'> & { target: stri
   });
 }
 
-export function otherStore({ other, program, log }: RaftLayout): Finding[] {
+export function otherStore(layout: RaftLayout): Finding[] {
+  const { other, program, log } = layout;
   if (other === null) return [];
   const { file, kind } = other;
   if (kind === 'stale') {
@@ -57,11 +54,11 @@ export function otherStore({ other, program, log }: RaftLayout): Finding[] {
   }
   const why =
     kind === 'refuses'
-      ? `${PROGRAM_NAMES[program]} was being moved from one to the other and does not start`
+      ? `${titleOf(layout)} was being moved from one to the other and does not start`
       : program === 'nomad'
         ? 'Nomad opens it unless its configuration asks for the wal backend, with which it ' +
           'refuses to start while both are there'
-        : `${PROGRAM_NAMES[program]} uses it while it exists`;
+        : `${titleOf(layout)} uses it while it exists`;
   const message = `both ${log} and ${file} are there; ${log} was read: ${why}`;
   const fix = 'Find out which one the server last ran with, and move the other away';
   return [finding('two-stores', 'warn', message, { file, namesPlace: true, fix })];

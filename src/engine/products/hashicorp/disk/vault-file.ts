@@ -26,9 +26,9 @@ const FROM_ELSEWHERE =
   'Recover from another member. If there is none, restore a backup: keep this directory, and run ' +
   commandText('snapshot restore', ['<file>'], { into: '<new directory>', id: '<node_id>', address: '<host:8201>' });
 const FROM_THE_LOG =
-  'Do not start Vault on it. If the other members are intact, replace this one; otherwise recover plan rebuilds ' +
+  'Do not start the server on it. If the other members are intact, replace this one; otherwise recover plan rebuilds ' +
   'vault.db from the log';
-const NOT_INITIALIZED = 'Vault comes up as a new server that is not initialized';
+const NOT_INITIALIZED = 'The server comes up as a new one that is not initialized';
 
 /** The condition of vault.db. Vault has no snapshot files, and keeps everything that it has applied in this file. */
 export interface VaultFile {
@@ -103,7 +103,7 @@ function readContent(
   // A running server reuses pages while they are read, which looks like damage.
   if (bolt.movedOn()) {
     const message = `${file} changed while it was read, so its content was not checked`;
-    const fix = 'Stop Vault and run the command again';
+    const fix = 'Stop the server and run the command again';
     return { ...sound, findings: [finding('state-not-read', 'warn', message, { file, namesPlace: true, fix })] };
   }
   if (pages.problems.length > 0)
@@ -171,7 +171,7 @@ function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {
   const { index, file, byteOffset } = zeroed;
   const message = `a value in entry ${index} is partly overwritten with zeros`;
   const fix = isNeeded
-    ? 'Do not start Vault on it. Recover from another member if there is one'
+    ? 'Do not start the server on it. Recover from another member if there is one'
     : 'This member has applied the entry already. Replace it before a new member copies its log';
   return [finding('log-value-zeroed', isNeeded ? 'error' : 'warn', message, { file, byteOffset, fix })];
 }
@@ -179,8 +179,10 @@ function zeroedFindings({ zeroed }: VaultReplay, isNeeded: boolean): Finding[] {
 /** For a file that is kept because the log has every entry after it, but not enough to rebuild it. */
 function lagFindings(file: string, lag: VaultLag | null): Finding[] {
   if (lag === null) return [];
-  const applies = `Vault applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
-  const fix = lag.isFault ? `Use the newer ${file} or another member if there is one. Otherwise ${applies}` : applies;
+  const applies = `applies the rest after it is unsealed with the keys that were valid when ${file} was written`;
+  const fix = lag.isFault
+    ? `Use the newer ${file} or another member if there is one. Otherwise the server ${applies}`
+    : `The server ${applies}`;
   const severity = lag.isFault ? 'error' : 'warn';
   return [finding('vault-state-behind', severity, `${file} ${lag.what}`, { file, namesPlace: true, fix })];
 }
@@ -191,7 +193,7 @@ function older(file: string, { what }: VaultLag): Loss {
 
 /** A copy of only the log can be inspected, and is not damaged. */
 function withoutDirectory(file: string): VaultFile {
-  const whyNotStartable = `this is only the log of a Vault server: name the data directory, which holds ${file} and raft/`;
+  const whyNotStartable = `this is only the log of a server: name the data directory, which holds ${file} and raft/`;
   return { ...SOUND, start: { starts: null, says: null }, whyNotStartable };
 }
 

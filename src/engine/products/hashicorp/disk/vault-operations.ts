@@ -3,6 +3,7 @@ import { bytesField, varintField } from '../../../formats/protobuf-writer.ts';
 
 /** The key that names the active node. */
 export const LOCK_KEY = 'core/lock';
+export const KEYRING = 'core/keyring';
 
 /** One change to Vault's storage. `value` is null for a delete, and points into the bytes of the command. */
 export interface VaultWrite {

@@ -5,6 +5,7 @@ import { chunkOf } from './raft-log.ts';
 import {
   decodeVaultCommand,
   isEncryptedValue,
+  KEYRING,
   listWrites,
   type VaultCommand,
   type VaultWrite,
@@ -16,7 +17,6 @@ const MAX_KEYS = 500_000;
 const MAX_KEY_BYTES = 128 << 20;
 const MAX_PENDING_BYTES = 256 << 20;
 const ZEROED_SECTOR = Buffer.alloc(512);
-const KEYRING = 'core/keyring';
 const NO_COMMAND: VaultCommand = { operations: [], isTransaction: false, isOpenBao: false };
 
 /** Reassembles commands that were logged in parts, as Vault's state machine does (go-raftchunking fsm.go). */
@@ -140,7 +140,7 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
     }
   }
   if (replay.last === null) replay.whyIncomplete ??= 'the log is empty';
-  if (replay.writes.get(KEYRING)?.crc == null) replay.whyIncomplete ??= "the log does not hold Vault's keyring";
+  if (replay.writes.get(KEYRING)?.crc == null) replay.whyIncomplete ??= 'the log does not hold the keyring';
   return replay;
 }
 

@@ -4,7 +4,7 @@ import { finding, type Severity } from '../../../model/finding.ts';
 import { isDirectory, isFile, readFileStart } from '../../../system/file-source.ts';
 import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
 import { inDirectory, type RaftLayout } from './layout.ts';
-import { PROGRAM_NAMES, type ServerStart, type StartEffect } from './program.ts';
+import { type ServerStart, type StartEffect, titleOf } from './program.ts';
 import { NOT_IN_CONFIGURATION, serverChoices } from './node-id.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
@@ -44,27 +44,27 @@ function report(
  * @see Consul agent/consul/server.go and Nomad nomad/server.go `setupRaft`; Vault physical/raft/raft.go; rqlite
  * store/state.go `RecoverNode`
  */
-export function waitingPeers(layout: RaftLayout, facts: PeersFacts): StartEffect {
+export function waitingPeers(layout: RaftLayout, known: PeersFacts): StartEffect {
   const { program, root, raft } = layout;
+  const facts = { ...known, title: titleOf(layout) };
   if (program === 'hashicorp/raft') return NOTHING; // the library reads it only if the program asks it to
   const file = inDirectory(raft, 'peers.json');
   const isInTheWay = isDirectory(path.join(root, file));
   if (!isInTheWay && !isFile(path.join(root, file))) return misplaced(layout, file);
   const sentinel = file.replace(/json$/, 'info');
   if ((program === 'consul' || program === 'nomad') && !isFile(path.join(root, sentinel))) {
-    const message =
-      `${PROGRAM_NAMES[program]} deletes ${file} unread at its next start, ` + `because ${sentinel} is missing`;
+    const message = `${facts.title} deletes ${file} unread at its next start, ` + `because ${sentinel} is missing`;
     const fix = `To have it read, create ${sentinel} as well, which may be empty`;
     return report('peers-json-unread', 'warn', { file, message, fix });
   }
-  if (isInTheWay) return refused(file, program, facts.servers, PARSE_ERRORS[program]);
+  if (isInTheWay) return refused(file, facts, PARSE_ERRORS[program]);
   const text = readIfPermitted(path.join(root, file), file);
   if (text === null) return NOTHING;
   const peers = readPeersText(text);
   if (peers.kind === 'servers') return checkServerList(file, program, peers.servers, facts);
   if (peers.kind === 'addresses') return listOfAddresses(file, program, facts);
   const detail = peers.says === '' ? '' : `: ${peers.says}`;
-  return refused(file, program, facts.servers, `${PARSE_ERRORS[program]}${detail}`);
+  return refused(file, facts, `${PARSE_ERRORS[program]}${detail}`);
 }
 
 /** Returns null if the file cannot be read here. The server may run as another user. */
@@ -80,10 +80,12 @@ const PARSE_ERRORS = {
   rqlite: 'failed to read peers file',
 } as const;
 type PeersProgram = keyof typeof PARSE_ERRORS;
+type TitledFacts = PeersFacts & { readonly title: string };
 
-function refused(file: string, program: PeersProgram, servers: readonly RaftServer[], says: string): StartEffect {
+function refused(file: string, facts: TitledFacts, says: string): StartEffect {
+  const { servers } = facts;
   const known = servers.length === 0 || idsAreAddresses(servers) ? '' : `. Its data lists ${serverChoices(servers)}`;
-  const message = `${PROGRAM_NAMES[program]} does not start while ${file} exists: "${says}"`;
+  const message = `${facts.title} does not start while ${file} exists: "${says}"`;
   const fix = `Move ${file} away, or rewrite it: [{"id": "<server id>", "address": "<host>:<Raft port>"}]${known}`;
   return report('peers-json-refused', 'error', { file, message, fix }, failsWith(says));
 }
@@ -102,20 +104,19 @@ function refusedForChunks(file: string): StartEffect {
  * A list of addresses is the form of raft protocol 2. The protocol is a setting of the server, and the ids only show
  * which one it used before.
  */
-function listOfAddresses(file: string, program: PeersProgram, { servers }: PeersFacts): StartEffect {
+function listOfAddresses(file: string, program: PeersProgram, facts: TitledFacts): StartEffect {
   const says = `${PARSE_ERRORS[program]}: json: cannot unmarshal string into Go value of type raft.configEntry`;
-  if (!idsAreAddresses(servers) || program === 'vault' || program === 'rqlite')
-    return refused(file, program, servers, says);
+  if (!idsAreAddresses(facts.servers) || program === 'vault' || program === 'rqlite') return refused(file, facts, says);
   const message =
-    `${file} is a list of addresses, which ${PROGRAM_NAMES[program]} reads with raft ` +
+    `${file} is a list of addresses, which ${facts.title} reads with raft ` +
     `protocol 2 only; with protocol 3, its default, it does not start: "${says}"`;
   const fix = 'Look up raft_protocol in the configuration of the server';
   return report('peers-json-form', 'warn', { file, message, fix }, UNKNOWN);
 }
 
-function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: PeersFacts): StartEffect {
+function checkServerList(file: string, program: PeersProgram, servers: RaftServer[], facts: TitledFacts): StartEffect {
   const problem = configurationError(servers, program);
-  if (problem !== null) return refused(file, program, facts.servers, problem);
+  if (problem !== null) return refused(file, facts, problem);
   if (facts.hasChunks && program === 'consul') return refusedForChunks(file);
   const names = servers.map(({ id }) => id).join(', ');
   const isOwn = servers.some(({ id, suffrage }) => id === facts.memberId && suffrage === 0);
@@ -123,7 +124,7 @@ function checkServerList(file: string, program: PeersProgram, servers: RaftServe
     const says = NOT_IN_CONFIGURATION;
     const message =
       `${file} names ${names}, and this server is ${facts.memberId}: ` +
-      `${PROGRAM_NAMES[program]} would empty its log and then wait forever: "${says}"`;
+      `${facts.title} would empty its log and then wait forever: "${says}"`;
     const fix = `Do not start it. Move ${file} away, or name ${facts.memberId} in it as a voter`;
     return report('peers-json-without-self', 'error', { file, message, fix }, failsWith(says));
   }
@@ -136,9 +137,9 @@ function checkServerList(file: string, program: PeersProgram, servers: RaftServe
     return report('peers-json-unknown-ids', 'warn', { file, message, fix }, UNKNOWN);
   }
   const voters = voterIds(servers);
-  if (known.size > 0 && isOtherQuorum(voters, facts.servers)) return otherCluster(file, program, names, facts);
+  if (known.size > 0 && isOtherQuorum(voters, facts.servers)) return otherCluster(file, names, facts);
   const message =
-    `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits ` +
+    `${file} is present: at its next start ${facts.title} commits ` +
     `its whole log and takes ${names} as the whole cluster`;
   return { findings: [finding('peers-json-waits', 'info', message, { file, namesPlace: true })], start: null };
 }
@@ -152,10 +153,10 @@ function isOtherQuorum(voters: readonly string[], servers: readonly RaftServer[]
  * The file is from a recovery that was started, or was never removed. If several servers each take themselves as the
  * whole cluster, all of them become leader.
  */
-function otherCluster(file: string, program: PeersProgram, names: string, facts: PeersFacts): StartEffect {
+function otherCluster(file: string, names: string, facts: TitledFacts): StartEffect {
   const now = facts.servers.map(({ id }) => id).join(', ');
   const message =
-    `${file} is present: at its next start ${PROGRAM_NAMES[program]} commits its whole log and takes ` +
+    `${file} is present: at its next start ${facts.title} commits its whole log and takes ` +
     `${names} as the whole cluster, which is ${now} by the newest configuration`;
   const fix = `Move ${file} away before the server is started, unless this change is what you want`;
   return report('peers-json-other-cluster', 'error', { file, message, fix });
@@ -181,11 +182,12 @@ function configurationError(servers: readonly RaftServer[], program: PeersProgra
 }
 
 /** Reports a file in a directory where the server does not look for it. */
-function misplaced({ root, raft, program }: RaftLayout, right: string): StartEffect {
+function misplaced(layout: RaftLayout, right: string): StartEffect {
+  const { root, raft } = layout;
   const others = ['peers.json', 'raft/peers.json', 'server/peers.json', 'server/raft/peers.json'];
   const file = others.find((other) => other !== right && isFile(path.join(root, other)));
   if (file === undefined || raft === '') return NOTHING;
-  const message = `${PROGRAM_NAMES[program]} never reads ${file}: it looks for ${right}`;
+  const message = `${titleOf(layout)} never reads ${file}: it looks for ${right}`;
   return report('peers-json-misplaced', 'warn', { file, message, fix: `Move it to ${right}` });
 }
 

@@ -11,6 +11,8 @@ import { FAILED_STARTS, SYSTEM_ERRORS } from '../../../model/system-messages.ts'
 export interface LogReport {
   /** Null if the lines fit several products. */
   readonly kind: string | null;
+  /** Set if the lines show that a fork of that product has written them, such as `openbao`. */
+  readonly fork?: string;
   readonly lines: number;
   readonly diagnosis: Diagnosis | null;
   /** The known messages, the most telling first. */
@@ -28,12 +30,14 @@ export async function explainLog(file: string, kind: ClusterKind | undefined): P
     ),
   );
   let lines = 0;
+  const forks = new Map<string, string>();
   await readLogLines(file, (raw) => {
     const line = plainLine(raw);
     lines += 1;
     for (const reader of readers) {
       reader.scan.add(line);
       if (reader.rules?.signature.test(line) === true) reader.signs += 1;
+      if (reader.rules?.fork?.signature.test(line) === true) forks.set(reader.name, reader.rules.fork.name);
     }
   });
   if (lines === 0)
@@ -47,8 +51,11 @@ export async function explainLog(file: string, kind: ClusterKind | undefined): P
   const first = best.sightings.find(
     ({ message: { weight, causes }, isPast }) => !isPast || (weight === 'fault' && !isAboutTls(causes[0])),
   );
+  const isClear = second === undefined || compareFits(best, second) < 0;
+  const fork = isClear ? forks.get(best.name) : undefined;
   const report: LogReport = {
-    kind: second === undefined || compareFits(best, second) < 0 ? best.name : null,
+    kind: isClear ? best.name : null,
+    ...(fork !== undefined && { fork }),
     lines,
     diagnosis: first === undefined ? null : diagnoseFrom(first),
     messages: best.sightings.map(({ message, ...last }) => ({

@@ -11,7 +11,7 @@ import { raftBoltdbReader } from '../../../../../src/engine/products/hashicorp/d
 import { replayVaultLog, VaultCommands } from '../../../../../src/engine/products/hashicorp/disk/vault-replay.ts';
 import { TransactionJudge } from '../../../../../src/engine/products/hashicorp/disk/vault-transactions.ts';
 import { buildVaultState } from '../../../../../src/engine/products/hashicorp/recover/vault-rebuild.ts';
-import { ROOT } from '../../../../helpers/cli.ts';
+import { ROOT, runCli } from '../../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 const FAILED_REQUESTS = 27;
@@ -55,6 +55,27 @@ describe('the log of OpenBao', () => {
     const rebuilt = read().report.state;
     assert.ok(state!.hash !== null);
     assert.deepEqual([rebuilt?.keys, rebuilt?.hash], [state!.keys, state!.hash]);
+  });
+
+  it('is shown as that of OpenBao, by the state or else by the log, and keeps its released name in JSON', () => {
+    for (const lost of ['', 'vault.db']) {
+      if (lost !== '') fs.rmSync(path.join(dataDir, lost));
+      assert.deepEqual(read().report.software, { name: 'vault', version: null, fork: 'openbao' });
+      const { stdout, stderr } = runCli(['inspect', 'member', dataDir]);
+      assert.match(stdout, / openbao {2}no cluster id/);
+      assert.doesNotMatch(stdout + stderr, /Vault/);
+    }
+  });
+
+  it('is named in findings and refusals, and in evidence that can be read again', () => {
+    assert.match(runCli(['inspect', 'keys', dataDir]).stderr, /OpenBao has no plain keys/);
+    const evidence = path.join(root, 'bao-1.json');
+    assert.equal(runCli(['recover', 'collect', dataDir, '-o', evidence], { cwd: root }).code, 0);
+    assert.match(runCli(['recover', 'pick', evidence]).stdout, / openbao {2}no cluster id/);
+    fs.writeFileSync(path.join(dataDir, 'raft/peers.json'), '{');
+    fs.rmSync(path.join(dataDir, 'raft/raft.db'));
+    const messages = read().findings.map(({ message }) => message);
+    assert.match(messages.join('\n'), /OpenBao starts without complaint[^]*OpenBao does not start while/);
   });
 
   it('gives no wrong value, wherever it was compacted', () => {
