@@ -1,3 +1,4 @@
+import { bitnami, olderBitnami } from './bitnami.ts';
 import type { Chart } from './chart.ts';
 import { consul } from './consul.ts';
 import { openbao, vault, vaultWithTls } from './vault.ts';
@@ -7,4 +8,6 @@ export const CHARTS: Record<string, Chart> = {
   'vault-tls': vaultWithTls,
   openbao,
   consul,
+  bitnami,
+  'bitnami-8': olderBitnami,
 };
