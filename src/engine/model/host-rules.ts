@@ -128,6 +128,8 @@ export interface ContainerHazard {
   readonly hint: string;
   /** Set if it does not keep the member from being replaced. It is what the operator should know then. */
   readonly ifReplaced?: string;
+  /** Set if the cause is a hook that does nothing unless it can write this file. Then it keeps nothing from being done. */
+  readonly hookRecord?: string;
 }
 
 export type FileValue = string | number | boolean | readonly string[];

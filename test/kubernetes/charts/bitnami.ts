@@ -74,6 +74,9 @@ export const bitnami: Chart = {
   values: (_release, age) => ({
     ...makeValues('bitnami-12/etcd', age === 'older' ? '3.5.30' : '3.6'),
     global: { security: { allowInsecureImages: true } },
+    // The node of the bed has no ephemeral storage to offer.
+    resourcesPreset: 'none',
+    preUpgradeJob: { resourcesPreset: 'none' },
   }),
   environment: async (release) => ({ ETCDCTL_USER: `root:${await readPassword(release)}` }),
   settle: (release) => release.waitHealthy({ keys: 0, withinMs: 300_000 }),

@@ -1,7 +1,11 @@
 // Two features of Bitnami's chart end with its entry point deleting the data directory, and what was set aside in it.
+import path from 'node:path';
 import type { ContainerHazard, StopHook } from '../../model/host-rules.ts';
 
 const HOOK = /\S*\/bitnami\/scripts\/etcd\/prestop\.sh$/;
+const DATA_DIRECTORY = '/bitnami/etcd/data';
+/** The end of a single command whose output goes to the record beside the data directory. */
+const TO_RECORD = /member +remove[^|;&]*> *"\$\(dirname "\$ETCD_DATA_DIR"\)\/member_removal\.log"\s*$/;
 /** The lines that a script can have and still do nothing: comments, options of the shell, and Bitnami's libraries. */
 const IDLE_LINE =
   /^\s*(?:set [-+][\w -]+|(?:\.|source) \/opt\/bitnami\/scripts\/[\w-]+\.sh|(?:exit|return)(?: 0)?|true|:)?\s*(?:#.*)?$/;
@@ -24,11 +28,16 @@ export async function findBitnamiHazard(
   const script = await hook.readScript(file);
   if (script?.split('\n').every((line) => IDLE_LINE.test(line)) === true) return null;
   if (isYes(settings.get('disable-prestop')) && script?.includes('ETCD_DISABLE_PRESTOP') === true) return null;
+  const reason = 'removes its member whenever it is stopped, and then deletes its data at the next start';
+  // The script cannot be read while the server is down, and then no stop runs it.
+  if (script === null || recordsEachRemoval(script))
+    return {
+      reason,
+      hint: 'To make other restarts safe too, set removeMemberOnContainerTermination=false in the chart',
+      hookRecord: path.posix.join(settings.get('data-dir') ?? DATA_DIRECTORY, '../member_removal.log'),
+    };
   return {
-    reason:
-      script === null
-        ? `has the hook ${file}, which cannot be read. It may remove its member at a stop, and delete its data at the next start`
-        : 'removes its member whenever it is stopped, and then deletes its data at the next start',
+    reason,
     hint:
       'If a majority serves without this pod, replace its member with --replace. Otherwise set ' +
       'removeMemberOnContainerTermination=false and updateStrategy.type=OnDelete in the chart, and delete the pods. ' +
@@ -36,4 +45,9 @@ export async function findBitnamiHazard(
       'and delete one pod at a time, each only when all are ready. Then run the same command again',
     ifReplaced: 'It is replaced anyway, but copy its old data out first if you need it',
   };
+}
+
+function recordsEachRemoval(script: string): boolean {
+  const removals = script.split('\n').filter((line) => /^[^#]*member +remove/.test(line));
+  return removals.length > 0 && removals.every((line) => TO_RECORD.test(line));
 }

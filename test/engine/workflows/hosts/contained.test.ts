@@ -161,23 +161,23 @@ describe('the settings of a server in a container', () => {
   it("show the features of Bitnami's chart that delete data, and what its hook really does", async () => {
     const { installation } = kindInContainer(started({ image: 'bitnami/etcd:3.5', words: [] }), {})!;
     const hook = ['/opt/bitnami/scripts/etcd/prestop.sh'];
-    /** The number of obstacles to a restart, and to a replacement of the member. */
+    /** The number of obstacles to a restart, and to a replacement of the member, and the file that stops the hook. */
     const judge = async (settings: Record<string, string>, preStop: string[], script: string | null) => {
       const readFile = async (): Promise<ContainerFile> =>
         script === null ? { kind: 'missing' } : { kind: 'file', content: Buffer.from(script) };
       const known = new Map(Object.entries(settings));
-      const { drift, driftAtJoin = drift } = await forecastPodScripts(
-        { name: 'p', readFile },
-        installation,
-        known,
-        preStop,
-      );
-      return [drift.obstacles.length, driftAtJoin.obstacles.length];
+      const { nextStart, hookRecord } = await forecastPodScripts({ name: 'p', readFile }, installation, known, preStop);
+      const { drift, driftAtJoin = drift } = nextStart;
+      return [drift.obstacles.length, driftAtJoin.obstacles.length, hookRecord ?? []].flat();
     };
     const removing = 'test "$ETCD_DISABLE_PRESTOP" = yes || etcdctl member remove 1';
     assert.deepEqual(await judge({ 'disaster-recovery': 'yes' }, [], null), [1, 1]);
     assert.deepEqual(await judge({}, hook, removing), [1, 0]);
-    assert.deepEqual(await judge({}, hook, null), [1, 0]);
+    const recording = 'etcdctl member remove "$id" > "$(dirname "$ETCD_DATA_DIR")/member_removal.log"';
+    assert.deepEqual(await judge({}, hook, null), [0, 0, '/bitnami/etcd/member_removal.log']);
+    assert.deepEqual(await judge({ 'data-dir': '/v/data' }, hook, recording), [0, 0, '/v/member_removal.log']);
+    assert.deepEqual(await judge({}, hook, `${recording}\n${removing}`), [1, 0]);
+    assert.deepEqual(await judge({}, hook, recording.replace('>', '| cat >')), [1, 0]);
     assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, 'etcdctl member remove 1'), [1, 0]);
     assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, removing), [0, 0]);
     assert.deepEqual(await judge({}, hook, '#!/bin/bash\nset -o errexit\n\n# etcdctl member remove\nexit 0\n'), [0, 0]);

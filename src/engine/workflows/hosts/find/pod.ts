@@ -15,7 +15,7 @@ import { productNamed } from '../../../products/index.ts';
 import { readTextFile } from '../../../system/text-file.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
-import { forecastPodScripts } from './pod-hazard.ts';
+import { forecastPodScripts, withoutHook } from './pod-hazard.ts';
 
 /** Stands in for the address of a pod, where that must not be taken for a part of the server's identity. */
 const ANY_ADDRESS = '0.0.0.0';
@@ -49,10 +49,12 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   const { dataDir, walDir } = server.data;
   for (const directory of [dataDir, walDir ?? dataDir])
     if (!(await host.isLasting(directory))) return withoutVolume(server, directory);
-  const preStop = isMarkedStopped(pod) ? [] : (spec.lifecycle?.preStop?.exec?.command ?? []);
+  const preStop = spec.lifecycle?.preStop?.exec?.command ?? [];
+  const { nextStart, hookRecord } = await forecastPodScripts(host, kind.installation, server.settings, preStop);
   return {
     ...server,
-    nextStart: await forecastPodScripts(host, kind.installation, server.settings, preStop),
+    nextStart,
+    ...(hookRecord !== undefined && { service: withoutHook(server.service, host, hookRecord) }),
     ...(isMarkedStopped(pod) && { notice: describeStopped(host) }),
   };
 }
