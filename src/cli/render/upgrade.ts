@@ -9,7 +9,12 @@ import { capitals, checks, findingLines, head, paragraphs, table } from './scree
 import type { Lines, Style } from './style.ts';
 
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
-export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflight, style: Style): Lines {
+export function* upgradePlanLines(
+  plan: UpgradePlan,
+  { checks: looked }: Preflight,
+  style: Style,
+  warnings: readonly Finding[] = [],
+): Lines {
   const context = `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`;
   yield* head(style, 'PLAN', `${describeVersionChange(plan)}, nothing changed`, context);
   yield* checks(
@@ -37,6 +42,7 @@ export function* upgradePlanLines(plan: UpgradePlan, { checks: looked }: Preflig
     ['rollback', plan.wayBack],
     ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
+  yield* findingLines(warnings, style);
 }
 
 /** `upgrade run`, `status` and `abort`: each member, and whether one can stop or go back now. */
@@ -110,8 +116,10 @@ function describeSnapshot({ snapshot }: UpgradePlan): string {
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 
-function describeRestart({ hookRestart, from, to }: UpgradePlan, hasHosts: boolean): string {
+function describeRestart({ hookRestart, from, to, connection }: UpgradePlan, hasHosts: boolean): string {
   if (hookRestart !== null || !hasHosts) return hookRestart ?? 'by hand: upgrade run says which member is next';
+  if (connection['statefulset'] !== undefined && from !== to)
+    return `by replacing each pod. First give the StatefulSet the image of ${to}, for example with helm upgrade`;
   return `through the service on each host${from === to ? '' : `, where ${to} has to be installed first`}`;
 }
 

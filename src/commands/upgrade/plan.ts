@@ -26,6 +26,7 @@ import { givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
+import { warnOfRollout } from '../../engine/workflows/upgrade/rollout.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */
@@ -118,10 +119,11 @@ read, the plan is written without it and the command exits 11.`;
         // Settings from the environment are stored too, because the upgrade may continue in another shell.
         connection: flags.lab === undefined ? { ...reach, 'cluster-kind': cluster.kind } : given,
       });
+      const rollout = await warnOfRollout(plan, hosts?.servers ?? []);
       await writeUpgradePlan(file, plan);
       return {
         data: { ...plan, file, checks: looked.checks },
-        findings: [...unreadFindings(list), ...(saved?.findings ?? [])],
+        findings: [...unreadFindings(list), ...(saved?.findings ?? []), ...rollout],
         exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
         next: [
           ...(snapshot === null && plan.from !== plan.to
@@ -130,7 +132,7 @@ read, the plan is written without it and the command exits 11.`;
           command('upgrade run', [file]),
           command('upgrade run', [file], { execute: true }),
         ],
-        screen: (style) => upgradePlanLines(plan, looked, style),
+        screen: (style) => upgradePlanLines(plan, looked, style, rollout),
       };
     });
   }

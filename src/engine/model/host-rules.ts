@@ -78,6 +78,8 @@ export interface Installation {
     settings: ReadonlyMap<string, string>,
     hook?: StopHook,
   ) => Promise<ContainerHazard | null>;
+  /** The Helm value that gives a StatefulSet the strategy OnDelete, if these settings show which chart has made it. */
+  readonly findOnDeleteValue?: (settings: ReadonlyMap<string, string>) => string | null;
   /** Whether these are the settings of such a server, when no command line names the program. */
   recognises(settings: ReadonlyMap<string, string>): boolean;
   /** Whether the program is a Raft member with these settings, and not only a client or an agent. */

@@ -57,5 +57,7 @@ export interface WorkloadState {
   readonly leftClaims: readonly LeftClaim[] | null;
   /** Null without the right to list them. */
   readonly services: readonly ServiceState[] | null;
+  /** Set if it replaces the pods by itself, in its own order, as soon as their template changes. */
+  readonly rollsOut?: boolean;
   scaleTo(replicas: number): ShellCommand;
 }

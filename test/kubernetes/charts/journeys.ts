@@ -99,7 +99,8 @@ export const JOURNEYS = {
       const plan = await user.run(`upgrade plan --to ${user.release.chart.newerVersion} --snapshot ${snapshot}`);
       assert.equal(plan.code, 0, 'there is no plan');
       user.commands++;
-      await user.release.helm('upgrade', 'newer');
+      const printed = /--set\s+([\w.]+=\w+)/.exec(plan.text)?.[1];
+      await user.release.helm('upgrade', 'newer', printed === undefined ? [] : ['--set', printed]);
       await user.complete(plan);
     },
   },

@@ -23,6 +23,7 @@ export async function readWorkloadState(workload: Workload): Promise<WorkloadSta
     pods,
     leftClaims,
     services,
+    rollsOut: workload.object.spec.updateStrategy?.type !== 'OnDelete',
     scaleTo: (replicas) => workload.scaleCommand(replicas),
   };
 }

@@ -73,6 +73,7 @@ const server: ServerProfile = {
       '/etc/etcd/conf.yml',
     ],
     findContainerHazard: findBitnamiHazard,
+    findOnDeleteValue: (settings) => (settings.has('on-k8s') ? 'updateStrategy.type=OnDelete' : null),
     recognises: (settings) => firstSetting(settings, ...OWN_SETTINGS, 'advertise-client-urls') !== null,
     isMember: (settings) => (settings.get('proxy') ?? 'off') === 'off',
     memberFiles: () => null,
