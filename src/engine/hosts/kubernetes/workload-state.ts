@@ -1,10 +1,10 @@
 // Reads what Kubernetes reports about a StatefulSet. A fact that needs a right which the operator lacks is left out.
 import type { ShellCommand } from '../../model/command.ts';
-import { printable } from '../../model/control-characters.ts';
 import type { PodState, ServiceState, WorkloadState } from '../../model/workload.ts';
 import { unless } from './api.ts';
 import { type Claim, matchesLabels, type Node, type PersistentVolume, type Pod } from './objects.ts';
 import { isRunning, isSilent, judgePod, measureProbes } from './pod-standing.ts';
+import { summariseProbe } from './probe-output.ts';
 import { formatQuantity, parseQuantity } from './quantity.ts';
 import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
@@ -71,7 +71,7 @@ async function readProbeFailure({ api }: Workload, { metadata }: Pod): Promise<s
   const fieldSelector = `involvedObject.uid=${metadata.uid},reason=Unhealthy`;
   const events = await api.list('events', { fieldSelector }).catch(unless([403], []));
   const last = events.toSorted((a, b) => (a.lastTimestamp ?? '').localeCompare(b.lastTimestamp ?? '')).at(-1);
-  return last?.message === undefined ? null : printable(last.message.replaceAll(/\s+/g, ' ').trim()).slice(0, 400);
+  return last?.message === undefined ? null : summariseProbe(last.message);
 }
 
 function findRelease(workload: Workload, pod: Pod | null, standing: PodState['standing']): ShellCommand | null {

@@ -1,0 +1,15 @@
+import { stripVTControlCharacters } from 'node:util';
+import { printable } from '../../model/control-characters.ts';
+
+const MAX_LENGTH = 400;
+/** A line of a structured log, which the kubelet may have cut off. */
+const LOG_RECORD = /\{"level":.*/g;
+
+/** What a failed probe has said, in one line. Clients such as etcdctl first log each attempt, with the cause at the end. */
+export function summariseProbe(output: string): string {
+  const text = stripVTControlCharacters(output);
+  const causes = new Set([...text.matchAll(/"error":"((?:[^"\\]|\\.)*)"/g)].map(([, cause = '']) => cause));
+  const said = text.replaceAll(LOG_RECORD, '');
+  const line = [said, ...[...causes].filter((cause) => !said.includes(cause)).map((cause) => `(${cause})`)].join(' ');
+  return printable(line.replaceAll('\\"', '"').replaceAll(/\s+/g, ' ').trim()).slice(0, MAX_LENGTH);
+}
