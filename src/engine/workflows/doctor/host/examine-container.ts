@@ -25,7 +25,8 @@ export async function examineContainer(
   );
   const data = read ?? notKnown('data', 'no helper could read its volume');
   const disk = read && (await unlessFailed(readFirstFileSystem(host, [dataDir])));
-  const own = await unlessFailed(checkMember(describeMember(server, container, observed), data, undefined));
+  const isRunning = observed.isRunning && !hasEndedOnData(observed, data);
+  const own = await unlessFailed(checkMember(describeMember(server, container, { isRunning }), data, undefined));
   const checks = [
     judgeServer(observed),
     own?.content ?? [],
@@ -37,10 +38,15 @@ export async function examineContainer(
   return { checks: checks.flat().map(({ fixCommand: _command, ...check }) => check), data };
 }
 
+/** An entry point that starts the server on trial may go on waiting for it, so that the container still runs. */
+function hasEndedOnData({ state }: Pick<ServerFacts, 'state'>, data: MemberData): boolean {
+  return state?.state === 'closed' && data !== 'empty' && !('ok' in data) && data.verdict?.fault != null;
+}
+
 function describeMember(
   { host, product, settings, locate }: HostServer,
   container: Container,
-  { isRunning }: ServerFacts,
+  { isRunning }: Pick<ServerFacts, 'isRunning'>,
 ): Member {
   return {
     machine: {
