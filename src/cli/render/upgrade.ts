@@ -8,6 +8,8 @@ import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, findingLines, head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
+const RANDOM_NAME = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
 export function* upgradePlanLines(
   plan: UpgradePlan,
@@ -26,7 +28,7 @@ export function* upgradePlanLines(
     plan.from !== plan.to && version === plan.to;
   yield* table(style, plan.members, [
     { header: '', cell: (row) => String(plan.members.indexOf(row) + 1) },
-    { header: 'MEMBER', cell: (row) => row.name },
+    { header: 'MEMBER', cell: (row) => withPodNames(plan, row.name) },
     { header: 'VERSION', cell: (row) => row.version },
     { header: 'ADDRESS', cell: (row) => row.address, drop: 1 },
     {
@@ -77,7 +79,7 @@ export function* upgradeReportLines(
         return row.isDone ? style.good('done') : row.isNext && !isOver ? style.caution('next') : '';
       },
     },
-    { header: 'MEMBER', cell: (row) => row.name },
+    { header: 'MEMBER', cell: (row) => withPodNames(plan, row.name) },
     { header: 'VERSION', cell: (row) => row.version ?? (row.isMember ? 'no answer' : 'not a member') },
     {
       header: 'GAP',
@@ -125,4 +127,13 @@ function describeRestart({ hookRestart, from, to, connection }: UpgradePlan, has
 
 function describeVersionChange({ from, to }: UpgradePlan): string {
   return from === to ? `rolling restart in ${to}` : `${from} -> ${to}`;
+}
+
+/** Vault's chart leaves each member a random name, which says nothing to somebody who knows the pods. */
+export function withPodNames({ members, connection }: UpgradePlan, text: string): string {
+  if (connection['statefulset'] === undefined) return text;
+  return members.reduce((shown, { name, address }) => {
+    const pod = /^(?:\w+:\/\/)?([a-z][a-z\d-]*-\d+)\./.exec(address)?.[1];
+    return pod !== undefined && RANDOM_NAME.test(name) ? shown.replaceAll(name, pod) : shown;
+  }, text);
 }

@@ -11,7 +11,7 @@ import { withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { obstacleLines } from '../../cli/render/obstacles.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
-import { upgradeReportLines } from '../../cli/render/upgrade.ts';
+import { upgradeReportLines, withPodNames } from '../../cli/render/upgrade.ts';
 import {
   upgradeAnswer,
   planConnection,
@@ -208,7 +208,7 @@ with the cluster id.`;
           const others = { ...report, obstacles: report.obstacles.slice(1) };
           if (!this.globals.quiet) showOnStderr((style) => obstacleLines(others, style));
         },
-        progress: (text) => this.progress(0, 0, text),
+        progress: (text) => this.progress(0, 0, withPodNames(plan, text)),
         askPeople: (member, name, onDone) => {
           this.clearProgress();
           askPeople(plan, name, member.addresses[0] ?? '');
@@ -219,7 +219,7 @@ with the cluster id.`;
           this.clearProgress();
           const gap = gapMs === null ? '' : `, gap ${showDuration(gapMs)}`;
           const outcome = isObserved ? `is back in ${plan.to}` : 'is healthy, but its restart was not observed';
-          if (!this.globals.quiet) writeError(`  ${escapeControl(name)} ${outcome}${gap}\n`);
+          if (!this.globals.quiet) writeError(`  ${escapeControl(withPodNames(plan, name))} ${outcome}${gap}\n`);
         },
         passNoReturn: (name) => this.passNoReturn(name, plan),
         watchPresence: (member, now, earlier) => watchPresence({ cluster, list: now, endpoints }, member, earlier),

@@ -28,7 +28,7 @@ export interface Service {
   /** Hands a stopped server back to a supervisor that was trying to run it before the stop, and does not wait. */
   release?(): Promise<void>;
   /** Finds what would keep the server from being stopped and started, and what else a stop affects. It only reads. */
-  forecast?(): Promise<Forecast>;
+  forecast?(purpose?: 'upgrade'): Promise<Forecast>;
   /** The other services that were stopped with the server, and wait for its start. */
   listStopped?(): Promise<string[]>;
   /** The end of the server's log, or null if it cannot be found. */
@@ -44,7 +44,7 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     stop: (onKill) => service.stop(onKill),
     kill: () => service.kill(),
     start: (onNotice) => service.start(onNotice),
-    forecast: async () => (await service.forecast?.()) ?? CLEAR_FORECAST,
+    forecast: async (purpose) => (await service.forecast?.(purpose)) ?? CLEAR_FORECAST,
     listStopped: async () => (await service.listStopped?.()) ?? [],
     readLog: (lines) => service.readLog(lines),
     ...changes,

@@ -40,7 +40,7 @@ interface Subject {
 }
 
 /** Finds what would keep a pod from being stopped and started. */
-export async function forecastPod(workload: Workload, subject: Subject): Promise<Forecast> {
+export async function forecastPod(workload: Workload, subject: Subject, purpose?: 'upgrade'): Promise<Forecast> {
   const { name, container, pod } = subject;
   const common = missingRights.get(workload) ?? findMissingRights(workload);
   missingRights.set(workload, common);
@@ -49,7 +49,7 @@ export async function forecastPod(workload: Workload, subject: Subject): Promise
   const missing = [...(await common), ...(mayNotClaim ? ['create persistentvolumeclaims'] : [])];
   const obstacle = missing.length > 0 ? lackOfRights(workload, missing) : findHold(workload, subject, lacksClaim);
   const warnings = describeControllers(workload.object);
-  if (pod !== null && workload.isOutdated(pod) && !workload.isHeldByPartition(name))
+  if (purpose !== 'upgrade' && pod !== null && workload.isOutdated(pod) && !workload.isHeldByPartition(name))
     warnings.push(
       `The template of ${workload.name} has changed since its pods were made. A pod that is deleted gets the new one.`,
     );

@@ -127,7 +127,7 @@ export class PodService implements Service {
     if (pod !== null && stopOf(pod, this.container) !== undefined) await this.setImage(pod, withoutStopMark, null);
   }
 
-  async forecast(): Promise<Forecast> {
+  async forecast(purpose?: 'upgrade'): Promise<Forecast> {
     // The scheduler may not have seen a new claim or node yet.
     const hasNode = async (): Promise<boolean> => {
       const pod = await this.look();
@@ -135,7 +135,7 @@ export class PodService implements Service {
     };
     await waitUntil(hasNode, { ...POLLING, timeoutMs: SCHEDULER_MS });
     const subject = { name: this.host.name, container: this.container, pod: await this.look() };
-    return forecastPod(this.workload, subject);
+    return forecastPod(this.workload, subject, purpose);
   }
 
   async forecastUpgrade(isNewVersion: boolean): Promise<void> {

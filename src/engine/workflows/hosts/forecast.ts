@@ -32,6 +32,7 @@ export type ExpectedCluster = Pick<KnownCluster, 'list' | 'wanted'>;
 
 export interface ForecastOptions extends Issuing {
   readonly isOnlyMember?: boolean;
+  readonly purpose?: 'upgrade';
   /** Set if no change follows. A missing certificate is then a warning, because a script may give the key only later. */
   readonly isPreview?: boolean;
 }
@@ -61,7 +62,7 @@ export async function forecastServer(
     return mergeForecasts([{ warnings }, await draft(server, change, issuing, undefined)]);
   };
   const parts = await Promise.all([
-    orObstacle(service.forecast?.()),
+    orObstacle(service.forecast?.(issuing.purpose)),
     orObstacle(draft(server, change, issuing, cluster).catch(withStandIns)),
     orObstacle(
       change === 'restart'

@@ -59,7 +59,8 @@ export async function serviceRestarts(
     const server = serverOf(member.id);
     return runChecks([
       () => checkProgram(server, plan),
-      () => forecastServer(server, 'restart', { ...options, isOnlyMember: plan.members.length === 1 }),
+      () =>
+        forecastServer(server, 'restart', { ...options, purpose: 'upgrade', isOnlyMember: plan.members.length === 1 }),
       async () => (member.healthy ? checkAnswers(server, options) : undefined),
     ]);
   };
