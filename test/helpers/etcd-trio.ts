@@ -63,7 +63,7 @@ export class EtcdTrio {
     return secured;
   }
 
-  private static async make(extra: readonly string[], names = NAMES): Promise<EtcdTrio> {
+  static async make(extra: readonly string[], names = NAMES): Promise<EtcdTrio> {
     const free = await freePorts(2 * names.length);
     const root = fs.realpathSync(temporaryDirectory('raft-inspector-trio-'));
     const ports = names.map((_, at) => ({ client: free[2 * at] ?? 0, peer: free[2 * at + 1] ?? 0 }));

@@ -24,9 +24,12 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
     if (error.trouble?.isMismatch === true) return learn({ state: 'denied', problem: `it ${error.trouble.says}` });
     if (!error.wasSent) return learn({ problem: `it ${error.trouble?.says}` });
     if (error.isUnknownCall) return learn({ state: 'denied', problem: 'it does not answer like etcd' });
-    const shown = await readMetrics(connection, endpoint, leftMs());
+    const metrics = await readMetrics(connection, endpoint, leftMs());
+    const shown = metrics?.facts ?? null;
     const cause = denialCause(error);
-    const isDenied = cause === 'login' || (shown === null && cause === 'rights');
+    // A learner takes no login, and the newer releases give their status only to a user.
+    const isUnchecked = connection.user != null && metrics?.isLearner === true;
+    const isDenied = (cause === 'login' && !isUnchecked) || (shown === null && cause === 'rights');
     if (cause === 'no-leader') learn({ ...shown, ...NO_LEADER });
     else if (isDenied && shown?.state !== 'no-leader')
       learn({ ...shown, state: 'denied', problem: `it does not accept the user (${error.message})` });
@@ -52,8 +55,13 @@ export async function readStatus(client: EtcdClient, endpoint: string, timeoutMs
   };
 }
 
+interface Metrics {
+  readonly facts: EndpointFacts;
+  readonly isLearner: boolean;
+}
+
 /** The metrics need neither a user nor a leader. They hold most of the status, but not the cluster id. */
-async function readMetrics({ tls, route }: Connection, endpoint: string, ms: number): Promise<EndpointFacts | null> {
+async function readMetrics({ tls, route }: Connection, endpoint: string, ms: number): Promise<Metrics | null> {
   const page = await probeHttp(`${toUrl(endpoint, tls)}/metrics`, { tls, route, signal: AbortSignal.timeout(ms) });
   if (page.kind !== 'answer') return null;
   const find = (pattern: string): string | null => new RegExp(`^etcd_${pattern}`, 'm').exec(page.body)?.[1] ?? null;
@@ -63,7 +71,7 @@ async function readMetrics({ tls, route }: Connection, endpoint: string, ms: num
   };
   const hasLeader = number('server_has_leader');
   if (hasLeader === null) return null;
-  return {
+  const facts: EndpointFacts = {
     ...(hasLeader === 1 ? { state: 'serving' } : NO_LEADER),
     memberId: find('server_id\\{server_id="([0-9a-f]+)"'),
     version: find('server_version\\{server_version="([^"]+)"'),
@@ -72,4 +80,5 @@ async function readMetrics({ tls, route }: Connection, endpoint: string, ms: num
     revision: number('debugging_mvcc_current_revision'),
     dataBytes: number('mvcc_db_total_size_in_bytes'),
   };
+  return { facts, isLearner: number('server_is_learner') === 1 };
 }

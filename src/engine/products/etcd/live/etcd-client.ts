@@ -80,6 +80,8 @@ export class EtcdCallError extends Error {
 
 /** Without `tls`, endpoints that have no scheme use plain connections. */
 interface EtcdClientOptions extends Pick<Connection, 'tls' | 'user' | 'requiresTls' | 'route' | 'serverName'> {
+  /** Where to log in for a learner. */
+  readonly endpoints?: readonly string[];
   /** For detection only. Accepts a certificate for any host name, and therefore never sends the user. */
   readonly anyHostName?: boolean;
 }
@@ -146,7 +148,8 @@ export class EtcdClient {
         });
       if (!(error instanceof EtcdCallError) || !STALE_TOKEN.test(error.message) || this.options.user == null)
         throw error;
-      this.tokens.delete(endpoint);
+      // A learner has the token of another member.
+      if (!this.tokens.delete(endpoint)) this.tokens.clear();
       const leftMs = Math.max(1, endsAt - performance.now());
       return this.unary(endpoint, method, request, leftMs, await this.token(endpoint, leftMs));
     }
@@ -219,7 +222,7 @@ export class EtcdClient {
     channel.close();
   }
 
-  private async token(endpoint: string, timeoutMs: number): Promise<string | null> {
+  private async token(endpoint: string, timeoutMs: number, { mayBorrow = true } = {}): Promise<string | null> {
     const { user, requiresTls, anyHostName } = this.options;
     if (user == null || anyHostName === true) return null;
     if (requiresTls === true && !this.isSecure(parseEtcdEndpoint(endpoint))) return null;
@@ -234,9 +237,19 @@ export class EtcdClient {
       if (error instanceof EtcdCallError && /authentication is not enabled/.test(error.message)) return null;
       // A learner issues no tokens, but accepts those of the voters.
       if (error instanceof EtcdCallError && /not supported for learner/.test(error.message))
-        return [...this.tokens.values()].at(-1) ?? null;
+        return mayBorrow ? this.borrowToken(endpoint, timeoutMs) : null;
       throw error;
     }
+  }
+
+  /** The calls to all members begin together, so no voter may have given a token yet. */
+  private async borrowToken(learner: string, timeoutMs: number): Promise<string | null> {
+    const known = [...this.tokens.values()].at(-1);
+    if (known !== undefined) return known;
+    const others = (this.options.endpoints ?? []).filter((endpoint) => endpoint !== learner);
+    const logIn = async (endpoint: string): Promise<string> =>
+      (await this.token(endpoint, timeoutMs, { mayBorrow: false })) ?? Promise.reject(new Error('no token'));
+    return Promise.any(others.map(logIn)).catch(() => null);
   }
 
   private metadata(token: string | null, needsLeader: boolean): Metadata {
