@@ -140,6 +140,9 @@ export class RefusedError extends InspectorError {
   }
 }
 
+/** The user of the operator has another password in the backup that is to be restored. */
+export class OtherPasswordError extends RefusedError {}
+
 export interface UnreachableOptions extends InspectorErrorOptions {
   readonly problem?: string;
   readonly isSilent?: boolean;

@@ -16,7 +16,7 @@ import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
-import { EXIT, InspectorError, UsageError } from '../../engine/errors.ts';
+import { EXIT, InspectorError, OtherPasswordError, UsageError } from '../../engine/errors.ts';
 import { UnknownServiceError } from '../../engine/hosts/command-service.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -187,7 +187,7 @@ and 9 if there is no data to recover from.`;
     }
     if (flags.execute !== true && (preview.installer?.steps.length ?? 0) > 0)
       return { data: preview, screen: (style) => runLines(preview, style) };
-    if (prepared.obstacles.length > 0) throw this.refuse(prepared);
+    if (prepared.obstacles.length > 0) throw this.refuse(prepared, shown);
     // A command that is repeated after its work is done still carries the id of the cluster that it replaced.
     const consent = !hasWork
       ? flags.execute
@@ -231,14 +231,15 @@ and 9 if there is no data to recover from.`;
   }
 
   /** Shows the preview with all its obstacles, and returns the one that decides the exit code. */
-  private refuse({ preview, obstacles }: PreparedRun): InspectorError {
+  private refuse({ preview, obstacles }: PreparedRun, shown: ToolCommand<'recover run'>): InspectorError {
     const [first] = obstacles as [InspectorError];
     // The interactive form asks for the commands of a service.
     const unknownService = obstacles.find((obstacle) => obstacle instanceof UnknownServiceError);
     if (unknownService === undefined && !this.globals.json && !this.globals.quiet)
       showOnStderr((style) => [...runLines(preview, style), '']);
     const error = unknownService ?? first;
-    return withPartialResult(error, { data: preview, next: error.next });
+    const next = error instanceof OtherPasswordError ? [withFlags(shown, { 'reset-password': true })] : error.next;
+    return withPartialResult(error, { data: preview, next });
   }
 
   /** The command without --execute. The command that unseals may hold keys, so it is never repeated. */

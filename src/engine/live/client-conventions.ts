@@ -92,6 +92,8 @@ export interface MissingCredentials {
   readonly hint: string;
   /** False if the cluster may accept the tool nevertheless. */
   readonly isCertain: boolean;
+  /** Set if a reset of the password in the restored data removes the obstacle. */
+  readonly isOtherPassword?: true;
 }
 
 /** Returns what is missing, or null if nothing is known to be. It only reads. */

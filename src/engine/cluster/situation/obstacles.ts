@@ -1,4 +1,4 @@
-import { RefusedError } from '../../errors.ts';
+import { OtherPasswordError, RefusedError } from '../../errors.ts';
 import type { MissingCredentials } from '../../live/client-conventions.ts';
 import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { asSentence } from '../../model/measure-words.ts';
@@ -64,9 +64,13 @@ function whoseCredentials({ hosts, facts }: Deliberation, decision: Decision): A
   return host === undefined ? [] : [{ host, data: 'disk', removesMembers: false }];
 }
 
-function judgeCredentials(notes: Deliberation, { reason, hint, isCertain }: MissingCredentials): Partial<Forecast> {
+function judgeCredentials(
+  notes: Deliberation,
+  { reason, hint, isCertain, isOtherPassword }: MissingCredentials,
+): Partial<Forecast> {
   if (!isCertain || notes.isOverridden('not-authorized'))
     return { warnings: [`${asSentence(reason, names(notes.hosts))} ${hint}.`] };
   const ways = `${hint}. To go as far as possible without that, add --override not-authorized`;
-  return { obstacles: [new RefusedError('not-authorized', reason, ways)] };
+  const Refusal = isOtherPassword === true ? OtherPasswordError : RefusedError;
+  return { obstacles: [new Refusal('not-authorized', reason, ways)] };
 }

@@ -97,7 +97,10 @@ function checkPassword({ name, hash }: StoredUser, password: string): MissingCre
     `Set ETCDCTL_USER to the password that ${name} had then. ` +
     'If it is lost, or if clients use the new one, add --reset-password to give the restored data the new one';
   return isAccepted === false
-    ? certain(`${name} had ${hash === '' ? 'no' : 'another'} password when the backup was made`, hint)
+    ? {
+        ...certain(`${name} had ${hash === '' ? 'no' : 'another'} password when the backup was made`, hint),
+        isOtherPassword: true,
+      }
     : doubt(
         `it is not known whether ${name} had this password, because its hash in the backup cannot be checked`,
         hint,
