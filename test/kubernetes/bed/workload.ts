@@ -379,7 +379,8 @@ export class Workload {
     const podIP = this.addressNearClient(n) ?? (await this.pod(n)).status.podIP;
     assert.ok(podIP, `${this.podName(n)} has no address`);
     const tls = ['--cacert', this.file('ca.crt'), '--cert', this.file('tls.crt'), '--key', this.file('tls.key')];
-    const origin = `${this.options.tls ? 'https' : 'http'}://${this.hostName(n)}:${this.product.port}`;
+    // curl rejects a wildcard that has only one label after it, so the name includes the namespace.
+    const origin = `${this.options.tls ? 'https' : 'http'}://${this.hostName(n)}.${this.namespace}.svc:${this.product.port}`;
     const words = [
       ...(this.options.tls ? tls : []),
       ...(this.secret('token') === '' ? [] : ['--header', `Authorization: Bearer ${this.secret('token')}`]),

@@ -34,8 +34,6 @@ export const consul: Chart = {
   options: { tls: true },
   product: {
     ...client,
-    // The bed's clients only check this name. curl rejects the wildcard for the Service, which has too few labels.
-    service: 'server.dc1.consul',
     port: 8501,
     manifests: () => [secret('consul-gossip-encryption-key', { key: randomBytes(32).toString('base64') })],
     initialize: connect,

@@ -158,7 +158,7 @@ export const vaultWithTls: Chart = {
     name: 'vault-tls',
     service: 'vault-tls-internal',
     async manifests(workload) {
-      const names = [`*.${this.service}`, `*.${this.service}.${workload.namespace}.svc.cluster.local`, '127.0.0.1'];
+      const names = [`*.${this.service}`, `*.${this.service}.${workload.namespace}.svc`, '127.0.0.1'];
       return [secret('vault-ha-tls', await workload.issueCertificateFor(names))];
     },
     initialize: (workload) => initialize(workload, { recovery_shares: 1, recovery_threshold: 1 }),
