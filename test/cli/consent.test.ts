@@ -59,6 +59,12 @@ describe('consent to a change', () => {
     assert.equal(await consentTo({ ...severe, confirm: '55c00990' }, prompter(null, false)), 'go');
   });
 
+  it('does not call the name of a host an id, if the cluster has none', async () => {
+    await assert.rejects(consentTo({ ...severe, clusterId: 'vault-1', isStandIn: true }, prompter(null, false)), {
+      hint: /--confirm vault-1\. This word stands for the cluster, and chooses no host$/,
+    });
+  });
+
   it('refuses the id of another cluster, also in a preview and where nothing had to be confirmed', async () => {
     for (const request of [severe, plain, { ...plain, execute: false }]) {
       await assert.rejects(
