@@ -251,10 +251,6 @@ describe('an upgrade of OpenBao on three hosts', function () {
     const keys = await writeKeys(bed, 'kept', 1);
     const to = release(await bed.root(1, '/opt/next/bao version'));
     assert.ok(!(await readVersions()).includes(to), 'the older program has the same version');
-    for (const flags of [bed.hostFlags(), ['--endpoint', bed.endpoint(1)], bed.hostFlags()]) {
-      await run(bed, 'leader', 'stepdown', ...flags, '--execute');
-      assert.match(await run(bed, 'member', 'list', ...flags), /^HEALTHY .* openbao {2}cluster/s);
-    }
     await run(bed, 'leader', 'stepdown', ...bed.hostFlags(), '--execute');
     await run(bed, 'upgrade', 'plan', '--to', to, '-o', 'up.yaml', ...bed.hostFlags());
     for (const n of bed.members) await bed.root(n, 'ln -sfn /opt/next/bao /usr/bin/bao');
@@ -264,6 +260,14 @@ describe('an upgrade of OpenBao on three hosts', function () {
     const all = { ...keys, ...(await writeKeys(bed, 'upgraded', 1)) };
     for (const n of bed.members) await waitFor('all keys', async () => assert.deepEqual(await bed.readAll(n), all));
     await run(bed, 'doctor', ...bed.hostFlags());
+  });
+
+  it('calls no member down after a change of leader', async () => {
+    const bed = theBed();
+    for (const flags of [bed.hostFlags(), ['--endpoint', bed.endpoint(1)], bed.hostFlags()]) {
+      await run(bed, 'leader', 'stepdown', ...flags, '--execute');
+      assert.match(await run(bed, 'member', 'list', ...flags), /^HEALTHY .* openbao {2}cluster/s);
+    }
   });
 });
 
