@@ -16,7 +16,7 @@ import { type ServerFacts, serverFacts } from '../../places/from.ts';
 import { HostFiles } from '../../places/from/host-files.ts';
 import { commandProgram, type Launch } from '../../places/from/launch.ts';
 import { productNamed } from '../../products/index.ts';
-import { findFork } from '../../products/forks.ts';
+import { nameAfterFork } from '../../products/forks.ts';
 import type { Product } from '../../products/product.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { resultOrError } from '../../live/failures.ts';
@@ -119,12 +119,10 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
     await writeNote(host, kind, { notedAt: Date.now(), dataDir, source, unit, user: owner ?? 'root', overrides });
   };
   const product = productNamed(kind.profile.kind);
-  const fork = findFork(product, [program ?? [], all.flatMap(startWords)].flat());
   const isDisabled = service.kind === 'systemd' && survey.inventory.findUnit(service.title)?.isEnabled === false;
   return {
     host,
-    product: fork === undefined ? product : { ...product, title: fork.title },
-    ...(fork && { fork: fork.name }),
+    ...nameAfterFork(product, [program ?? [], all.flatMap(startWords)].flat()),
     foundIn: survey.from ?? describeSource(chosen),
     settings: withConfiguration(chosen, settings),
     nextStart: {

@@ -26,8 +26,12 @@ const started = ({ name = 'server', variables = {}, ...rest }: Start): StartedCo
   workingDirectory: '/',
 });
 
-/** Reads the settings of a container whose files are a stand-in in memory. */
 async function settingsOf(start: Start, files: Record<string, string> = {}): Promise<Record<string, string>> {
+  return Object.fromEntries((await serverOf(start, files)).settings);
+}
+
+/** Reads the server of a container whose files are a stand-in in memory. */
+function serverOf(start: Start, files: Record<string, string>): Promise<HostServer> {
   const readFile = async (file: string): Promise<ContainerFile> => {
     const names = Object.keys(files).flatMap((other) =>
       other.startsWith(`${file}/`) ? other.slice(file.length + 1) : [],
@@ -36,13 +40,12 @@ async function settingsOf(start: Start, files: Record<string, string> = {}): Pro
     return names.length > 0 ? { kind: 'directory', names } : { kind: 'missing' };
   };
   const host = { name: 'pod-0', container: { readFile } as Container } as Host;
-  const { settings } = await readContainedServer(started(start), kindInContainer(started(start), {})!, {
+  return readContainedServer(started(start), kindInContainer(started(start), {})!, {
     host,
     service: {} as Service,
     from: start.from,
     findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner: null }),
   });
-  return Object.fromEntries(settings);
 }
 
 describe('the settings of a server in a container', () => {
@@ -64,6 +67,17 @@ describe('the settings of a server in a container', () => {
     const inFile = await settingsOf(start, { '/openbao/config/server.json': storage });
     const inVariable = await settingsOf({ ...start, variables: { BAO_LOCAL_CONFIG: storage } });
     assert.deepEqual([inFile['data-dir'], inVariable['data-dir']], ['/openbao/file', '/openbao/file']);
+  });
+
+  it('show whether the server is OpenBao, by its command or its image', async () => {
+    const files = { '/openbao/config/server.json': '{"storage": {"raft": {"path": "/data"}}}' };
+    const flag = '-config=/openbao/config/server.json';
+    for (const [start, title] of [
+      [{ image: 'registry:5000/openbao/openbao:2.6.2', words: ['server'] }, 'OpenBao'],
+      [{ image: 'secrets:1', words: ['/bin/sh', '-ec', `bao server ${flag}`] }, 'OpenBao'],
+      [{ image: 'secrets:1', words: ['vault', 'server', flag] }, 'Vault'],
+    ] as const)
+      assert.equal((await serverOf(start, files)).product.title, title);
   });
 
   it("include what an image's entry point adds, unless the command names the program", async () => {

@@ -18,6 +18,7 @@ import {
 } from '../../../places/from/launch.ts';
 import { expandShell, expandTemplate, findServerScript } from '../../../places/from/shell-command.ts';
 import { scanShell } from '../../../places/from/shell-words.ts';
+import { nameAfterFork } from '../../../products/forks.ts';
 import { productNamed } from '../../../products/index.ts';
 import type { Product } from '../../../products/product.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
@@ -108,7 +109,7 @@ export async function readContainedServer(
   return {
     ...read,
     host,
-    product,
+    ...nameAfterFork(product, [launch.start?.at(-1) ?? '', container.image]),
     foundIn: launch.file,
     locate: launch.locate,
     program: null,
