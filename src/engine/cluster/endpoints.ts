@@ -10,6 +10,7 @@ import { sleep } from '../system/wait.ts';
 import { mayPass, resultOrError } from '../live/failures.ts';
 import { placeMembers } from './identify.ts';
 import { mayBeLost } from './view.ts';
+import { compareVersions, releaseOf } from '../model/version.ts';
 
 /** One row of the survey: what an endpoint says about itself, or a host on which no server could be asked. */
 export interface EndpointRow extends Omit<EndpointState, 'endpoint' | 'state'> {
@@ -181,7 +182,7 @@ export function withRows(list: MemberList, rows: readonly EndpointRow[]): Member
     }
     if (row === undefined || row.state === 'unknown' || row.state === 'denied') return member;
     const { isUnknown, ...known } = member;
-    const version = row.version ?? member.version;
+    const version = chooseVersion(row.version, member.version);
     // A leader takes some seconds to notice this.
     if (row.state === 'sealed' || row.state === 'removed' || (row.state === 'empty' && !member.healthy))
       return { ...known, version, healthy: false, problem: row.problem };
@@ -205,4 +206,10 @@ export function withRows(list: MemberList, rows: readonly EndpointRow[]): Member
     failuresTolerated: Math.min(list.failuresTolerated, toleranceOf(members).failuresTolerated),
     ...(unread.length > 0 && { unreadEndpoints: unread }),
   };
+}
+
+/** A server may add its edition or build to its version, which the list leaves out for all members alike. */
+function chooseVersion(own: string | null, listed: string | null): string | null {
+  if (own === null || listed === null) return own ?? listed;
+  return listed === releaseOf(listed) && compareVersions(own, listed) === 0 ? listed : own;
 }
