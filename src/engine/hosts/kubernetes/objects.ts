@@ -202,6 +202,7 @@ export interface StatefulSet {
     readonly replicas?: number;
     readonly ordinals?: { readonly start?: number };
     readonly serviceName?: string;
+    readonly podManagementPolicy?: string;
     readonly selector: { readonly matchLabels?: Labels };
     readonly updateStrategy?: { readonly type?: string; readonly rollingUpdate?: { readonly partition?: number } };
     readonly template: { readonly metadata?: Omit<Metadata, 'name'>; readonly spec: PodSpec };

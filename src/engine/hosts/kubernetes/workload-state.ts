@@ -10,6 +10,7 @@ import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 const SERVICE_NAME = 'kubernetes.io/service-name';
+const HELD_BACK = 'it does not exist, and Kubernetes makes it only once the pods before it are ready';
 
 export async function readWorkloadState(workload: Workload): Promise<WorkloadState> {
   await workload.refresh();
@@ -42,7 +43,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
   return {
     name,
     standing,
-    reason: failure ?? reason,
+    reason: failure ?? (isHeldBack(workload, name, pod) ? HELD_BACK : reason),
     node: pod?.spec.nodeName ?? null,
     wasRunning: isRunning(pod),
     strandedOn: standing === 'unschedulable' ? findSilentNodes(nodes, reason) : [],
@@ -53,6 +54,10 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
       ? []
       : chain([...replaceClaims(workload, claims, volumes), ...replacePod(workload, name, pod, claims)]),
   };
+}
+
+function isHeldBack({ object, podNames }: Workload, name: string, pod: Pod | null): boolean {
+  return pod === null && object.spec.podManagementPolicy !== 'Parallel' && name !== podNames[0];
 }
 
 /** Whoever administers a namespace may delete its claims, but not keep their volumes. So a failure must end the rest. */

@@ -57,6 +57,14 @@ describe('the output of a failed probe', () => {
       'Readiness probe failed: Error: unhealthy cluster (dial "a": connection refused)',
     );
   });
+
+  it('is reduced to the first rows of a table', () => {
+    const rows = ['Seal Type   shamir', 'Initialized true', 'Sealed      true', 'Version     1.21.4'];
+    assert.equal(
+      summariseProbe(`Readiness probe failed: Key         Value\n---         -----\n${rows.join('\n')}\n`),
+      'Readiness probe failed: Seal Type shamir, Initialized true, Sealed true',
+    );
+  });
 });
 
 describe('the plan of an upgrade in a StatefulSet', () => {
