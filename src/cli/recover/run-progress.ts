@@ -8,6 +8,7 @@ import { wrapAfter } from '../render/style.ts';
 const PATIENCE_MS = 3000;
 /** How often a step that takes long says that it is still running. */
 const REMINDER_MS = 15_000;
+const LOOK_MS = 30_000;
 const STEP_WIDTH = 'set-aside'.length;
 
 /** Shows the steps of `recover run` on stderr, one line for each step and host, so that they stay on the screen. */
@@ -20,6 +21,15 @@ export class RunProgress {
 
   /** @param clear Takes a progress bar off the screen. */
   constructor(private readonly clear: () => void) {}
+
+  /** A host that has just been lost can take more than a minute to be given up, and nothing else is shown meanwhile. */
+  async whileLooking<T>(work: Promise<T>): Promise<T> {
+    const timer = setTimeout(() => {
+      this.clear();
+      writeError('  The hosts are still being examined.\n');
+    }, LOOK_MS).unref();
+    return work.finally(() => clearTimeout(timer));
+  }
 
   begin({ hosts }: RunReport): void {
     this.hostWidth = Math.max(...hosts.map(({ host }) => host.length));

@@ -121,7 +121,8 @@ and 9 if there is no data to recover from.`;
   private async runOn(opened: OpenedHosts, flags: RunFlags, isGuided: boolean): Promise<Answer<RunReport>> {
     let prepared: PreparedRun | undefined;
     try {
-      prepared = await this.prepare(opened, flags);
+      const preparing = this.prepare(opened, flags);
+      prepared = await (this.globals.quiet ? preparing : this.steps.whileLooking(preparing));
       this.clearProgress();
       // Staging and production have pods of the same names, so the next command must not depend on the current context.
       const { statefulset, context } = opened.names;
