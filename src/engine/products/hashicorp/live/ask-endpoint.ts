@@ -66,6 +66,11 @@ const SELF = z.object({
   }),
 });
 
+const PEERS = z
+  .array(z.string())
+  .nullable()
+  .transform((list) => list ?? []);
+
 /** With `stale`, a server answers from what it knows itself. The calls below `status` need no token. */
 export async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Promise<void> {
   const [leader, peers, own] = await Promise.all(
@@ -91,16 +96,11 @@ export async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Pro
   const address = parseAs(z.string(), leader);
   if (address === null && leader.status < 500 && !isLeaderless(leader)) return learn(unexpected(kind, leader));
   if (address !== null && address !== '') return learn({ state: 'serving', problem: null });
-  const servers = parseAs(
-    z
-      .array(z.string())
-      .nullable()
-      .transform((list) => list ?? []),
-    peers?.status === 200 ? peers : null,
-  );
+  const servers = peers?.status === 200 ? parseAs(PEERS, peers) : null;
   const id = self?.member.tags.id;
-  if (servers?.length === 0 && (raft?.term ?? 0) === 0)
-    learn({ state: 'empty', problem: 'it has not joined a cluster' });
+  // An answer that is missing shows nothing, so at least one of the two has to say that there is no cluster.
+  const isEmpty = servers === null ? raft?.term === 0 : servers.length === 0 && (raft?.term ?? 0) === 0;
+  if (isEmpty) learn({ state: 'empty', problem: 'it has not joined a cluster' });
   else if (id !== undefined && raft?.latestconfiguration?.includes(id) === false && servers?.length)
     learn({ state: 'removed', problem: 'it is not among the servers of its own configuration' });
   else learn(NO_LEADER);
