@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
-   failed alone unseen cut`.split(/\s+/),
+   failed alone unseen cut earlier`.split(/\s+/),
 );
 
 export class Described {
@@ -184,12 +184,13 @@ export class Described {
     const voters = list(words['voters'] ?? 'a,b,c');
     const members = voters.map((id) => ({ id, name: id, addresses: [this.recorded(id)], role: 'voter' as const }));
     const [id, clusterId] = [words['id'] ?? host, words['cluster'] ?? 'c1'];
+    const earlier = 'earlier' in words ? [[2, ...list(words['earlier'])] as [number, ...string[]]] : [];
     const fault = words['damaged'] === undefined ? null : 'its log is damaged';
     const evidence = disk({
       label: host,
       runs,
       commit: Number(words['commit'] ?? runs.at(-1)?.[2] ?? 0),
-      configurations: [[Number(words['index'] ?? 3), ...voters]],
+      configurations: [...earlier, [Number(words['index'] ?? 3), ...voters]],
       report: {
         memberId: id === 'none' ? null : id,
         clusterId: clusterId === 'none' ? null : clusterId,

@@ -154,7 +154,7 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
 
   const placements = ranking.disks.map((disk) => ({ host: disk.host, addresses: recordedAddresses(disk, source) }));
   noteMoves(notes, placements, report.nothingToRecover !== undefined && !notes.isOverridden('quorum-present'));
-  const cluster = { clusterId, memberId: source.evidence.report.memberId, voters: report.quorum.voters };
+  const cluster = { clusterId, memberId: source.evidence.report.memberId, voters: countVoters(ranking, source) };
   const startable = findStartable(notes, ranking, source);
   const isOnlyVoter = leadsAlone(source) && notes.hosts.length > 1;
   if (isOnlyVoter) noteCutCommands(notes, source.host);
@@ -189,7 +189,7 @@ function fromNonVoter(notes: Deliberation, { disks, outcome }: Ranking): Draft |
     doubts: [...(draft.doubts ?? []), risk],
     clusterId: ranking.outcome.clusterId,
     memberId: source.evidence.report.memberId,
-    voters: ranking.outcome.report.quorum.voters,
+    voters: countVoters(ranking, source),
     admitsNonVoters: true,
   };
 }
@@ -302,17 +302,23 @@ function recover(notes: Deliberation, ranking: Ranking, source: ReadDisk, summar
   };
 }
 
+/** The quorum of a ranking is that of its proof, which may rest on any earlier configuration in the log. */
+function countVoters({ outcome }: Pick<Ranking, 'outcome'>, source: ReadDisk): number {
+  return votersOn(source).length || outcome.report.quorum.voters;
+}
+
 function whyRecover(notes: Deliberation, { disks, outcome }: Ranking, source: ReadDisk): string {
-  const { nothingToRecover, quorum } = outcome.report;
+  const { nothingToRecover } = outcome.report;
+  const voters = countVoters({ outcome }, source);
   if (isOutvoted(disks, votersOn(source))) return 'A majority of the disks lacks writes that were committed';
-  if (nothingToRecover === undefined && quorum.voters === 1) return 'The only voter cannot be started as it is';
-  if (nothingToRecover === undefined) return `The majority of the ${quorum.voters} voters is lost`;
+  if (nothingToRecover === undefined && voters === 1) return 'The only voter cannot be started as it is';
+  if (nothingToRecover === undefined) return `The majority of the ${voters} voters is lost`;
   if (notes.isOverridden('quorum-present')) return 'A recovery is asked for although a majority is intact';
   if (notes.moves.size === 0) return 'No majority of the disks shares one history';
   notes.risks.push(
     'If the recorded addresses do lead to these hosts, for example through NAT, start the servers yourself.',
   );
-  return quorum.voters === 1
+  return voters === 1
     ? 'The only member is recorded at an address that has changed'
     : 'The members know each other by addresses that have changed';
 }
