@@ -14,7 +14,9 @@ export function summariseProbe(output: string): string {
   const causes = new Set([...text.matchAll(/"error":"((?:[^"\\]|\\.)*)"/g)].map(([, cause = '']) => cause));
   const said = text.replaceAll(LOG_RECORD, '').replace(TABLE, (_, rows: string) => summariseTable(rows));
   const line = [said, ...[...causes].filter((cause) => !said.includes(cause)).map((cause) => `(${cause})`)].join(' ');
-  return printable(line.replaceAll('\\"', '"').replaceAll(/\s+/g, ' ').trim()).slice(0, MAX_LENGTH);
+  const summary = printable(line.replaceAll('\\"', '"').replaceAll(/\s+/g, ' ').trim());
+  // The kubelet writes its colon even if the probe has printed nothing.
+  return summary.replace(/ probe failed:$/, ' probe failed without any output').slice(0, MAX_LENGTH);
 }
 
 /** The first rows have the state. The others are versions and times, which would make equal pods look different. */

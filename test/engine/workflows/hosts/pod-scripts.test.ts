@@ -56,6 +56,7 @@ describe('the output of a failed probe', () => {
       summariseProbe(`Readiness probe failed: ${record}\n${record}\n\u001B[1mError:\u001B[0m unhealthy cluster\n`),
       'Readiness probe failed: Error: unhealthy cluster (dial "a": connection refused)',
     );
+    assert.equal(summariseProbe('Readiness probe failed: '), 'Readiness probe failed without any output');
   });
 
   it('is reduced to the first rows of a table', () => {
