@@ -19,6 +19,8 @@ export interface PodState {
   readonly node: string | null;
   /** Whether its server ran when its node last reported, and no stop has been confirmed since. */
   readonly wasRunning: boolean;
+  /** How long ago it was last started, by this machine's clock. Absent if it does not run. */
+  readonly runningMs?: number | undefined;
   /**
    * For a pod without a node: the nodes that reach its volume, if none of them reports. A predecessor that was deleted by
    * force may still run there. Null if there may be such nodes, and the operator may not read them.

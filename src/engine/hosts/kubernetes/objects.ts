@@ -103,7 +103,7 @@ export interface PodSpec {
 }
 
 interface ContainerState {
-  readonly running?: object;
+  readonly running?: { readonly startedAt?: string };
   readonly waiting?: { readonly reason?: string; readonly message?: string };
   readonly terminated?: { readonly containerID?: string };
 }

@@ -37,6 +37,12 @@ export function isRunning(pod: Pod | null): boolean {
   return pod?.status?.containerStatuses?.some(({ state }) => state?.running !== undefined) === true;
 }
 
+/** How long the container that started last has been running. */
+export function measureRunning(pod: Pod | null, nowMs: number): number | undefined {
+  const starts = (pod?.status?.containerStatuses ?? []).flatMap(({ state }) => state?.running?.startedAt ?? []);
+  return starts.length === 0 ? undefined : nowMs - Math.max(...starts.map((time) => Date.parse(time)));
+}
+
 /** The finalizers that keep a deleted pod from being replaced, after its containers have ended. */
 export function findHoldingFinalizers(pod: Pod): readonly string[] {
   return pod.metadata.deletionTimestamp === undefined || isRunning(pod) ? [] : (pod.metadata.finalizers ?? []);

@@ -3,7 +3,7 @@ import type { ShellCommand } from '../../model/command.ts';
 import type { PodState, ServiceState, WorkloadState } from '../../model/workload.ts';
 import { unless } from './api.ts';
 import { type Claim, matchesLabels, type Node, type PersistentVolume, type Pod } from './objects.ts';
-import { isRunning, isSilent, judgePod, measureProbes } from './pod-standing.ts';
+import { isRunning, isSilent, judgePod, measureProbes, measureRunning } from './pod-standing.ts';
 import { summariseProbe } from './probe-output.ts';
 import { formatQuantity, parseQuantity } from './quantity.ts';
 import { stopOf } from './stop-mark.ts';
@@ -46,6 +46,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
     reason: failure ?? (isHeldBack(workload, name, pod) ? HELD_BACK : reason),
     node: pod?.spec.nodeName ?? null,
     wasRunning: isRunning(pod),
+    runningMs: measureRunning(pod, Date.now()),
     strandedOn: standing === 'unschedulable' ? findSilentNodes(nodes, reason) : [],
     probeMs: measureProbes(pod ?? workload.podFromTemplate(name)),
     repair: standing === 'unschedulable' ? findUncordon(workload, nodes ?? []) : findRelease(workload, pod, standing),

@@ -23,6 +23,7 @@ import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type Verdict } from './diagnose.ts';
 import type { Patient } from './facts.ts';
 import type { HostExamination } from './gather.ts';
+import { allowForStarts } from './recent-starts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 import { findFault } from './server-fault.ts';
 
@@ -68,7 +69,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
       : { fault: faultInChecks(found), next: nextInCluster(found, patients, recover, subject) };
   // With hosts, their examination is done, and the recovery has to name all of them.
   const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
-  const verdict = diagnose({
+  const decided = diagnose({
     list,
     cluster: isOutage ? { ...cluster, next: [recover] } : cluster,
     patients,
@@ -76,6 +77,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     recover,
     ofWorkload,
   });
+  const verdict = allowForStarts(decided, patients);
   const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
   const isDisputed = ({ host }: Patient): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
