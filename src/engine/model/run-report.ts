@@ -116,7 +116,9 @@ export interface RunReport {
   /** What else the operator should know before confirming, as sentences. */
   readonly risks: readonly string[];
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
-  readonly oldVoters?: (OldVoters & { readonly warning: readonly string[] }) | null;
+  readonly oldVoters?: (OldVoters & { readonly warning: readonly string[]; readonly mayBePods?: true }) | null;
+  /** The part of `risks` that the operator has to do after the run. */
+  readonly followUps?: readonly string[];
   /** Set if pods cannot be reached. */
   readonly missingPods?: readonly MissingPod[] | undefined;
   /** What has to be corrected before anything is changed. */

@@ -23,6 +23,6 @@ export async function describeLostAgentToken(server: ServerDescription): Promise
   if (!isKeptOnDisk || (await server.readFile(`${settings.get('data-dir')}/${TOKEN_FILE}`)) !== null) return null;
   return (
     `${host} has no agent token, because ${TOKEN_FILE} is not in its data directory. It can vote, but cannot update ` +
-    'its own entry in the catalog. After it has joined, run "consul acl set-agent-token agent <token>" there.'
+    'its own entry in the catalog. Once it has joined, run "consul acl set-agent-token agent <token>" there.'
   );
 }

@@ -99,7 +99,7 @@ async function forecastStart(server: HostServer, isOnlyMember = false): Promise<
 async function forecastLostFiles(server: HostServer): Promise<Partial<Forecast>> {
   const rules = await server.product.loadJoinRules();
   const warning = await unlessFailed(Promise.resolve(rules.describeLostFiles?.(installedServer(server))));
-  return { warnings: warning == null ? [] : [warning] };
+  return warning == null ? {} : { warnings: [warning], followUps: [warning] };
 }
 
 async function forecastIdentity(

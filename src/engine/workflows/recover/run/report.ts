@@ -33,6 +33,7 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
+  const { followUps = [] } = forecast;
   const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
@@ -48,7 +49,12 @@ export function previewCourse(
     givenUp,
     risks: [...course.risks, ...risks],
     ...(missingPods && { missingPods }),
-    oldVoters: course.oldVoters && { ...course.oldVoters, warning: oldVoters },
+    oldVoters: course.oldVoters && {
+      ...course.oldVoters,
+      warning: oldVoters,
+      ...(survey.workload && { mayBePods: true }),
+    },
+    ...(followUps.length > 0 && { followUps }),
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
     ...(course.procedure && { installer: course.procedure }),
@@ -189,6 +195,7 @@ function remainingRisks(journal: RunJournal, state: RunReport['state'], last: Ru
   return [
     ...(state === 'partial' ? last.risks.filter((risk) => !notes.includes(risk)) : (last.oldVoters?.warning ?? [])),
     ...notes,
+    ...journal.all('confirmed').flatMap(({ preview }) => preview.followUps ?? []),
     ...(owesRestart ? kubernetesSteps({ revision: 'bumped' }).map((step) => `${step}.`) : []),
   ];
 }

@@ -109,7 +109,8 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
 }
 
 function machinesToBlock({ product, oldVoters }: Pick<RunReport, 'product' | 'oldVoters'>): string[] {
-  if (oldVoters == null || productNamed(product).recovery.returningVoters[oldVoters.rebuild].areIgnored) return [];
+  if (oldVoters == null || oldVoters.mayBePods === true) return [];
+  if (productNamed(product).recovery.returningVoters[oldVoters.rebuild].areIgnored) return [];
   return oldVoters.voters.flatMap(({ addresses }) => addresses.flatMap((address) => hostPart(address) ?? []));
 }
 
