@@ -72,7 +72,7 @@ export const bitnami: Chart = {
   keptSecrets: [],
   keys: { prefix: 'bed/', deleteAll: (release) => deleteKeys(asRoot(release)) },
   values: (_release, age) => ({
-    ...makeValues('bitnami-12/etcd', age === 'older' ? '3.5.30' : '3.6'),
+    ...makeValues('bitnami-12/etcd', age === 'older' ? '3.6.13' : '3.6'),
     global: { security: { allowInsecureImages: true } },
     // The node of the bed has no ephemeral storage to offer.
     resourcesPreset: 'none',
