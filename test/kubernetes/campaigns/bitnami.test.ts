@@ -6,7 +6,8 @@ import { Operator } from '../operator.ts';
 const HOOK = '/opt/bitnami/scripts/etcd/prestop.sh';
 /** A stand-in for the hook of the older charts. */
 const REMOVE_MEMBER = `#!/bin/sh
-etcdctl member remove "$(etcdctl member list | grep -F "$ETCD_INITIAL_ADVERTISE_PEER_URLS" | cut -d , -f 1)"
+id=$(etcdctl member list | grep -F "$ETCD_INITIAL_ADVERTISE_PEER_URLS" | cut -d , -f 1)
+etcdctl member remove "$id" >"$(dirname "$ETCD_DATA_DIR")/member_removal.log"
 `;
 
 function podOf(objects: readonly { kind: string; spec?: unknown }[]) {
@@ -38,12 +39,14 @@ describe("etcd in the shape of Bitnami's chart", function () {
     const run = async (...flags: string[]) => {
       const words = ['recover', 'run', ...workload.flags(), '--snapshot', 'backup.snap', '--json', ...flags];
       const { code, stdout, stderr } = await bed().cli(words, login);
-      return { code, data: JSON.parse(stdout).data as RunReport, said: stderr + stdout };
+      const { data, next } = JSON.parse(stdout) as { data: RunReport; next: string[] };
+      return { code, data, next, said: stderr + stdout };
     };
 
     const refused = await run();
     assert.equal(refused.code, 4, refused.said);
     assert.match(refused.data.obstacles?.[0]?.hint ?? '', /--reset-password/);
+    assert.match(refused.next.join('\n'), /^raft-inspector recover run .*--reset-password/);
     const done = await run('--reset-password', '--execute', '--confirm', refused.data.confirm);
     assert.equal(done.code, 0, done.said);
     for (const n of [0, 1, 2]) assert.equal(await etcdctl(n, 'get key --print-value-only'), 'kept\n');
@@ -51,7 +54,7 @@ describe("etcd in the shape of Bitnami's chart", function () {
     await waitFor('ready pods', async () => (await workload.kubectl(...readiness)) === 'true true true', 120_000, 1000);
   });
 
-  it('has a member replaced although its hook removes it at a stop', async () => {
+  it('keeps its members through a rolling restart, although its hook removes one at a stop', async () => {
     const operator = await Operator.deploy(bed(), 'bitnami', {
       customize(objects) {
         const [pod, name] = [podOf(objects), 'hook'];
@@ -66,7 +69,15 @@ describe("etcd in the shape of Bitnami's chart", function () {
         pod.containers[0].lifecycle = { preStop: { exec: { command: [HOOK] } } };
       },
     });
-    const flags = ['--replace', operator.workload.podName(1)];
+    const { workload } = operator;
+    const listMembers = () => workload.kubectl('exec', workload.podName(0), '--', 'etcdctl', 'member', 'list');
+    const before = await listMembers();
+    const version = /[\d.]+/.exec(await workload.kubectl('exec', workload.podName(0), '--', 'etcd', '--version'))![0];
+    await operator.succeed('upgrade plan', '--to', version, '-o', 'restart.yaml');
+    await operator.succeed('upgrade run', 'restart.yaml', '--execute');
+    assert.equal(await listMembers(), before);
+
+    const flags = ['--replace', workload.podName(1)];
     assert.match((await operator.succeed('recover run', ...flags)).risks.join('\n'), /removes its member whenever/);
     await operator.recover('replace', ...flags);
   });
