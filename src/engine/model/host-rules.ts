@@ -132,6 +132,8 @@ export interface ContainerHazard {
   readonly ifReplaced?: string;
   /** Set if the cause is a hook that does nothing unless it can write this file. Then it keeps nothing from being done. */
   readonly hookRecord?: string;
+  /** Set if the script of the hook could not be read, so that `hookRecord` is only what it usually writes. */
+  readonly isUnread?: boolean;
 }
 
 export type FileValue = string | number | boolean | readonly string[];

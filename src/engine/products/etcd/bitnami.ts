@@ -29,12 +29,12 @@ export async function findBitnamiHazard(
   if (script?.split('\n').every((line) => IDLE_LINE.test(line)) === true) return null;
   if (isYes(settings.get('disable-prestop')) && script?.includes('ETCD_DISABLE_PRESTOP') === true) return null;
   const reason = 'removes its member whenever it is stopped, and then deletes its data at the next start';
-  // The script cannot be read while the server is down, and then no stop runs it.
   if (script === null || recordsEachRemoval(script))
     return {
       reason,
       hint: 'To make other restarts safe too, set removeMemberOnContainerTermination=false in the chart',
       hookRecord: path.posix.join(settings.get('data-dir') ?? DATA_DIRECTORY, '../member_removal.log'),
+      isUnread: script === null,
     };
   return {
     reason,

@@ -180,9 +180,14 @@ describe('the settings of a server in a container', () => {
       const readFile = async (): Promise<ContainerFile> =>
         script === null ? { kind: 'missing' } : { kind: 'file', content: Buffer.from(script) };
       const known = new Map(Object.entries(settings));
-      const { nextStart, hookRecord } = await forecastPodScripts({ name: 'p', readFile }, installation, known, preStop);
+      const { nextStart, hook: blockable } = await forecastPodScripts(
+        { name: 'p', readFile },
+        installation,
+        known,
+        preStop,
+      );
       const { drift, driftAtJoin = drift } = nextStart;
-      return [drift.obstacles.length, driftAtJoin.obstacles.length, hookRecord ?? []].flat();
+      return [drift.obstacles.length, driftAtJoin.obstacles.length, blockable?.record ?? []].flat();
     };
     const removing = 'test "$ETCD_DISABLE_PRESTOP" = yes || etcdctl member remove 1';
     assert.deepEqual(await judge({ 'disaster-recovery': 'yes' }, [], null), [1, 1]);

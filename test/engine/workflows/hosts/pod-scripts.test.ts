@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import type { Host, HostResult } from '../../../../src/engine/hosts/host.ts';
+import type { ContainerFile, Host, HostResult } from '../../../../src/engine/hosts/host.ts';
 import { summariseProbe } from '../../../../src/engine/hosts/kubernetes/probe-output.ts';
 import type { Service } from '../../../../src/engine/hosts/service.ts';
 import { productNamed } from '../../../../src/engine/products/index.ts';
-import { withoutHook } from '../../../../src/engine/workflows/hosts/find/pod-hazard.ts';
+import { kindNamed } from '../../../../src/engine/workflows/hosts/find/kinds.ts';
+import { forecastPodScripts, withoutHook } from '../../../../src/engine/workflows/hosts/find/pod-hazard.ts';
 import { warnOfRollout } from '../../../../src/engine/workflows/upgrade/rollout.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
@@ -17,6 +18,8 @@ function runShell(script: string, args: readonly string[] = []): HostResult {
 
 describe('a stop of a pod whose stand-in hook removes its member', () => {
   const host = { name: 'etcd-0', run: async (script: string, args?: readonly string[]) => runShell(script, args) };
+
+  const known = (record: string) => ({ record, isConfirmed: async () => true });
 
   function makePod(isRunning: boolean) {
     const volume = temporaryDirectory('raft-inspector-hook-');
@@ -29,7 +32,7 @@ describe('a stop of a pod whose stand-in hook removes its member', () => {
   for (const verb of ['stop', 'kill'] as const)
     it(`keeps the member at a ${verb}, and leaves the hook working`, async () => {
       const { volume, record, service } = makePod(true);
-      await withoutHook(service, host, record)[verb]();
+      await withoutHook(service, host, known(record))[verb]();
       assert.deepEqual(fs.readdirSync(volume), []);
       await service.stop();
       assert.deepEqual(fs.readdirSync(volume).sort(), ['member_removal.log', 'removed']);
@@ -38,13 +41,34 @@ describe('a stop of a pod whose stand-in hook removes its member', () => {
   it('deletes the record of an earlier removal, for which the next start would wipe the data', async () => {
     const { volume, record, service } = makePod(false);
     fs.writeFileSync(record, 'Member 1 removed from cluster 2\n');
-    await withoutHook(service, host, record).stop();
+    await withoutHook(service, host, known(record)).stop();
+    assert.deepEqual(fs.readdirSync(volume), []);
+  });
+
+  it('does not happen before a script that the preview could not read has been read', async () => {
+    const { volume, service } = makePod(true);
+    let file: ContainerFile = { kind: 'missing' };
+    const { hook } = await forecastPodScripts(
+      { name: host.name, readFile: async () => file },
+      kindNamed('etcd').installation,
+      new Map([['data-dir', `${volume}/data`]]),
+      ['/opt/bitnami/scripts/etcd/prestop.sh'],
+    );
+    const stop = () => withoutHook(service, host, hook!, 0).stop();
+    await assert.rejects(stop(), /hook of the pod etcd-0 cannot be read/);
+    file = { kind: 'file', content: Buffer.from('etcdctl member remove 1') };
+    await assert.rejects(stop(), /removes its member whenever/);
+    file = {
+      kind: 'file',
+      content: Buffer.from('etcdctl member remove 1 >"$(dirname "$ETCD_DATA_DIR")/member_removal.log"'),
+    };
+    await stop();
     assert.deepEqual(fs.readdirSync(volume), []);
   });
 
   it('does not happen if the hook cannot be blocked', async () => {
     const { volume, service } = makePod(true);
-    await assert.rejects(withoutHook(service, host, `${volume}/missing/record`).stop(), /could not be replaced/);
+    await assert.rejects(withoutHook(service, host, known(`${volume}/missing/record`)).stop(), /could not be replaced/);
     assert.deepEqual(fs.readdirSync(volume), []);
   });
 });

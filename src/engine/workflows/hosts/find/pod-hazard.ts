@@ -3,17 +3,30 @@ import type { Container, Host } from '../../../hosts/host.ts';
 import { extendService, type Service } from '../../../hosts/service.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { CLEAR_FORECAST } from '../../../model/forecast.ts';
-import type { Installation } from '../../../model/host-rules.ts';
+import type { ContainerHazard, Installation } from '../../../model/host-rules.ts';
+import { waitUntil } from '../../../system/wait.ts';
 import type { NextStart } from './observe.ts';
 
 /** Nobody can open a path below a device, not even root. */
 const BLOCK_RECORD = 'ln -sfn /dev/null/raft-inspector "$1"';
 const REMOVE_RECORD = 'rm -f "$1"';
+/** Long enough for a container that is about to end, and therefore cannot be read, to do so. */
+const READ_MS = 60_000;
 
 export interface PodScripts {
   readonly nextStart: NextStart;
   /** Set if each stop has to go through `withoutHook`. */
-  readonly hookRecord?: string;
+  readonly hook?: BlockableHook;
+}
+
+export interface BlockableHook {
+  /** The file that the hook opens before it removes the member. */
+  readonly record: string;
+  /**
+   * Whether its script is known to do so. It can be read only while the server runs.
+   * @throws {RefusedError} If it is known not to.
+   */
+  isConfirmed(): Promise<boolean>;
 }
 
 /**
@@ -30,14 +43,25 @@ export async function forecastPodScripts(
     const found = await unlessFailed(pod.readFile(file));
     return found?.kind === 'file' ? found.content.toString() : null;
   };
-  const hazard = (await findContainerHazard?.(settings, { words: preStop, readScript })) ?? null;
+  const judge = async () => (await findContainerHazard?.(settings, { words: preStop, readScript })) ?? null;
+  const refuse = ({ reason, hint }: ContainerHazard) =>
+    new RefusedError('pod-blocked', `the pod ${pod.name} ${reason}`, hint);
+  const hazard = await judge();
   const clear = { settings, fixed: [], drift: CLEAR_FORECAST };
   if (hazard === null) return { nextStart: clear };
   if (hazard.hookRecord !== undefined) {
     const warnings = [`Each pod ${hazard.reason}. This command keeps its own stops from doing that. ${hazard.hint}.`];
-    return { nextStart: { ...clear, drift: { ...CLEAR_FORECAST, warnings } }, hookRecord: hazard.hookRecord };
+    const isConfirmed = async (): Promise<boolean> => {
+      const now = hazard.isUnread === true ? await judge() : hazard;
+      if (now !== null && now.hookRecord === undefined) throw refuse(now);
+      return now?.isUnread !== true;
+    };
+    return {
+      nextStart: { ...clear, drift: { ...CLEAR_FORECAST, warnings } },
+      hook: { record: hazard.hookRecord, isConfirmed },
+    };
   }
-  const obstacles = [new RefusedError('pod-blocked', `the pod ${pod.name} ${hazard.reason}`, hazard.hint)];
+  const obstacles = [refuse(hazard)];
   const warnings = [`The pod ${pod.name} ${hazard.reason}. ${hazard.ifReplaced}.`];
   return {
     nextStart: {
@@ -49,11 +73,17 @@ export async function forecastPodScripts(
 }
 
 /**
- * Returns a service whose stops leave the membership alone. The hook cannot open `record` during the stop, so its shell
+ * Returns a service whose stops leave the membership alone. The hook cannot open its record during the stop, so its shell
  * does not run the removal. The record of an earlier removal goes too, because the next start would take it as a reason
  * to delete the data that the server has by then.
  */
-export function withoutHook(service: Service, host: Pick<Host, 'name' | 'run'>, record: string): Service {
+export function withoutHook(
+  service: Service,
+  host: Pick<Host, 'name' | 'run'>,
+  hook: BlockableHook,
+  readMs = READ_MS,
+): Service {
+  const { record } = hook;
   const change = async (script: string): Promise<void> => {
     const { code, stderr } = await host.run(script, [record]);
     if (code !== 0)
@@ -63,7 +93,14 @@ export function withoutHook(service: Service, host: Pick<Host, 'name' | 'run'>, 
       );
   };
   const around = async <T>(stop: () => Promise<T>): Promise<T> => {
-    const isRunning = await service.isRunning();
+    let isRunning = true;
+    const isSafe = async (): Promise<boolean> => !(isRunning = await service.isRunning()) || hook.isConfirmed();
+    if ((await waitUntil(isSafe, { timeoutMs: readMs, intervalMs: 1000 })) === null)
+      throw new RefusedError(
+        'pod-blocked',
+        `the hook of the pod ${host.name} cannot be read, so it is not known whether a stop would remove its member`,
+        'The pod was not stopped. Check that kubectl exec works for it, and run the same command again',
+      );
     if (isRunning) await change(BLOCK_RECORD);
     const result = await stop();
     // A link that stays only spares the member at one more stop, which is no reason to leave the server down.

@@ -50,11 +50,11 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   for (const directory of [dataDir, walDir ?? dataDir])
     if (!(await host.isLasting(directory))) return withoutVolume(server, directory);
   const preStop = spec.lifecycle?.preStop?.exec?.command ?? [];
-  const { nextStart, hookRecord } = await forecastPodScripts(host, kind.installation, server.settings, preStop);
+  const { nextStart, hook } = await forecastPodScripts(host, kind.installation, server.settings, preStop);
   return {
     ...server,
     nextStart,
-    ...(hookRecord !== undefined && { service: withoutHook(server.service, host, hookRecord) }),
+    ...(hook !== undefined && { service: withoutHook(server.service, host, hook) }),
     ...(isMarkedStopped(pod) && { notice: describeStopped(host) }),
   };
 }
