@@ -80,11 +80,15 @@ export async function observeCluster<Server>(
   const results = await Promise.all(servers.map((server) => resultOrError(look(server))));
   const failures = results.filter((result) => result instanceof InspectorError);
   const first = results.flatMap((result) => (result instanceof InspectorError ? [] : [result]));
-  if (depth === 'identity' || first.some(({ denial }) => denial !== undefined)) return { hosts: first, failures };
+  if (depth === 'identity') return { hosts: first, failures };
+  const readWorkload = () => first[0] && probes.readWorkload?.(first[0].server);
+  // A server that is far behind does not know the token either, and its pod may show why.
+  if (first.some(({ denial }) => denial !== undefined))
+    return { hosts: first, failures, workload: await readWorkload() };
   const hosts = await settle(first, servers.length, probes);
   const [confirmed, workload] = await Promise.all([
     depth === 'repair' ? confirmFollowers(hosts, probes) : hosts,
-    hosts[0] && probes.readWorkload?.(hosts[0].server),
+    readWorkload(),
   ]);
   return { hosts: confirmed, failures, workload };
 }

@@ -77,6 +77,15 @@ describe('the diagnosis of doctor', () => {
     assert.equal(third(empty)[0], 'name-conflict c');
   });
 
+  it('names the full disk of a server that still names a leader, and that no member list shows', () => {
+    const checks = [wrong('disk-space', '0 B are free', shellFix('enlarge'))];
+    assert.deepEqual(third({ ...SERVES, member: undefined, checks }).slice(0, 2), [
+      'disk-full c',
+      'enlarge && restart',
+    ]);
+    assert.deepEqual(third({ ...SERVES, member: undefined }), []);
+  });
+
   it('mounts a disk instead of calling its data lost', () => {
     const mounts = {
       wanted: '# x /data/etcd\nUUID=1 /data/ ext4 defaults\n',

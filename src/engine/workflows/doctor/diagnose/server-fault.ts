@@ -73,7 +73,9 @@ function findOwnFault(patient: Patient, list: MemberList | null, all: readonly P
     const cause = obstacle === 'unreachable' ? causes.HOST_UNREACHABLE : causes.BAD_SETTINGS;
     return { cause, evidence: checks.map(({ detail }) => detail) };
   }
-  if (server.state?.state === 'serving' && (member === undefined || !hasLeader)) return null;
+  // A follower of Consul or Nomad that cannot write its log keeps running, and still names its leader.
+  const isFull = checks.some(({ name, ok }) => ok === false && CAUSE_OF_CHECK[name] === causes.DISK_FULL);
+  if (server.state?.state === 'serving' && !isFull && (member === undefined || !hasLeader)) return null;
   const serving = hasLeader ? list : null;
   const [checked, suggested] = [fromChecks(checks, server) ?? fromCluster(patient, serving), fromLog(patient, server)];
   const conflict = findConflict(patient, all);
