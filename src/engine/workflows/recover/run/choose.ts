@@ -24,7 +24,7 @@ import { forecastRebuild } from './forecast-rebuild.ts';
 import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
-import { checkAgainstBackup } from './logins.ts';
+import { checkAgainstBackup, forecastUnasked } from './logins.ts';
 import type { HostsPick } from './ranking.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -41,7 +41,8 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
   const { decision, forecast } = await decideWith(decideCourse, gatherFacts(sources), gatherer);
   const bound = gatherer.bind(decision);
   const warnings = describeUnsealing(bound.course, sources);
-  return withProcedure({ ...bound, forecast: mergeForecasts([{ warnings }, forecast]) }, sources);
+  const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast]);
+  return withProcedure({ ...bound, forecast: all }, sources);
 }
 
 /** The people who hold the keys may have to be woken first. */

@@ -146,7 +146,8 @@ class Run {
       throw new PartialError(`the undo of the run in ${runCase.directory} was interrupted`, 'Finish it first', {
         next: [undoRunCommand(runCase.directory)],
       });
-    const survey = await surveyHosts(options, missing, (host) => readAhead(host, runCase, options));
+    const isRebuilt = runCase.journal.rebuild !== null;
+    const survey = await surveyHosts({ ...options, isRebuilt }, missing, (host) => readAhead(host, runCase, options));
     const chosen = await this.choose(survey);
     const { journal } = this.runCase;
     const { pick, forecast, course: decided } = withFirstLoss(chosen, this.runCase);

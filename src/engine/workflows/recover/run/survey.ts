@@ -1,5 +1,5 @@
 import { observeCluster } from '../../../cluster/observe.ts';
-import { findBlindSpot, mayBeLost } from '../../../cluster/view.ts';
+import { mayBeLost } from '../../../cluster/view.ts';
 import { UnreachableError, UsageError } from '../../../errors.ts';
 import { type Host, HostError } from '../../../hosts/host.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -8,6 +8,7 @@ import type { HostServer } from '../../hosts/find-server.ts';
 import { findServer } from '../../hosts/platforms.ts';
 import type { Move } from '../../../cluster/situation/decision.ts';
 import { hostProbes, type SeenHost } from '../../hosts/probes.ts';
+import { findObstacleToRun } from './logins.ts';
 import type { RunOptions } from './options.ts';
 
 /** A host that is this far behind another is probably off the network, and takes seconds to time out. */
@@ -50,7 +51,7 @@ export async function onReachable<T>(
  * @param meanwhile Is given each host whose server does not serve, if other hosts keep the survey waiting.
  */
 export async function surveyHosts(
-  options: RunOptions,
+  options: RunOptions & { readonly isRebuilt: boolean },
   missing: readonly HostError[] = [],
   meanwhile?: (host: SurveyedHost) => Promise<unknown>,
 ): Promise<Survey> {
@@ -71,7 +72,7 @@ export async function surveyHosts(
     for (const timer of timers) clearTimeout(timer);
     return Promise.all(begun);
   });
-  const obstacle = findBlindSpot({ hosts, failures });
+  const obstacle = findObstacleToRun({ hosts, failures }, options);
   if (obstacle !== undefined) throw obstacle;
   const allMissing = failures.filter(mayBeLost);
   const [first] = allMissing;
