@@ -195,7 +195,11 @@ export const JOURNEYS = {
       await user.release.explained(() => chart.settle(user.release));
       for (const [name, value] of kept) user.release.keepSecret(name, value);
       user.release.expectKeys(keys);
-      await user.complete(await user.run(`recover run --snapshot ${snapshot}`));
+      const first = await user.run(`recover run --snapshot ${snapshot}`);
+      // A refusal names this flag without a command, because only a person knows that the installation is new.
+      const flag = first.code === 0 ? undefined : /add (--replace \S+)/.exec(first.text)?.[1];
+      if (flag !== undefined) user.unprinted.push('--replace, as the refusal says');
+      await user.complete(flag === undefined ? first : await user.run(`recover run --snapshot ${snapshot} ${flag}`));
     },
   },
 } satisfies Record<string, Journey>;
