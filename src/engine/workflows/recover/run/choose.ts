@@ -24,8 +24,9 @@ import { forecastRebuild } from './forecast-rebuild.ts';
 import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
-import { checkAgainstBackup, forecastUnasked } from './logins.ts';
+import { checkAgainstBackup } from './logins.ts';
 import type { HostsPick } from './ranking.ts';
+import { forecastUnasked } from './refused-restore.ts';
 import type { SurveyedHost } from './survey.ts';
 
 export interface Chosen {

@@ -8,8 +8,8 @@ import type { HostServer } from '../../hosts/find-server.ts';
 import { findServer } from '../../hosts/platforms.ts';
 import type { Move } from '../../../cluster/situation/decision.ts';
 import { hostProbes, type SeenHost } from '../../hosts/probes.ts';
-import { findObstacleToRun } from './logins.ts';
 import type { RunOptions } from './options.ts';
+import { findObstacleToRun } from './refused-restore.ts';
 
 /** A host that is this far behind another is probably off the network, and takes seconds to time out. */
 const PATIENCE_MS = 500;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { observed, unknown } from '../../../../../src/engine/cluster/fact.ts';
 import type { ClusterView } from '../../../../../src/engine/cluster/view.ts';
 import { RefusedError, UnreadableError } from '../../../../../src/engine/errors.ts';
-import { findObstacleToRun, forecastUnasked } from '../../../../../src/engine/workflows/recover/run/logins.ts';
+import { findObstacleToRun, forecastUnasked } from '../../../../../src/engine/workflows/recover/run/refused-restore.ts';
 
 const denial = new RefusedError('not-authorized', 'ACL not found', 'Give a token');
 const refusing = (name: string) => ({ name, cluster: unknown('refused'), denial });
