@@ -118,7 +118,7 @@ export interface RunReport {
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
   readonly oldVoters?: (OldVoters & { readonly warning: readonly string[]; readonly mayBePods?: true }) | null;
   /** The part of `risks` that the operator has to do after the run. */
-  readonly followUps?: readonly string[];
+  readonly followUps?: readonly string[] | undefined;
   /** Set if pods cannot be reached. */
   readonly missingPods?: readonly MissingPod[] | undefined;
   /** What has to be corrected before anything is changed. */

@@ -33,7 +33,6 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
-  const { followUps = [] } = forecast;
   const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
@@ -49,12 +48,8 @@ export function previewCourse(
     givenUp,
     risks: [...course.risks, ...risks],
     ...(missingPods && { missingPods }),
-    oldVoters: course.oldVoters && {
-      ...course.oldVoters,
-      warning: oldVoters,
-      ...(survey.workload && { mayBePods: true }),
-    },
-    ...(followUps.length > 0 && { followUps }),
+    oldVoters: listOldVoters(course, survey, oldVoters),
+    followUps: forecast.followUps,
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
     ...(course.procedure && { installer: course.procedure }),
@@ -82,6 +77,10 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   return { risks: [...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])], oldVoters };
+}
+
+function listOldVoters({ oldVoters }: Course, { workload }: Survey, warning: readonly string[]) {
+  return oldVoters && { ...oldVoters, warning, ...(workload && { mayBePods: true as const }) };
 }
 
 function countHealthy(health: Health | null): number {
