@@ -123,16 +123,17 @@ read, the plan is written without it and the command exits 11.`;
       await writeUpgradePlan(file, plan);
       return {
         data: { ...plan, file, checks: looked.checks },
-        findings: [...unreadFindings(list), ...(saved?.findings ?? []), ...rollout],
+        findings: [...unreadFindings(list), ...(saved?.findings ?? []), ...rollout.findings],
         exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
         next: [
           ...(snapshot === null && plan.from !== plan.to
             ? [command('snapshot save', [], { o: `before-${to}.snap`, ...connection })]
             : []),
+          ...rollout.next,
           command('upgrade run', [file]),
           command('upgrade run', [file], { execute: true }),
         ],
-        screen: (style) => upgradePlanLines(plan, looked, style, rollout),
+        screen: (style) => upgradePlanLines(plan, looked, style, rollout.findings),
       };
     });
   }

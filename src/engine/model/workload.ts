@@ -61,5 +61,7 @@ export interface WorkloadState {
   readonly services: readonly ServiceState[] | null;
   /** Set if it replaces the pods by itself, in its own order, as soon as their template changes. */
   readonly rollsOut?: boolean;
+  /** The command that turns that off. */
+  readonly stopRollouts?: ShellCommand;
   scaleTo(replicas: number): ShellCommand;
 }

@@ -99,9 +99,11 @@ export const JOURNEYS = {
       const plan = await user.run(`upgrade plan --to ${user.release.chart.newerVersion} --snapshot ${snapshot}`);
       assert.equal(plan.code, 0, 'there is no plan');
       user.commands++;
+      const patch = /kubectl .* patch statefulset .*/.exec(plan.text)?.[0];
+      if (patch !== undefined) assert.equal((await user.type(patch)).code, 0, 'the patch has failed');
       const printed = /--set\s+([\w.]+=\w+)/.exec(plan.text)?.[1];
       await user.release.helm('upgrade', 'newer', printed === undefined ? [] : ['--set', printed]);
-      await user.complete(plan);
+      await user.complete({ ...plan, text: plan.text.replace(patch ?? '', '') });
     },
   },
   healthy: {

@@ -27,7 +27,6 @@ const START_MS = 360_000;
 /** The longest pause between two attempts of the scheduler is ten seconds. */
 const SCHEDULER_MS = 12_000;
 const CRASH_MS = 30_000;
-const ON_DELETE = { spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null } } };
 const POLLING = { intervalMs: 100, maxIntervalMs: 250 } as const;
 
 export class PodService implements Service {
@@ -150,7 +149,7 @@ export class PodService implements Service {
           ? `the partition of the rolling update of ${name} keeps the ${this.title} on its old template`
           : `Kubernetes is rolling out a change of ${name} by itself, in its own order`,
         `Set the updateStrategy of ${name} to OnDelete, then run the same command again`,
-        { next: [this.workload.api.patchCommand('statefulset', name, ON_DELETE)] },
+        { next: [this.workload.onDeleteCommand()] },
       );
     if (isNewVersion && !isOutdated && stopOf(pod, this.container) === undefined)
       throw new RefusedError(

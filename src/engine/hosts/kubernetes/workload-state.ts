@@ -25,6 +25,7 @@ export async function readWorkloadState(workload: Workload): Promise<WorkloadSta
     leftClaims,
     services,
     rollsOut: workload.object.spec.updateStrategy?.type !== 'OnDelete',
+    stopRollouts: workload.onDeleteCommand(),
     scaleTo: (replicas) => workload.scaleCommand(replicas),
   };
 }

@@ -107,6 +107,12 @@ export class Workload {
     return this.api.command('scale', `statefulset/${this.name}`, `--replicas=${replicas}`);
   }
 
+  /** The command after which a new template restarts no pod. */
+  onDeleteCommand(): ShellCommand {
+    const spec = { updateStrategy: { type: 'OnDelete', rollingUpdate: null } };
+    return this.api.patchCommand('statefulset', this.name, { spec });
+  }
+
   /** The command that removes the finalizers of a pod. */
   releaseCommand(pod: string): ShellCommand {
     return this.api.patchCommand('pod', pod, { metadata: { finalizers: null } });

@@ -1,3 +1,4 @@
+import type { ShellCommand } from '../../model/command.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { HostServer } from '../hosts/find-server.ts';
 import { kindNamed } from '../hosts/find/kinds.ts';
@@ -7,14 +8,19 @@ import type { UpgradePlan } from './upgrade-plan.ts';
 export async function warnOfRollout(
   { from, to, hookRestart }: Pick<UpgradePlan, 'from' | 'to' | 'hookRestart'>,
   [server]: readonly Pick<HostServer, 'host' | 'product' | 'settings'>[],
-): Promise<Finding[]> {
-  if (server === undefined || from === to || hookRestart !== null) return [];
+): Promise<{ findings: Finding[]; next: ShellCommand[] }> {
+  const nothing = { findings: [], next: [] };
+  if (server === undefined || from === to || hookRestart !== null) return nothing;
   const workload = await server.host.orchestrator?.readWorkload();
-  if (workload?.rollsOut !== true) return [];
+  if (workload?.rollsOut !== true) return nothing;
   const value = kindNamed(server.product.name).installation.findOnDeleteValue?.(server.settings) ?? null;
   const message = `Kubernetes restarts the pods of ${workload.title} by itself when their image changes, without these checks`;
-  const how = value === null ? '' : `: add --set ${value} to helm upgrade`;
-  return [
-    finding('rolling-update', 'warn', message, { fix: `Set its updateStrategy to OnDelete in the same change${how}` }),
-  ];
+  // A chart without such a value does not set the strategy, so Helm leaves a patch in place.
+  const patch = value === null ? workload.stopRollouts : undefined;
+  const fix =
+    patch === undefined
+      ? `Set its updateStrategy to OnDelete in the same change${value === null ? '' : `: add --set ${value} to helm upgrade`}`
+      : 'Before you change the image, set its updateStrategy to OnDelete with the kubectl command below. ' +
+        'If its chart or manifest sets that field, change it there';
+  return { findings: [finding('rolling-update', 'warn', message, { fix })], next: patch === undefined ? [] : [patch] };
 }

@@ -94,14 +94,17 @@ describe('the output of a failed probe', () => {
 
 describe('the plan of an upgrade in a StatefulSet', () => {
   async function adviceFor(rollsOut: boolean, settings: Record<string, string>, to = '3.6.4'): Promise<string[]> {
-    const host = { orchestrator: { readWorkload: async () => ({ title: 'the set', rollsOut }) } } as Host;
+    const host = {
+      orchestrator: { readWorkload: async () => ({ title: 'the set', rollsOut, stopRollouts: { line: 'patch' } }) },
+    } as Host;
     const server = { host, product: productNamed('etcd'), settings: new Map(Object.entries(settings)) };
-    return (await warnOfRollout({ from: '3.5.30', to, hookRestart: null }, [server])).map(({ fix }) => fix);
+    const { findings, next } = await warnOfRollout({ from: '3.5.30', to, hookRestart: null }, [server]);
+    return [...findings.map(({ fix }) => fix), ...next.map(({ line }) => line)];
   }
 
   it('asks for OnDelete before the image changes, with the value of a chart that it knows', async () => {
     assert.match((await adviceFor(true, { 'on-k8s': 'yes' }))[0] ?? '', /--set updateStrategy\.type=OnDelete/);
-    assert.match((await adviceFor(true, {}))[0] ?? '', /OnDelete in the same change$/);
+    assert.match((await adviceFor(true, {})).join('\n'), /^Before you change the image.*\npatch$/);
     assert.deepEqual([await adviceFor(false, {}), await adviceFor(true, {}, '3.5.30')], [[], []]);
   });
 });
