@@ -1,4 +1,4 @@
-// Two features of Bitnami's chart end with its entry point deleting the data directory, and what was set aside in it.
+// What the tool knows about Bitnami's chart.
 import path from 'node:path';
 import type { ContainerHazard, StopHook } from '../../model/host-rules.ts';
 
@@ -12,6 +12,7 @@ const IDLE_LINE =
 
 const isYes = (value: string | undefined): boolean => /^(?:yes|true|1)$/i.test(value ?? '');
 
+/** Two features of the chart end with its entry point deleting the data directory, and what was set aside in it. */
 export async function findBitnamiHazard(
   settings: ReadonlyMap<string, string>,
   hook?: StopHook,
@@ -45,6 +46,11 @@ export async function findBitnamiHazard(
       'and delete one pod at a time, each only when all are ready. Then run the same command again',
     ifReplaced: 'It is replaced anyway, but copy its old data out first if you need it',
   };
+}
+
+/** The chart always sets ETCD_START_FROM_SNAPSHOT, which etcd itself does not know. */
+export function findBitnamiOnDelete(settings: ReadonlyMap<string, string>): string | null {
+  return settings.has('start-from-snapshot') ? 'updateStrategy.type=OnDelete' : null;
 }
 
 function recordsEachRemoval(script: string): boolean {

@@ -7,7 +7,7 @@ import {
   serverProgram,
   typedValue,
 } from '../../model/host-rules.ts';
-import { findBitnamiHazard } from './bitnami.ts';
+import { findBitnamiHazard, findBitnamiOnDelete } from './bitnami.ts';
 import { INSTALLERS } from './installers/index.ts';
 
 const QUOTA = 'quota-backend-bytes';
@@ -73,7 +73,7 @@ const server: ServerProfile = {
       '/etc/etcd/conf.yml',
     ],
     findContainerHazard: findBitnamiHazard,
-    findOnDeleteValue: (settings) => (settings.has('on-k8s') ? 'updateStrategy.type=OnDelete' : null),
+    findOnDeleteValue: findBitnamiOnDelete,
     recognises: (settings) => firstSetting(settings, ...OWN_SETTINGS, 'advertise-client-urls') !== null,
     isMember: (settings) => (settings.get('proxy') ?? 'off') === 'off',
     memberFiles: () => null,

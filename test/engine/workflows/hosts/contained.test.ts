@@ -203,6 +203,17 @@ describe('the settings of a server in a container', () => {
     assert.deepEqual(await judge({}, ['sleep', '5'], null), [0, 0]);
   });
 
+  it("show that Bitnami's chart has made the pod", async () => {
+    const start = { image: 'bitnami/etcd:3.6', words: [], variables: { ETCD_DATA_DIR: '/data' } };
+    const { installation } = kindInContainer(started(start), {})!;
+    const valueFor = async (more: Record<string, string>) =>
+      installation.findOnDeleteValue?.(
+        (await serverOf({ ...start, variables: { ...start.variables, ...more } }, {})).settings,
+      );
+    assert.equal(await valueFor({ ETCD_START_FROM_SNAPSHOT: 'no' }), 'updateStrategy.type=OnDelete');
+    assert.equal(await valueFor({}), null);
+  });
+
   it('are looked for only in containers that run a server', async () => {
     const kindOf = (start: Start): string | undefined => kindInContainer(started(start), {})?.profile.kind;
     assert.equal(kindOf({ image: 'mirror.invalid/store@sha256:ab', name: 'etcd', words: [] }), 'etcd');

@@ -103,7 +103,10 @@ describe('the plan of an upgrade in a StatefulSet', () => {
   }
 
   it('asks for OnDelete before the image changes, with the value of a chart that it knows', async () => {
-    assert.match((await adviceFor(true, { 'on-k8s': 'yes' }))[0] ?? '', /--set updateStrategy\.type=OnDelete/);
+    assert.match(
+      (await adviceFor(true, { 'start-from-snapshot': 'no' }))[0] ?? '',
+      /--set updateStrategy\.type=OnDelete/,
+    );
     assert.match((await adviceFor(true, {})).join('\n'), /^Before you change the image.*\npatch$/);
     assert.deepEqual([await adviceFor(false, {}), await adviceFor(true, {}, '3.5.30')], [[], []]);
   });
