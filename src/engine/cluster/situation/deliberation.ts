@@ -178,7 +178,11 @@ function describeHost(host: HostFacts, disk: ReadDisk | undefined): string {
   if (!mayHaveFiles(host)) return `${state}, no data`;
   if (disk === undefined) return state;
   if (isBlank(disk) && !hasLog(disk)) return `${state}, empty data`;
-  return `${state}, ${disk.fault === null ? `log to ${disk.evidence.report.lastEntry.index}` : 'data damaged'}`;
+  const { lastEntry, memberId, confState } = disk.evidence.report;
+  if (disk.fault === null) return `${state}, log to ${lastEntry.index}`;
+  const listed = confState?.members.map(({ id }) => id) ?? [];
+  const isUnlisted = memberId !== null && listed.length > 0 && !listed.includes(memberId);
+  return `${state}, ${isUnlisted ? 'not a member' : 'data damaged'}`;
 }
 
 function describeServer(host: HostFacts): string {

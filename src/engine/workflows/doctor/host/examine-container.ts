@@ -1,9 +1,11 @@
 // The checks of `doctor host` that apply to a container. Its scripts run in a helper, which shares only the volumes.
 import type { Container } from '../../../hosts/host.ts';
 import { unlessFailed } from '../../../live/failures.ts';
+import { DATA_LOST } from '../../../model/causes.ts';
 import { type DoctorCheck, notKnown } from '../../../model/doctor-check.ts';
 import type { HostServer } from '../../hosts/find-server.ts';
 import { routeThrough } from '../../hosts/route.ts';
+import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
 import type { PemSource } from './certificates.ts';
 import { judgeFileSystem } from './disk.ts';
 import { checkMember, type Member, type MemberData } from './member-checks.ts';
@@ -30,12 +32,21 @@ export async function examineContainer(
   const checks = [
     judgeServer(observed),
     own?.content ?? [],
-    own?.settings ?? [],
+    own?.settings.map(withContainerAdvice) ?? [],
     disk === null ? [] : judgeFileSystem(disk.facts, dataDir),
     own?.certificates.filter(({ isUnread }) => isUnread !== true) ?? [],
   ];
   // A command that changes files cannot be run in a container that is stopped, or has no shell.
   return { checks: checks.flat().map(({ fixCommand: _command, ...check }) => check), data };
+}
+
+/** The advice for a host is about units, manifests and new settings, and a container has none of those to change. */
+function withContainerAdvice(check: DoctorCheck): DoctorCheck {
+  if (check.ok !== false) return check;
+  if (check.name === 'membership')
+    return { ...check, fix: `This sets its data aside, and adds it again: ${RECOVER_ON_HOSTS}` };
+  if (check.cause !== DATA_LOST) return check;
+  return { ...check, fix: `If it has the wrong volume, give it its own. If that is lost: ${RECOVER_ON_HOSTS}` };
 }
 
 /** An entry point that starts the server on trial may go on waiting for it, so that the container still runs. */
