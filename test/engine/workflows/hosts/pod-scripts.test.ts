@@ -25,14 +25,14 @@ describe('a stop of a pod whose stand-in hook removes its member', () => {
     const volume = temporaryDirectory('raft-inspector-hook-');
     const record = path.join(volume, 'member_removal.log');
     const stop = async () => void (isRunning && runShell('touch "$1/removed" > "$2"', [volume, record]));
-    const service = { isRunning: async () => isRunning, stop, kill: stop } as Service;
+    const service = { isRunning: async () => isRunning, stop, kill: stop, startAnew: stop } as Service;
     return { volume, record, service };
   }
 
-  for (const verb of ['stop', 'kill'] as const)
+  for (const verb of ['stop', 'kill', 'startAnew'] as const)
     it(`keeps the member at a ${verb}, and leaves the hook working`, async () => {
       const { volume, record, service } = makePod(true);
-      await withoutHook(service, host, known(record))[verb]();
+      await withoutHook(service, host, known(record))[verb]?.();
       assert.deepEqual(fs.readdirSync(volume), []);
       await service.stop();
       assert.deepEqual(fs.readdirSync(volume).sort(), ['member_removal.log', 'removed']);

@@ -107,10 +107,12 @@ export function withoutHook(
     await (isRunning ? unlessFailed(change(REMOVE_RECORD)) : change(REMOVE_RECORD));
     return result;
   };
+  const startAnew = (): Promise<void> => service.startAnew?.() ?? service.start();
   return extendService(service, {
     stop: (onKill) => around(() => service.stop(onKill)),
     kill: () => around(() => service.kill()),
-    startAnew: () => service.startAnew?.() ?? service.start(),
+    // An upgrade that is continued may replace a pod whose server still runs.
+    startAnew: async () => ((await service.isRunning()) ? around(startAnew) : startAnew()),
     forecastUpgrade: async (isNewVersion) => service.forecastUpgrade?.(isNewVersion),
     release: async () => service.release?.(),
   });
