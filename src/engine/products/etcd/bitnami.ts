@@ -2,10 +2,10 @@
 import path from 'node:path';
 import type { ContainerHazard, StopHook } from '../../model/host-rules.ts';
 
-const HOOK = /\S*\/bitnami\/scripts\/etcd\/prestop\.sh$/;
+const HOOK = /[\w./-]*\/bitnami\/scripts\/etcd\/prestop\.sh(?![\w.-])/;
 const DATA_DIRECTORY = '/bitnami/etcd/data';
-/** The end of a single command whose output goes to the record beside the data directory. */
-const TO_RECORD = /member +remove[^|;&]*> *"\$\(dirname "\$ETCD_DATA_DIR"\)\/member_removal\.log"\s*$/;
+/** A single command with its output in the record beside the data directory. A `$(…)` around it would run first. */
+const TO_RECORD = /^[\w\s./=-]*member +remove[^|;&#]*> *"\$\(dirname "\$ETCD_DATA_DIR"\)\/member_removal\.log"\s*$/;
 /** The lines that a script can have and still do nothing: comments, options of the shell, and Bitnami's libraries. */
 const IDLE_LINE =
   /^\s*(?:set [-+][\w -]+|(?:\.|source) \/opt\/bitnami\/scripts\/[\w-]+\.sh|(?:exit|return)(?: 0)?|true|:)?\s*(?:#.*)?$/;

@@ -197,6 +197,10 @@ describe('the settings of a server in a container', () => {
     assert.deepEqual(await judge({ 'data-dir': '/v/data' }, hook, recording), [0, 0, '/v/member_removal.log']);
     assert.deepEqual(await judge({}, hook, `${recording}\n${removing}`), [1, 0]);
     assert.deepEqual(await judge({}, hook, recording.replace('>', '| cat >')), [1, 0]);
+    const substituted = recording.replace('etcdctl member remove "$id"', 'echo "$(etcdctl member remove 1)"');
+    assert.deepEqual(await judge({}, hook, substituted), [1, 0]);
+    assert.deepEqual(await judge({}, ['sh', '-c', `"${hook[0]}"; sleep 5`], removing), [1, 0]);
+    assert.deepEqual(await judge({}, [`${hook[0]}.off`], removing), [0, 0]);
     assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, 'etcdctl member remove 1'), [1, 0]);
     assert.deepEqual(await judge({ 'disable-prestop': 'yes' }, hook, removing), [0, 0]);
     assert.deepEqual(await judge({}, hook, '#!/bin/bash\nset -o errexit\n\n# etcdctl member remove\nexit 0\n'), [0, 0]);
