@@ -19,6 +19,7 @@ export function guardRebuild(notes: Deliberation, draft: Draft): Draft {
   if (workload === undefined || !(isRebuild || isAboutLoss)) return draft;
   const newest = findNewestDisk(notes, draft);
   const voters = newest === undefined ? votersOfBackup(notes) : votersOn(newest);
+  if (findShortfall(workload, voters) === null) noteLeftClaims(notes, workload);
   return refuseScaledDown(notes, workload, voters) ?? refuseLostNodes(notes, workload, voters, newest) ?? draft;
 }
 
@@ -32,6 +33,16 @@ function findNewestDisk({ disks }: Deliberation, { source }: Draft): ReadDisk | 
 function votersOfBackup({ facts: { backup, workload } }: Deliberation): ListedMember[] {
   const ids = workload?.leftClaims?.length === 0 ? (backup?.snapshot.confState?.voters ?? []) : [];
   return ids.map((id) => ({ id, name: null, addresses: [] }));
+}
+
+/** Some charts remove a member when its pod is scaled away. Its claim has no vote then, but may be the last intact copy. */
+function noteLeftClaims({ risks }: Deliberation, { leftClaims }: WorkloadState): void {
+  if (leftClaims === null || leftClaims.length === 0) return;
+  risks.push(
+    `A larger scale has left ${showList(leftClaims.map(({ claim }) => claim))}. No voter is known to use that data, ` +
+      'so it was not read, but it may be an earlier state of this cluster. If you need it, copy it before you scale up, ' +
+      'because a pod may delete it at its start.',
+  );
 }
 
 function refuseScaledDown(notes: Deliberation, workload: WorkloadState, voters: readonly ListedMember[]): Draft | null {
