@@ -369,6 +369,11 @@ export class Workload {
     return `${this.podName(n)}.${this.product.service}`;
   }
 
+  /** The name for which the clients of the bed expect the certificate of pod `n`. */
+  protected nameForClients(n: number): string {
+    return this.hostName(n);
+  }
+
   /** Calls the HTTP API of pod `n`. A body is sent with POST, unless `method` says otherwise. */
   async call<T>(n: number, route: string, body?: object, method = 'POST'): Promise<T> {
     return JSON.parse((await this.callEach(n, [route], body, method)) || 'null') as T;
@@ -379,8 +384,7 @@ export class Workload {
     const podIP = this.addressNearClient(n) ?? (await this.pod(n)).status.podIP;
     assert.ok(podIP, `${this.podName(n)} has no address`);
     const tls = ['--cacert', this.file('ca.crt'), '--cert', this.file('tls.crt'), '--key', this.file('tls.key')];
-    // curl rejects a wildcard that has only one label after it, so the name includes the namespace.
-    const origin = `${this.options.tls ? 'https' : 'http'}://${this.hostName(n)}.${this.namespace}.svc:${this.product.port}`;
+    const origin = `${this.options.tls ? 'https' : 'http'}://${this.nameForClients(n)}:${this.product.port}`;
     const words = [
       ...(this.options.tls ? tls : []),
       ...(this.secret('token') === '' ? [] : ['--header', `Authorization: Bearer ${this.secret('token')}`]),

@@ -77,6 +77,11 @@ export class Release extends Workload {
     await this.bed.helm(words, this.chart.values(this, age));
   }
 
+  /** The certificates of the charts have wildcards, and curl rejects one that has only one label after it. */
+  protected override nameForClients(n: number): string {
+    return `${this.hostName(n)}.${this.namespace}.svc`;
+  }
+
   /** Also removes what the chart has made outside its namespace. */
   override async remove(): Promise<void> {
     await super.remove();
