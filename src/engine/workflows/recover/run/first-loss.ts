@@ -5,6 +5,8 @@ import type { DiskPick, RankedDisk } from '../../../cluster/rankings.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { readSmallFile, replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
+import { orElse } from '../../../system/or-else.ts';
+import { caseDirectories } from '../case/case-files.ts';
 import type { Course } from './course.ts';
 import type { RunCase } from './run-case.ts';
 
@@ -37,13 +39,23 @@ export function withFirstTime<Loss extends { readonly lines: readonly string[] }
   if (times.lastWritten === null) return loss;
   const { clusterId, memberId, lastEntry } = reading.report;
   const log = JSON.stringify([source, clusterId, memberId, lastEntry.term, lastEntry.index]);
-  const file = path.join(caseDir, FILE);
-  const kept = RECORD.safeParse(tryParseJson(readSmallFile(REAL_FILES, file, MAX_BYTES)?.toString() ?? '')).data;
-  if (kept?.log !== log || !(Date.parse(kept.lastWritten) <= Date.parse(times.lastWritten))) {
-    replaceDurably(REAL_FILES, file, JSON.stringify({ log, lastWritten: times.lastWritten }), 0o600);
-    return loss;
-  }
+  // A run that follows an undo has a new case, beside that of the first one.
+  const known = [caseDir, ...orElse(() => caseDirectories(path.dirname(caseDir)), [])].flatMap(
+    (directory) => readTime(directory, log) ?? [],
+  );
+  const [earliest = times.lastWritten] = [times.lastWritten, ...known].toSorted(
+    (a, b) => Date.parse(a) - Date.parse(b),
+  );
+  if (readTime(caseDir, log) !== earliest)
+    replaceDurably(REAL_FILES, path.join(caseDir, FILE), JSON.stringify({ log, lastWritten: earliest }), 0o600);
   const now = lossTimeWords(source, times);
-  const first = lossTimeWords(source, { ...times, lastWritten: kept.lastWritten });
+  const first = lossTimeWords(source, { ...times, lastWritten: earliest });
   return { ...loss, lines: loss.lines.map((line) => (line === now ? (first ?? line) : line)) };
+}
+
+/** The time that a case has kept for this log. */
+function readTime(caseDir: string, log: string): string | null {
+  const text = orElse(() => readSmallFile(REAL_FILES, path.join(caseDir, FILE), MAX_BYTES), null)?.toString();
+  const kept = RECORD.safeParse(tryParseJson(text ?? '')).data;
+  return kept?.log === log && !Number.isNaN(Date.parse(kept.lastWritten)) ? kept.lastWritten : null;
 }
