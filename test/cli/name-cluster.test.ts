@@ -14,6 +14,13 @@ describe('the commands in a hint', () => {
     for (const [text, named] of Object.entries(texts)) assert.equal(nameCluster(text, connection), named);
   });
 
+  it('name a StatefulSet in place of the hosts of a recovery', () => {
+    assert.equal(
+      nameCluster('If they are lost: raft-inspector recover run --host <hosts>', { statefulset: 'a/b' }),
+      'If they are lost: raft-inspector recover run --statefulset a/b',
+    );
+  });
+
   it('stay as they are if they name a cluster, or need none', () => {
     const commands = ['doctor host', 'member add --help', 'member list --endpoint c:1', 'member wait n1 --lab lab'];
     for (const text of commands.map((words) => `Run this: raft-inspector ${words}`))

@@ -1,5 +1,11 @@
 import { InspectorError } from '../../engine/errors.ts';
-import { type CommandId, type ConnectionFlags, formatArguments, PROGRAM } from '../../engine/model/command.ts';
+import {
+  type CommandId,
+  type ConnectionFlags,
+  formatArguments,
+  placeholder,
+  PROGRAM,
+} from '../../engine/model/command.ts';
 
 // The code that writes a hint knows a connection, and not the flags that opened it. Without them, the command in the
 // hint would ask the server on this host, or no cluster at all.
@@ -24,14 +30,16 @@ const COMMANDS = new RegExp(
   `${PROGRAM} (?:(?:${WITHOUT_ARGUMENTS.join('|')})(?! host| join| -)|(?:${WITH_ARGUMENTS.join('|')}) .+?(?=\\. |$))`,
   'gm',
 );
+const UNKNOWN_HOSTS = formatArguments({ id: '', args: [], flags: { host: placeholder('hosts') } });
 const IS_COMPLETE = / --(?:help|endpoint|host|container|statefulset|lab|profile|from)\b/;
 
 /** Adds the flags that name the cluster to the commands in a hint or a fix that lack them. */
 export function nameCluster(text: string, connection: ConnectionFlags): string {
   const flags = formatArguments({ id: '', args: [], flags: connection });
-  return flags === ''
-    ? text
-    : text.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : `${found} ${flags}`));
+  if (flags === '') return text;
+  // Hosts that were named may be only a part of the cluster, but a StatefulSet is all of it.
+  const named = connection.statefulset === undefined ? text : text.replaceAll(UNKNOWN_HOSTS, () => flags);
+  return named.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : `${found} ${flags}`));
 }
 
 /** The same for the hint of an error. */
