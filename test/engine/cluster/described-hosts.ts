@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
-   failed alone unseen cut earlier`.split(/\s+/),
+   failed alone unseen cut earlier unstartable`.split(/\s+/),
 );
 
 export class Described {
@@ -202,7 +202,8 @@ export class Described {
         ...(fault !== null && { health: 'unreadable', startable: { ok: false, reason: fault } as never }),
       },
     });
-    return { evidence, fault, hasOnlyDefaults: 'defaults' in words };
+    const refusal = 'unstartable' in words ? 'its server does not start on it' : null;
+    return { evidence, fault: fault ?? refusal, hasOnlyDefaults: 'defaults' in words };
   }
 
   /** Every entry of a described log is the write of a client. */

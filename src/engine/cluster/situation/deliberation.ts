@@ -120,7 +120,7 @@ export class Deliberation {
   act(host: HostFacts, action: HostDecision['action']): HostDecision {
     const move = this.moves.get(host);
     const relation = this.relations.get(host);
-    const found = describeHost(host, this.disks.get(host));
+    const found = describeHost(host, this.disks.get(host), relation);
     return { host: host.name, action, found, ...(move && { move }), ...(relation && { relation }) };
   }
 
@@ -173,16 +173,14 @@ export class Deliberation {
 }
 
 /** Describes a host by the state of its server and, if it was read, by its disk. */
-function describeHost(host: HostFacts, disk: ReadDisk | undefined): string {
+function describeHost(host: HostFacts, disk: ReadDisk | undefined, relation: DiskRelation | undefined): string {
   const state = describeServer(host);
   if (!mayHaveFiles(host)) return `${state}, no data`;
   if (disk === undefined) return state;
   if (isBlank(disk) && !hasLog(disk)) return `${state}, empty data`;
-  const { lastEntry, memberId, confState } = disk.evidence.report;
-  if (disk.fault === null) return `${state}, log to ${lastEntry.index}`;
-  const listed = confState?.members.map(({ id }) => id) ?? [];
-  const isUnlisted = memberId !== null && listed.length > 0 && !listed.includes(memberId);
-  return `${state}, ${isUnlisted ? 'not a member' : 'data damaged'}`;
+  if (disk.fault === null) return `${state}, log to ${disk.evidence.report.lastEntry.index}`;
+  // A server also refuses to start on sound data that records its removal.
+  return `${state}, ${relation === 'removed' ? 'not a member' : 'data damaged'}`;
 }
 
 function describeServer(host: HostFacts): string {
