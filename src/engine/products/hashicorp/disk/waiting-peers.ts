@@ -158,7 +158,7 @@ function otherCluster(file: string, names: string, facts: TitledFacts): StartEff
   const message =
     `${file} is present: at its next start ${facts.title} commits its whole log and takes ` +
     `${names} as the whole cluster, which is ${now} by the newest configuration`;
-  const fix = `Move ${file} away before the server is started, unless this change is what you want`;
+  const fix = `If a recovery was interrupted, finish that. Otherwise move ${file} away before the server is started`;
   return report('peers-json-other-cluster', 'error', { file, message, fix });
 }
 

@@ -29,6 +29,13 @@ describe('a peers.json that waits, by the rules of each program', () => {
     fs.writeFileSync(path.join(top, peersAt), JSON.stringify(peers));
   }
 
+  it('is not to be moved away while the recovery that wrote it is unfinished', () => {
+    lay(PLACES.vault, 'raft/peers.json', RIGHT);
+    const servers = [server('n1'), server('n2', 'b:1'), server('n3', 'c:1')];
+    const [found] = waitingPeers(findLayout(top)!, { ...FACTS, servers }).findings;
+    assert.match(found?.fix ?? '', /^If a recovery was interrupted, finish that\. Otherwise move raft\/peers\.json/);
+  });
+
   const cases: [
     program: keyof typeof PLACES,
     at: string,
