@@ -10,7 +10,7 @@ import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 const SERVICE_NAME = 'kubernetes.io/service-name';
-const HELD_BACK = 'it does not exist, and Kubernetes makes it only once the pods before it are ready';
+const HELD_BACK = 'it does not exist, and this StatefulSet makes a pod only while all earlier ones are ready';
 
 export async function readWorkloadState(workload: Workload): Promise<WorkloadState> {
   await workload.refresh();
@@ -44,7 +44,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
   return {
     name,
     standing,
-    reason: failure ?? (isHeldBack(workload, name, pod) ? HELD_BACK : reason),
+    reason: failure ?? (mayBeHeldBack(workload, name, pod) ? HELD_BACK : reason),
     node: pod?.spec.nodeName ?? null,
     wasRunning: isRunning(pod),
     runningMs: measureRunning(pod, Date.now()),
@@ -58,7 +58,7 @@ async function readPodState(workload: Workload, name: string): Promise<PodState>
   };
 }
 
-function isHeldBack({ object, podNames }: Workload, name: string, pod: Pod | null): boolean {
+function mayBeHeldBack({ object, podNames }: Workload, name: string, pod: Pod | null): boolean {
   return pod === null && object.spec.podManagementPolicy !== 'Parallel' && name !== podNames[0];
 }
 

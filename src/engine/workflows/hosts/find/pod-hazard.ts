@@ -50,7 +50,8 @@ export async function forecastPodScripts(
   const clear = { settings, fixed: [], drift: CLEAR_FORECAST };
   if (hazard === null) return { nextStart: clear };
   if (hazard.hookRecord !== undefined) {
-    const warnings = [`Each pod ${hazard.reason}. This command keeps its own stops from doing that. ${hazard.hint}.`];
+    const subject = hazard.isUnread === true ? 'Unless its image has an empty hook, each pod' : 'Each pod';
+    const warnings = [`${subject} ${hazard.reason}. This command keeps its own stops from doing that. ${hazard.hint}.`];
     const isConfirmed = async (): Promise<boolean> => {
       const now = hazard.isUnread === true ? await judge() : hazard;
       if (now !== null && now.hookRecord === undefined) throw refuse(now);
