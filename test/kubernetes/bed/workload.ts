@@ -261,8 +261,16 @@ export class Workload {
 
   /** Deletes a pod in good order, and resolves once its successor has started. */
   async deletePod(n: number): Promise<void> {
-    await this.kubectl('delete', 'pod', this.podName(n));
+    await this.deletePods([n]);
     await this.waitStarted(n);
+  }
+
+  /** Resolves once the old pods are gone. kubectl's own wait can hang if a pod comes back under its name. */
+  async deletePods(ordinals: readonly number[]): Promise<void> {
+    const old = await Promise.all(ordinals.map(async (n) => (await this.pod(n)).metadata.uid));
+    await this.kubectl('delete', 'pod', ...ordinals.map((n) => this.podName(n)), '--wait=false');
+    const areGone = async () => (await this.pods()).every(({ metadata }) => !old.includes(metadata.uid));
+    await waitFor('the pods to be gone', areGone, PATIENCE_MS, 200);
   }
 
   /** The StatefulSet without what the controllers change, so that two of them can be compared. */

@@ -83,7 +83,7 @@ describe("Kubernetes' own state", function () {
       await workload.waitHealthy();
     };
     await bed().kubectl('cordon', 'node');
-    await workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1');
+    await workload.deletePods([0, 1]);
     for (const n of [0, 1]) await waitFor('a pod without a node', () => isUnschedulable(workload, n));
     await repair('pod-unschedulable');
 
@@ -101,7 +101,7 @@ describe("Kubernetes' own state", function () {
     const volumes = await Promise.all([0, 1].map(async (n) => (await workload.volumePath(n)).split('/').at(-1)!));
     await bed().kubectl('label', '--overwrite', 'node', 'node', `${zone}=here`);
     await bed().kubectl('label', 'pv', ...volumes, `${zone}=lost`);
-    await workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1');
+    await workload.deletePods([0, 1]);
     for (const n of [0, 1]) await waitFor('a pod without a node', () => isUnschedulable(workload, n));
 
     const { data, said } = await operator.run<DoctorReport>('doctor');
@@ -152,7 +152,7 @@ describe("Kubernetes' own state", function () {
     const volume = await workload.volumePath(0);
     // The bed has no driver that resizes a volume, so the test stands in for one.
     await bed().kubectl('cordon', 'node');
-    await workload.kubectl('delete', 'pod', 'etcd-0');
+    await workload.deletePods([0]);
     await bed().mountMemory(volume, '20m');
     await bed().kubectl('uncordon', 'node');
     const diagnose = async () => {

@@ -113,7 +113,7 @@ export const JOURNEYS = {
   restart: {
     title: 'all pods restarted or sealed',
     async travel(user) {
-      await user.release.kubectl('delete', 'pods', ...[0, 1, 2].map((n) => user.release.podName(n)));
+      await user.release.deletePods([0, 1, 2]);
       await noticeAndRepair(user);
     },
   },
