@@ -5,7 +5,7 @@ import { askEndpoint } from '../../src/engine/workflows/connect/ask-endpoint.ts'
 import { etcdBinaries, laterPatch, unpackagedEtcd } from '../helpers/etcd-binaries.ts';
 import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
-import { skipWithout } from '../helpers/skip-without.ts';
+import { skipSaying } from '../helpers/skip-without.ts';
 import { until } from '../helpers/lab.ts';
 
 const ASK_MS = 30_000;
@@ -21,7 +21,7 @@ for (const [minor, find] of [
 
     it('is seen to serve, when asked alone and with its cluster', async function () {
       const program = find();
-      skipWithout(this, 'missing' in program ? program.missing : null);
+      if ('missing' in program) skipSaying(this, program.missing);
       const pair = (trio = await EtcdTrio.make([], ['n1', 'n2']));
       const [voter = '', learner = ''] = pair.endpoints;
       await pair.run('n1', minor, { initialCluster: `n1=${pair.peerUrl('n1')}` });
