@@ -66,7 +66,7 @@ export async function combineSources(
   const rules = await product.data.loadKeyRules?.();
   if (rules === undefined)
     throw new UsageError(
-      `${titleOf(product, sources)} has no plain keys that could be read without its server`,
+      `${chooseTitle(product, sources)} has no plain keys that could be read without its server`,
       'inspect log shows its entries, and snapshot restore --replay builds a copy at an earlier one',
     );
   const replayRules = await product.data.loadReplayRules();
@@ -156,7 +156,10 @@ export function overlaps({ prefix }: Selection, from: Key, end: Key): boolean {
   return from < prefix + AFTER_ALL_KEYS && end > prefix;
 }
 
-function titleOf({ title, forks }: Product, { snapshots, members }: Pick<Sources, 'snapshots' | 'members'>): string {
+function chooseTitle(
+  { title, forks }: Product,
+  { snapshots, members }: Pick<Sources, 'snapshots' | 'members'>,
+): string {
   const named = [...snapshots.map(({ report }) => report.fork), ...members.map((m) => m.reading.report.software?.fork)];
   return forks.find(({ name }) => named.includes(name))?.title ?? title;
 }

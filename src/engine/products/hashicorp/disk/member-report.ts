@@ -17,7 +17,7 @@ import { scanLog, type ScannedLog } from './log-scan.ts';
 import { type StoreRead, unreadParts } from './log-store.ts';
 import { termBehindLog, toHardState } from './stable-store.ts';
 import { readNodeId, unlistedIdFindings } from './node-id.ts';
-import { holdsOpenBaoData, titleOf } from './program.ts';
+import { holdsOpenBaoData, programTitle } from './program.ts';
 import { serverStart, type ServerStartFacts, startFindings, whyNotStartable, type StartFacts } from './startable.ts';
 import { downgradeSpareSnapshots, fitTogether, type Fit } from './snapshot-fit.ts';
 import { readVaultFile } from './vault-file.ts';
@@ -69,7 +69,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
   const report = assemble(facts, owner.memberId);
   const start = serverStart({ ...facts, ...owner });
   if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
-  findings.push(...startFindings(report, titleOf(layout), start, findings));
+  findings.push(...startFindings(report, programTitle(layout), start, findings));
   // Anything that keeps the server from starting counts as damage, whichever file it is in.
   if (report.health === 'ok' && findings.some((finding) => finding.severity === 'error')) report.health = 'damaged';
   if (usable !== undefined && isFromRecovery(usable) && !fit.isBornAlone) findings.push(fromRecovery(usable));

@@ -26,7 +26,7 @@ export const PROGRAM_NAMES: Readonly<Record<Program, string>> = {
 };
 
 /** The name of the program that has written a member's data, for use in sentences. */
-export function titleOf({ program, fork }: { readonly program: Program; readonly fork?: Fork }): string {
+export function programTitle({ program, fork }: { readonly program: Program; readonly fork?: Fork }): string {
   return fork?.title ?? PROGRAM_NAMES[program];
 }
 

@@ -4,14 +4,14 @@ import { isFile } from '../../../system/file-source.ts';
 import type { FileSnapshot } from './file-snapshots.ts';
 import type { RaftLayout } from './layout.ts';
 import { danglingLink, type LogStore } from './log-store.ts';
-import { titleOf } from './program.ts';
+import { programTitle } from './program.ts';
 import { configurationProblem, idsAreAddresses, type PlacedConfiguration } from './configuration.ts';
 import type { Hole, ScannedLog } from './log-scan.ts';
 
 /** Reports a missing log, which leaves only the newest snapshot. */
 export function logMissing(layout: RaftLayout, usable: FileSnapshot | undefined, hasNoPlace: boolean): Finding {
   const { root, log } = layout;
-  const name = titleOf(layout);
+  const name = programTitle(layout);
   const target = danglingLink(path.join(root, log));
   if (target !== null) return logElsewhere(name, { log, target, hasNoPlace });
   const isThere = isFile(path.join(root, log));
@@ -54,11 +54,11 @@ export function otherStore(layout: RaftLayout): Finding[] {
   }
   const why =
     kind === 'refuses'
-      ? `${titleOf(layout)} was being moved from one to the other and does not start`
+      ? `${programTitle(layout)} was being moved from one to the other and does not start`
       : program === 'nomad'
         ? 'Nomad opens it unless its configuration asks for the wal backend, with which it ' +
           'refuses to start while both are there'
-        : `${titleOf(layout)} uses it while it exists`;
+        : `${programTitle(layout)} uses it while it exists`;
   const message = `both ${log} and ${file} are there; ${log} was read: ${why}`;
   const fix = 'Find out which one the server last ran with, and move the other away';
   return [finding('two-stores', 'warn', message, { file, namesPlace: true, fix })];

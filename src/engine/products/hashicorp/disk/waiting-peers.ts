@@ -4,7 +4,7 @@ import { finding, type Severity } from '../../../model/finding.ts';
 import { isDirectory, isFile, readFileStart } from '../../../system/file-source.ts';
 import { configurationProblem, idsAreAddresses, type RaftServer, voterIds } from './configuration.ts';
 import { inDirectory, type RaftLayout } from './layout.ts';
-import { type ServerStart, type StartEffect, titleOf } from './program.ts';
+import { type ServerStart, type StartEffect, programTitle } from './program.ts';
 import { NOT_IN_CONFIGURATION, serverChoices } from './node-id.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
@@ -46,7 +46,7 @@ function report(
  */
 export function waitingPeers(layout: RaftLayout, known: PeersFacts): StartEffect {
   const { program, root, raft } = layout;
-  const facts = { ...known, title: titleOf(layout) };
+  const facts = { ...known, title: programTitle(layout) };
   if (program === 'hashicorp/raft') return NOTHING; // the library reads it only if the program asks it to
   const file = inDirectory(raft, 'peers.json');
   const isInTheWay = isDirectory(path.join(root, file));
@@ -187,7 +187,7 @@ function misplaced(layout: RaftLayout, right: string): StartEffect {
   const others = ['peers.json', 'raft/peers.json', 'server/peers.json', 'server/raft/peers.json'];
   const file = others.find((other) => other !== right && isFile(path.join(root, other)));
   if (file === undefined || raft === '') return NOTHING;
-  const message = `${titleOf(layout)} never reads ${file}: it looks for ${right}`;
+  const message = `${programTitle(layout)} never reads ${file}: it looks for ${right}`;
   return report('peers-json-misplaced', 'warn', { file, message, fix: `Move it to ${right}` });
 }
 
