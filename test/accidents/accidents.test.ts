@@ -18,12 +18,9 @@ const SAMPLE: Readonly<Record<ProductName, readonly number[]>> = {
   vault: [-2, 1, 11, 4],
   native: [-2, 2, 9, 10],
 };
-const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
-const seedsOf = (product: ProductName): readonly number[] =>
-  isLong ? Array.from({ length: 203 }, (_, n) => n - 2) : SAMPLE[product];
 
 describe('accidents, judged by the real servers', function () {
-  this.timeout(isLong ? 0 : 900_000);
+  this.timeout(900_000);
   const results: Judged[] = [];
   const missing = new Map<ProductName, string>();
 
@@ -35,7 +32,7 @@ describe('accidents, judged by the real servers', function () {
       if ('missing' in found) missing.set(product, found.missing);
     }
     const accidents = PRODUCTS.filter((product) => !missing.has(product)).flatMap((product) =>
-      seedsOf(product).map((seed) => ({ product, seed })),
+      SAMPLE[product].map((seed) => ({ product, seed })),
     );
     const cache = temporaryDirectory('raft-inspector-accidents-');
     try {
@@ -49,7 +46,7 @@ describe('accidents, judged by the real servers', function () {
     it(`${product}: no false comfort, false alarm, bad rescue or dead end`, function () {
       skipWithout(this, missing.get(product) ?? null);
       const own = results.filter((judged) => judged.product === product);
-      assert.equal(own.length, seedsOf(product).length);
+      assert.equal(own.length, SAMPLE[product].length);
       assert.equal(
         own
           .filter(({ faults }) => faults.length > 0)

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { filesOf } from '../../scripts/test-scopes.mjs';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { CASES_ELSEWHERE, HOST_CASES } from '../hosts/command-cases.ts';
+import { findRow, readTable } from '../runner/table.ts';
 
 const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), 'utf8');
 
@@ -24,12 +24,12 @@ describe('the commands that take --host', () => {
   });
 
   it('have these cases run by CI', () => {
-    const inCi = filesOf('slow');
-    assert.ok(inCi.includes('test/hosts/commands.test.ts'));
+    const rows = readTable();
+    assert.equal(findRow(rows, 'test/hosts/commands.test.ts', '')?.tier, 'ci');
     for (const [command, [name, title]] of Object.entries(CASES_ELSEWHERE)) {
       const file = `test/hosts/${name}.test.ts`;
-      assert.ok(inCi.includes(file), `CI does not run ${file}, which has the case of ${command}`);
-      assert.ok(read(file).includes(` it('${title}'`), `${file} has no test "${title}" that always runs`);
+      assert.equal(findRow(rows, file, title)?.tier, 'ci', `CI does not run the case of ${command} in ${file}`);
+      assert.ok(read(file).includes(` it('${title}'`), `${file} has no test "${title}"`);
     }
   });
 });

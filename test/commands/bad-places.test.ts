@@ -4,7 +4,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
-import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const COMMANDS = [
@@ -34,7 +33,7 @@ describe('places that are none', function () {
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 
-  for (const command of sampled(COMMANDS, 3)) {
+  for (const command of COMMANDS) {
     it(`${command} answers each with one document, the reason and the right code`, () => {
       const none = runCli([...command.split(' '), '--json']);
       assert.equal(none.code, 2);

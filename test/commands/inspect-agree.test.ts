@@ -8,7 +8,6 @@ import { describeOpeningProcess } from '../../src/engine/workflows/inspect/open-
 import { runCli, runJson, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
 import { copyOf, READ_CASES, readCase } from '../helpers/read-cases.ts';
-import { sampled } from '../helpers/scope.ts';
 
 // Two commands that look at one disk must not leave the operator with two answers.
 const VAULT = path.join(ROOT, 'fixtures/cases/snapshots/vault-after-install.tgz');
@@ -20,7 +19,7 @@ describe('inspect member and inspect fsck give one verdict', function () {
     unpackMember('etcd/db-corrupt-34', 'n1'), // one meta page is bad: a warning only, and damage all the same
     unpackMember('etcd/torn-tail-34', 'n1'),
   ];
-  for (const place of sampled(places, 6)) {
+  for (const place of places) {
     it(place.split('/').slice(-2).join(' '), () => {
       const member = runJson(['inspect', 'member', place]);
       const fsck = runJson<FsckReport>(['inspect', 'fsck', place]);

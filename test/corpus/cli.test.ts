@@ -6,24 +6,8 @@ import { TruthComparison } from '../helpers/truth-fields.ts';
 import { memberCases, membersOf, placeOf, readMember } from './case-reading.ts';
 import { compareCommonPrefixes, comparePick } from './pick-truth.ts';
 import type { CompareData, PickData } from './pick-truth.ts';
-import { sampled } from '../helpers/scope.ts';
 
-/** Through the real command line; the other cases are read in process. RAFT_INSPECTOR_LONG=1 asks for all. */
-const CHOSEN = [
-  'etcd/double-trap-3614',
-  'etcd/foreign-member-3516',
-  'etcd/separate-wal-34',
-  'etcd/torn-tail-3614',
-  'etcd/bit-flips-34',
-  'etcd/db-corrupt-34',
-  'hashicorp-raft/bad-bolt-150',
-  'hashicorp-raft/bad-snapshot-112',
-  'hashicorp-raft/divergent-tail-150',
-  'hashicorp-raft/wal-missing-segment-173',
-  'consul/term-trap-187',
-];
-const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
-const CASES = isLong ? ['etcd', 'hashicorp-raft', 'consul'].flatMap((system) => memberCases(system)) : CHOSEN;
+const CASES = ['etcd', 'hashicorp-raft', 'consul'].flatMap((system) => memberCases(system));
 
 /** `label=path` for every member, so that labels are truth's names whatever a member calls itself. */
 function placesOf(name: string): string[] {
@@ -31,7 +15,7 @@ function placesOf(name: string): string[] {
 }
 
 describe('corpus: the command line', () => {
-  for (const name of sampled(CASES, 3)) {
+  for (const name of CASES) {
     it(`recover pick and compare: ${name}`, () => {
       const truth = new TruthComparison(name, truthOf(name));
       const { envelope, code } = runJson<PickData>(['recover', 'pick', ...placesOf(name)]);

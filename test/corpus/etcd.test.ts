@@ -5,10 +5,9 @@ import { compareExpectedErrors, compareHealthOfTheOthers } from './case-truth.ts
 import { comparePickInProcess } from './pick-in-process.ts';
 import { memberCases, membersOf, readMember } from './case-reading.ts';
 import { compareEtcdMember } from './etcd-truth.ts';
-import { dividedCases } from '../helpers/scope.ts';
 
 describe('corpus: etcd members against the servers’ own libraries', () => {
-  for (const name of dividedCases(memberCases('etcd'), 6)) {
+  for (const name of memberCases('etcd')) {
     it(name, () => {
       const truth = new TruthComparison(name, truthOf(name));
       const readings = new Map(membersOf(name).map((member) => [member, readMember(name, member)]));

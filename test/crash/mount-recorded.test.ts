@@ -7,7 +7,6 @@ import { fence } from '../../src/engine/operations/install/fence.ts';
 import { MOVED_ON } from '../../src/engine/operations/install/work-area.ts';
 import { FAKE_CHANGES, FAKE_DATA, FAKE_FILES, FAKE_OPTIONS, fakePlan, plantFake } from '../helpers/fake-recovery.ts';
 import { mountedWorld } from '../helpers/mounts.ts';
-import { sampled } from '../helpers/scope.ts';
 import { SimulatedFiles } from '../helpers/simulated-files.ts';
 import { undoPlan } from '../helpers/undo-plan.ts';
 import { crashEverywhere } from './recorded.ts';
@@ -59,7 +58,7 @@ function assertSafe(ops: SimulatedFiles, whole: readonly Files[], where: string)
   assert.ok(isBlocked || whole.some((files) => text(files) === text(found)), `${where}: ${text(found)}`);
 }
 
-for (const layout of sampled(LAYOUTS, 1)) {
+for (const layout of LAYOUTS) {
   const mounts = layout.mounts.map((mount) => path.join(FAKE_DATA, mount));
   const work = path.join(FAKE_DATA, layout.work);
   const world = (ops: SimulatedFiles) => mountedWorld(ops, mounts);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { CLUSTER_KINDS } from '../../src/engine/products/index.ts';
-import { PRODUCTS, ROWS, withAbilityTable } from '../scenarios/matrix.ts';
+import { PRODUCTS, withAbilityTable } from '../scenarios/matrix.ts';
 
 describe('the table of abilities', () => {
   it('is the matrix of the scenarios (npm run docs)', () => {
@@ -13,14 +13,5 @@ describe('the table of abilities', () => {
     assert.deepEqual(Object.keys(PRODUCTS).toSorted(), [...CLUSTER_KINDS].toSorted());
     for (const product of CLUSTER_KINDS)
       assert.ok(fs.existsSync(new URL(`../scenarios/${product}.test.ts`, import.meta.url)), product);
-  });
-
-  it('has no product and no state that CI leaves out', () => {
-    const inCi = ROWS.flatMap(([, { state, always, gaps }]) =>
-      always.filter((product) => gaps?.[product] === undefined).map((product) => ({ state, product })),
-    );
-    assert.deepEqual(new Set(inCi.map(({ state }) => state)), new Set(ROWS.map(([, { state }]) => state)));
-    const inTrouble = inCi.filter(({ state }) => state !== 'healthy');
-    assert.deepEqual(new Set(inTrouble.map(({ product }) => product)), new Set(CLUSTER_KINDS));
   });
 });

@@ -3,10 +3,9 @@ import { spawn } from 'node:child_process';
 import path from 'node:path';
 import readline from 'node:readline';
 import type { Failure } from './campaign.ts';
-import { sampled } from '../helpers/scope.ts';
 
 /** `npm test` damages 60 inputs per reader, the slow run 120; scripts/long.mjs asks for more through the environment. */
-const COUNT = Number(process.env['RAFT_INSPECTOR_FUZZ_COUNT'] ?? sampled(Array.from({ length: 120 }), 60).length);
+const COUNT = Number(process.env['RAFT_INSPECTOR_FUZZ_COUNT'] ?? 120);
 const SEED = Number(process.env['RAFT_INSPECTOR_FUZZ_SEED'] ?? 20261121);
 /** No single input may hold a reader up for this long. */
 const SILENCE_MS = 30_000;

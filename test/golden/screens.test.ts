@@ -7,7 +7,6 @@ import { FLAG_TOPICS, TOPICS } from '../../src/cli/help/topics.ts';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { corpusCases, truthOf, unpackCase } from '../helpers/corpus.ts';
 import { keyText } from '../helpers/sample-keys.ts';
-import { divided, sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 import { GOLDEN, isUpdating, Transcript } from './transcript.ts';
@@ -40,8 +39,7 @@ const RECORDED = corpusCases().filter((name) => !['etcd/missing-segment-34', 'et
 
 const BRIEF = RECORDED.filter((name) => !DETAILED.includes(name));
 
-/** CI has a sample of both kinds, which it divides between `npm test` and `npm run test:slow`. */
-const CORPUS_CASES = [...divided(sampled(DETAILED, 2), 1), ...divided(sampled(BRIEF, 5), 1)];
+const CORPUS_CASES = [...DETAILED, ...BRIEF];
 
 /** Runbooks are long and much alike, so one case of each product has the formats other than Markdown. */
 const IN_ALL_RUNBOOK_FORMATS = [
@@ -163,7 +161,7 @@ describe('golden screens', function () {
         transcript.check(name);
       });
 
-    for (const name of divided(NATIVE_CASES, 1))
+    for (const name of NATIVE_CASES)
       it(`native/${name}`, () => {
         const fixture = path.join(NATIVE, name);
         const flags = name === 'v2-encrypted' ? ['--encryption-key-file', 'keys'] : [];

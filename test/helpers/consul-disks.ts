@@ -16,8 +16,6 @@ export interface ConsulDisk {
   change: (directory: string) => void;
   starts: boolean | null;
   says: string | null;
-  /** Started by the live test without being asked for all of them. */
-  isUsual?: true;
 }
 
 /** Unpacks the data below `into` and makes the one change. */
@@ -105,12 +103,11 @@ const gossip = (name: string, text: string) => (directory: string) => {
   fs.writeFileSync(path.join(directory, 'serf', name), text);
 };
 
-const usual = (disk: ConsulDisk): ConsulDisk => ({ ...disk, isUsual: true });
 const remove = (name: string) => (directory: string) => fs.rmSync(path.join(directory, name), { recursive: true });
 
 export const CONSUL_DISKS: readonly ConsulDisk[] = [
   one('as it was stopped', () => undefined, true),
-  usual(one('no raft.db', remove(LOG), true)),
+  one('no raft.db', remove(LOG), true),
   one('an empty raft.db', (directory) => fs.truncateSync(path.join(directory, LOG)), true),
   one(
     'neither raft.db nor snapshots',
@@ -124,13 +121,11 @@ export const CONSUL_DISKS: readonly ConsulDisk[] = [
     'invalid database',
   ),
   one('a raft.db cut in half', (directory) => fs.truncateSync(path.join(directory, LOG), 32_768), false),
-  usual(
-    one(
-      'a freelist of zeros',
-      freelist((file, at) => file.fill(0, at, at + PAGE)),
-      false,
-      'cannot free page 0 or 1: 0',
-    ),
+  one(
+    'a freelist of zeros',
+    freelist((file, at) => file.fill(0, at, at + PAGE)),
+    false,
+    'cannot free page 0 or 1: 0',
   ),
   one(
     'a freelist with another id',
@@ -147,9 +142,7 @@ export const CONSUL_DISKS: readonly ConsulDisk[] = [
     [ONE.address],
     `${PARSE}: json: cannot unmarshal string into Go value of type raft.configEntry`,
   ),
-  usual(
-    peers('the name in place of the id', [{ ...ONE, id: 's1' }], 'not part of stable configuration, aborting election'),
-  ),
+  peers('the name in place of the id', [{ ...ONE, id: 's1' }], 'not part of stable configuration, aborting election'),
   peers(
     'an id in capitals',
     [{ ...ONE, id: 'ABCDEF00-0000-4000-8000-000000000001' }],
@@ -206,7 +199,7 @@ export const CONSUL_DISKS: readonly ConsulDisk[] = [
     false,
     'log not found',
   ),
-  usual(one('a newer snapshot cut off, which the log covers', halfSnapshot(85), true)),
+  one('a newer snapshot cut off, which the log covers', halfSnapshot(85), true),
   one(
     'raft.db is a link to a disk that is not mounted',
     linkTo('/nowhere/consul/raft.db'),
@@ -214,7 +207,7 @@ export const CONSUL_DISKS: readonly ConsulDisk[] = [
     'no such file or directory',
   ),
   one('raft.db is a link in a circle', linkTo('raft.db'), null),
-  usual(one('an empty keyring', gossip('local.keyring', ''), false, 'Failed to configure keyring')),
+  one('an empty keyring', gossip('local.keyring', ''), false, 'Failed to configure keyring'),
   one('a keyring with a short key', gossip('remote.keyring', '["YWJj"]'), false, 'Failed to configure keyring'),
   one('a keyring', gossip('local.keyring', '["cg8StVXbQJ0gPvMd9o7yrg=="]'), true),
   one(
@@ -232,14 +225,12 @@ export const CONSUL_DISKS: readonly ConsulDisk[] = [
     (directory) => fs.cpSync(snapshotIn(directory), `${snapshotIn(directory)}.bak`, { recursive: true }),
     true,
   ),
-  usual(
-    one(
-      'a third snapshot that is whole',
-      () => undefined,
-      false,
-      'failed to load any existing snapshots',
-      'consul-three-snapshots',
-    ),
+  one(
+    'a third snapshot that is whole',
+    () => undefined,
+    false,
+    'failed to load any existing snapshots',
+    'consul-three-snapshots',
   ),
   one('ids that are addresses', () => undefined, null, null, 'consul-protocol-2'),
 ];

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { ensureBuilt } from '../helpers/cli.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
 import { type Result, useBed, waitFor } from './bed/bed.ts';
 import { installTool } from './bed/system.ts';
@@ -148,8 +147,7 @@ describe('the guide, on three hosts with etcd', function () {
     assert.match(await reader.type(GUIDE.drill, /drill run.*--host/), /--execute --confirm/);
   });
 
-  // CI runs the same drill in drill.test.ts.
-  itWhenLong('runs that drill', async () => {
+  it('runs that drill', async () => {
     await reader.type(GUIDE.drill, /drill run.*--host.*--execute/);
     assert.ok(fs.existsSync(bed().laptopPath('results/report.html')));
     await assertWhole();

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { useBed } from './bed/bed.ts';
-import { Incident } from './interruptions.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
+import { type Fault, Incident } from './interruptions.ts';
 
-// A sample of campaigns/interruptions.test.ts.
+const FAULTS: readonly Fault[] = ['kill', 'drop', 'reboot'];
+
+// The soak tries every point, in campaigns/interruptions.test.ts.
 describe('recover run on etcd, interrupted', function () {
   this.timeout(600_000);
   const theBed = useBed({ product: 'etcd' });
@@ -18,7 +19,18 @@ describe('recover run on etcd, interrupted', function () {
     await incident.finish();
   });
 
-  itWhenLong('is undone after a kill, even if the undo is killed too', async () => {
+  for (const [at, scenario] of (['recover', 'replace', 'restore'] as const).entries())
+    it(`finishes a ${scenario} although each step is interrupted once`, async () => {
+      await theBed().reset();
+      const incident = await Incident.begin(theBed(), scenario);
+      const point = { moment: 'during', step: 'next', number: 2 } as const;
+      let count = 0;
+      while (await incident.interrupt(FAULTS[(at + count) % FAULTS.length]!, point)) count++;
+      assert.ok(count >= 2, `only ${count} steps were interrupted`);
+      await incident.finish();
+    });
+
+  it('is undone after a kill, even if the undo is killed too', async () => {
     await theBed().reset();
     const incident = await Incident.begin(theBed(), 'recover');
     const point = { moment: 'during', step: 'join', number: 6 } as const;

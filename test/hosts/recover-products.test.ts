@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { type ProductName, useBed, waitFor } from './bed/bed.ts';
 import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 import { recover, run } from './recover-product.ts';
@@ -35,19 +34,15 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
       await assertSurvivesRestart(bed().members);
     });
 
-    // CI takes one product. Nomad would need a minute to notice the lost server.
-    (product === 'consul' ? it : itWhenLong)(
-      'replaces a member whose disk is lost, while the others serve',
-      async () => {
-        await bed().wipe(3);
-        await write('fourth', 1);
-        await recover(bed(), 'replace');
-        await assertSurvivesRestart([3]);
-      },
-    );
+    it('replaces a member whose disk is lost, while the others serve', async () => {
+      await bed().wipe(3);
+      await write('fourth', 1);
+      await recover(bed(), 'replace');
+      await assertSurvivesRestart([3]);
+    });
 
     if (product === 'native')
-      itWhenLong('asks for the certificate of a new id before it removes the old member, and only once', async () => {
+      it('asks for the certificate of a new id before it removes the old member, and only once', async () => {
         await bed().wipe(2);
         await write('fifth', 1);
         const { confirm, risks, edits } = await run(bed());

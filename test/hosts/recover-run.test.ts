@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import type { Envelope } from '../helpers/cli.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { useBed } from './bed/bed.ts';
 import {
   actions,
@@ -134,7 +133,7 @@ describe('recover run on three hosts with etcd', function () {
     await assertSurvivesRestart(bed, keys);
   });
 
-  itWhenLong('stops at a host of another cluster, until it is told which cluster to keep', async () => {
+  it('stops at a host of another cluster, until it is told which cluster to keep', async () => {
     const bed = theBed();
     const keys = await writeKeys(bed, 'before', 1);
     await bed.wipe(3);

@@ -6,7 +6,6 @@ import type { VoterAnswer } from '../../src/engine/model/other-voters.ts';
 import type { DoctorReport } from '../../src/engine/workflows/doctor/cluster/examine.ts';
 import type { EndpointRow } from '../../src/engine/cluster/endpoints.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
-import { sampled } from '../helpers/scope.ts';
 import { type Bed, type CliOptions, useBed, waitFor } from './bed/bed.ts';
 
 type Listed = MemberList & { endpoints?: EndpointRow[] };
@@ -126,7 +125,7 @@ describe('the survey of etcd hosts', function () {
   });
 });
 
-for (const product of sampled(['consul', 'nomad', 'vault', 'native'] as const, 1))
+for (const product of ['consul', 'nomad', 'vault', 'native'] as const)
   describe(`the survey of ${product} hosts`, function () {
     this.timeout(300_000);
     before(ensureBuilt);

@@ -5,7 +5,6 @@ import path from 'node:path';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { WITHOUT_AWS } from '../helpers/without-aws.ts';
@@ -85,7 +84,7 @@ describe('the executable for hosts without Node', function () {
       assert.deepEqual(steady(rescue, ...words), steady(BUILT_PROGRAM, ...words));
   });
 
-  for (const { store, from, cluster } of sampled(MEMBERS, 1))
+  for (const { store, from, cluster } of MEMBERS)
     it(`plans, applies and undoes a recovery of ${store} data with the same answers and the same bytes`, () => {
       const [data, results] = [path.join(directory, store), path.join(directory, `${store}-results`)];
       const copy = (): void => {

@@ -8,7 +8,6 @@ import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { KvClient } from '../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../src/engine/raft/client/raft-client.ts';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { TestLab, until } from '../helpers/lab.ts';
 import { pause } from '../helpers/pause.ts';
 import { ALERTS, type Prometheus, startPrometheus } from '../helpers/prometheus.ts';
@@ -90,7 +89,7 @@ describe('live: the shipped alerts, in a real Prometheus', function () {
     await lab.order({ kind: 'heal' });
   }
 
-  itWhenLong('each is silent until its fault, and then fires', async function () {
+  it('each is silent until its fault, and then fires', async function () {
     skipWithout(this, programMissing('prometheus', '--version') ?? programMissing('unshare', '-rm', 'true'));
     await start();
     const leader = await lab.leader();

@@ -19,7 +19,6 @@ import {
   sourceAt,
 } from '../engine/products/hashicorp/recover/recover-directory.ts';
 import type { Decision } from '../../src/engine/disk/recovery-target.ts';
-import { sampled } from '../helpers/scope.ts';
 
 /** The largest value Consul takes by default: with its key it is more than one entry of the log holds. */
 const LARGE = crypto.randomBytes(393_216).toString('base64');
@@ -68,7 +67,7 @@ describe('live: Consul 1.8.7 starts what was written for a damaged or moved serv
     { damage: 'noNodeId', last: 'key-80' },
     { damage: 'upperCaseId', last: 'key-80' },
   ];
-  for (const { damage, last, given } of sampled(cases, 2)) {
+  for (const { damage, last, given } of cases) {
     it(`${damage}: it leads alone, reads and writes`, async () => {
       const directory = unpackConsul(path.join(scratch(), 'one'));
       DAMAGE[damage](directory);

@@ -61,8 +61,7 @@ describe('live: Consul 1.8.7 starts, or does not, as the reader says', function 
   beforeEach(() => void (top = temporaryDirectory('consul-starts-')));
   afterEach(() => fs.rmSync(top, { recursive: true, force: true }));
 
-  const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
-  for (const disk of CONSUL_DISKS.filter((disk) => disk.starts !== null && (isLong || disk.isUsual))) {
+  for (const disk of CONSUL_DISKS.filter((disk) => disk.starts !== null)) {
     it(disk.name, async () => {
       const directory = layConsulDisk(disk, top);
       const { report } = raftBoltdbReader.read(directory, {});

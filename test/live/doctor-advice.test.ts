@@ -11,7 +11,6 @@ import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { until } from '../helpers/lab.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 
 interface Report {
@@ -57,7 +56,7 @@ describe('live: the advice of doctor works on etcd', function () {
     return (await answer.json()) as Record<string, any>;
   }
 
-  for (const minor of sampled(['3.5', '3.4'] as const, 1))
+  for (const minor of ['3.5', '3.4'] as const)
     it(`${minor}: frees space before the quota is reached, and keeps the history if it can`, async () => {
       trio = await EtcdTrio.start(minor, ['--quota-backend-bytes', '4000000', '--backend-batch-limit', '1'], ['n1']);
       const put = () => post('kv/put', { key: 'aw==', value: 'eHh4'.repeat(10_000) });

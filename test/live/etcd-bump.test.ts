@@ -7,7 +7,6 @@ import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { base64, LoneEtcd } from '../helpers/etcd-server.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -71,7 +70,7 @@ async function sendTransactions(server: LoneEtcd, count: number, seed: number): 
   }
 }
 
-for (const minor of sampled(['3.5', '3.4'] as const, 1))
+for (const minor of ['3.5', '3.4'] as const)
   describe(`live: a revision bump under transactions that the db has not applied, judged by etcd ${minor}`, function () {
     this.timeout(180_000);
     const made: string[] = [];

@@ -10,7 +10,6 @@ import { rehearseOnHost, whyNotOnHost } from '../../src/engine/operations/rehear
 import { unpackMember } from '../helpers/corpus.ts';
 import { etcdBinaries, etcdBinariesMissing, type EtcdMinor } from '../helpers/etcd-binaries.ts';
 import { dataOn, readFiles } from '../helpers/host-data.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { copyWithoutReserve, planFromCopy, SMALL_LIMITS } from '../helpers/partial-copy.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -50,17 +49,17 @@ describe('a rehearsal of etcd on a stand-in for its host', function () {
     ['3.4', 'etcd/quorum-loss-34'],
     ['3.5', 'etcd/quorum-loss-3516'],
   ] as const)
-    itWhenLong(`passes with etcd ${minor}`, async () => {
+    it(`passes with etcd ${minor}`, async () => {
       const { verdict, detail, server } = await rehearse(minor, name, true);
       assert.deepEqual([verdict, server?.startsWith(`etcd ${minor}.`)], ['pass', true], detail);
     });
 
-  itWhenLong('fails on damage in a part of the log that was not read', async () => {
+  it('fails on damage in a part of the log that was not read', async () => {
     const { verdict, detail } = await rehearse('3.5', 'etcd/bit-flip-3516', true);
     assert.deepEqual([verdict, /crc mismatch/.test(detail)], ['fail', true], detail);
   });
 
-  itWhenLong('does not pass on data that still needs other members', async () => {
+  it('does not pass on data that still needs other members', async () => {
     const { verdict, detail } = await rehearse('3.5', 'etcd/quorum-loss-3516', false);
     assert.deepEqual([verdict, /did not serve/.test(detail)], ['unverifiable', true], detail);
   });

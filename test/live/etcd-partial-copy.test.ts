@@ -4,7 +4,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { compareWithFullCopy, copyWithoutReserve } from '../helpers/partial-copy.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -62,13 +61,13 @@ describe('a partial copy of etcd, with something that matters in the middle of i
     return { isLogPartial: unread.some((file) => file.path.endsWith('.wal')), decision: JSON.stringify(decision) };
   }
 
-  itWhenLong('finds a key of Kubernetes, and leaves the middle of the log on the host', async () => {
+  it('finds a key of Kubernetes, and leaves the middle of the log on the host', async () => {
     const put = (call: Call) => call('/v3/kv/put', { key: base64('/registry/pods/a/b'), value: base64('pod') });
     const { isLogPartial, decision } = await compare(put);
     assert.deepEqual([isLogPartial, decision.includes('"kubernetes":')], [true, true]);
   });
 
-  itWhenLong('does not take a value that mentions the prefix of Kubernetes for a key', async () => {
+  it('does not take a value that mentions the prefix of Kubernetes for a key', async () => {
     const put = (call: Call) =>
       call('/v3/kv/put', { key: base64('image'), value: base64('example.invalid/registry/a') });
     assert.doesNotMatch((await compare(put)).decision, /"kubernetes":/);
@@ -76,12 +75,12 @@ describe('a partial copy of etcd, with something that matters in the middle of i
 
   // The second path has ten characters, so its length is a line break.
   for (const key of ['leader', 'primary'])
-    itWhenLong(`keeps the key ${key} of the v2 API`, async () => {
+    it(`keeps the key ${key} of the v2 API`, async () => {
       const { decision } = await compare((call) => call(`/v2/keys/${key}`, 'value=n1'));
       assert.match(decision, /Keys of the v2 API are taken over\./);
     });
 
-  itWhenLong('notices a member that was added', async () => {
+  it('notices a member that was added', async () => {
     const add = (call: Call) => call('/v3/cluster/member/add', { peerURLs: ['http://127.0.0.1:1'], isLearner: true });
     assert.match((await compare(add)).decision, /"removed":\["[0-9a-f]+"\]/);
   });

@@ -11,7 +11,6 @@ import {
   unpackagedEtcd,
 } from '../helpers/etcd-binaries.ts';
 import { base64, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 
@@ -127,7 +126,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     assert.equal(await on.get('recovered'), 'yes');
   }
 
-  for (const { name, truth } of sampled(sources, 5)) {
+  for (const { name, truth } of sources) {
     const member = truth.expected_source as string;
     const want = expected(truth, member);
     it(`${name}, ${member}: plain start, every key of the whole log, equal hash, a write`, async () => {
@@ -139,10 +138,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     });
   }
 
-  for (const { name, truth } of sampled(
-    sources.filter((source) => OTHER_WAYS.includes(source.name)),
-    2,
-  )) {
+  for (const { name, truth } of sources.filter((source) => OTHER_WAYS.includes(source.name))) {
     const member = truth.expected_source as string;
     const want = expected(truth, member);
     it(`${name}, ${member}: the same around the db, with a new cluster id`, async () => {
@@ -161,10 +157,7 @@ describe('live: recovered etcd directories of the corpus, started by the server 
     });
   }
 
-  for (const { name, truth } of sampled(
-    sources.filter((source) => /quorum-loss|acked-beyond/.test(source.name)),
-    2,
-  )) {
+  for (const { name, truth } of sources.filter((source) => /quorum-loss|acked-beyond/.test(source.name))) {
     const member = truth.expected_source as string;
     it(`${name}, ${member}: the same without what is not known committed`, async () => {
       const { report } = etcdReader.read(unpackMember(name, member), { depth: 'log' });

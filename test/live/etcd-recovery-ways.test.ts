@@ -15,7 +15,6 @@ import {
   unpackagedEtcd,
 } from '../helpers/etcd-binaries.ts';
 import { base64, etcdctl, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -148,7 +147,7 @@ describe('live: what is lost of a member, and what etcd makes of the rest', func
     return { draft, result };
   }
 
-  for (const minor of sampled(['3.3', '3.4', '3.5', '3.6', '3.7'] as const, 2)) {
+  for (const minor of ['3.3', '3.4', '3.5', '3.6', '3.7'] as const) {
     describe(`etcd ${minor}`, () => {
       let directory: string;
       let kept: Kept;

@@ -5,7 +5,6 @@ import path from 'node:path';
 import { freePorts } from '../../src/engine/system/free-ports.ts';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { EtcdCluster, etcdctl, etcdMissing, hashKv, LoneEtcd, type EtcdMember } from '../helpers/etcd-server.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { pause } from '../helpers/pause.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
@@ -145,7 +144,7 @@ describe('live: real etcd clusters that lost their quorum', function () {
     });
   }
 
-  itWhenLong('4 voters and a learner, with members that left and came before: three are lost', async () => {
+  it('4 voters and a learner, with members that left and came before: three are lost', async () => {
     cluster = await EtcdCluster.start(5);
     const [n1, n2, n3, n4, n5] = cluster.members as [EtcdMember, EtcdMember, EtcdMember, EtcdMember, EtcdMember];
     const memberId = (name: string): string =>

@@ -21,25 +21,12 @@ interface Subject {
   copy(): string;
 }
 
-const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
 const SOUND = [
   ['etcd/healthy-34', 'n1'],
   ['etcd/healthy-3530', 'n1'],
   ['etcd/healthy-3614', 'n1'],
   ['etcd/quorum-loss-371', 'n1'],
 ] as const;
-/** One of each kind that a user is most likely to meet. */
-const USUAL = new Set([
-  'db-behind-snapshot cp-1',
-  'power-loss cp-2',
-  'removed-member cp-3',
-  'huge-record m1',
-  'unpadded-records cp-1',
-  'etcd/quorum-loss-33 n1',
-  'etcd/bit-flip-3516 n1',
-  'healthy but for a free list of another kind',
-  'healthy but for the newest snapshot',
-]);
 
 const subjects: Subject[] = [
   ...READ_CASES.map(([name, member]) => ({ name: `${name} ${member}`, copy: () => copyOf(readCase(name, member)) })),
@@ -61,7 +48,7 @@ const subjects: Subject[] = [
         copy: () => copyOf(unpackMember(name, member)),
       })),
     ),
-].filter(({ name }) => isLong || USUAL.has(name));
+];
 
 describe('live: etcd comes up where the reader says so, and says what the reader says', function () {
   this.timeout(60_000);

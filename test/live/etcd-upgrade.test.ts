@@ -21,7 +21,6 @@ import { pause } from '../helpers/pause.ts';
 import { until } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { RetryingWriter } from '../helpers/retrying-writer.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 
 const OLD = '3.4.23';
@@ -118,7 +117,7 @@ describe('live: a rolling upgrade of etcd', function () {
     await writer.end();
   });
 
-  itWhenLong('with certificates, half-way the old version comes back under load', async () => {
+  it('with certificates, half-way the old version comes back under load', async () => {
     await start('secured');
     const [file, expired] = ['ca.crt', 'expired'].map((name) => path.join(trio.root, name)) as [string, string];
     const stale = ['--cacert', file, '--cert', `${expired}.crt`, '--key', `${expired}.key`];
@@ -205,7 +204,7 @@ describe('live: a rolling upgrade of etcd', function () {
     await writer.end();
   });
 
-  itWhenLong('with certificates all the way, and no write fails', async () => {
+  it('with certificates all the way, and no write fails', async () => {
     await start('secured');
     const writer = new RetryingWriter(await connect());
     const later = laterPatch();

@@ -6,9 +6,8 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
-import { sampled } from '../helpers/scope.ts';
 
-for (const product of sampled(['vault', 'nomad'] as const, 1))
+for (const product of ['vault', 'nomad'] as const)
   describe(`live: a voter of ${product} that has just frozen`, function () {
     this.timeout(240_000);
     let servers: HashicorpServers;

@@ -12,7 +12,6 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../helpers/hashicorp-servers.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { NativeTrio } from '../helpers/native-trio.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 
 const ALL = [0, 1, 2];
@@ -116,7 +115,7 @@ describe('live: the disks of a healthy cluster, young and after a rolling restar
     }
   });
 
-  for (const product of sampled(['consul', 'nomad', 'vault'] as const, 2)) {
+  for (const product of ['consul', 'nomad', 'vault'] as const) {
     it(product, async function () {
       const found = hashicorpBinary(product);
       if ('missing' in found) return skipWithout(this, found.missing);
@@ -166,7 +165,7 @@ describe('live: the disks of a healthy cluster, young and after a rolling restar
       }),
     ));
 
-  for (const machine of sampled(['kv', 'jobs', 'config', 'registry'], 1)) {
+  for (const machine of ['kv', 'jobs', 'config', 'registry']) {
     it(`the embedded engine with ${machine}: one member stopped before the newest record was deleted`, () =>
       withEmbedded(machine, async (trio, client) => {
         await change(client, machine, 'older', 'create');

@@ -10,7 +10,6 @@ import { ensureBuilt, type Envelope, ROOT, runJson, type RunOptions } from '../h
 import { unpackCase, unpackMember } from '../helpers/corpus.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
 import { copyOf } from '../helpers/read-cases.ts';
-import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const NOBODY = 65_534;
@@ -105,7 +104,7 @@ describeWithMounts('recover, on a data directory that is a mount point', import.
     assert.deepEqual(run<{ files: string[] }>('node', 'rekey', '--config', file).data.files, []);
   });
 
-  for (const isMountPoint of sampled([true, false], 1))
+  for (const isMountPoint of [true, false])
     it(`as the owner of ${isMountPoint ? 'a mount point' : 'a directory'} in a directory of root`, async function () {
       plant();
       execFileSync('chown', ['-R', `${NOBODY}:${NOBODY}`, dataDir, path.join(root, 'home')]);

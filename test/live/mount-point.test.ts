@@ -15,7 +15,6 @@ import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { EtcdCluster, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
 import { FAKE_OPTIONS } from '../helpers/fake-recovery.ts';
 import { describeWithMounts, Mounts } from '../helpers/mounts.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { undoPlan } from '../helpers/undo-plan.ts';
@@ -68,7 +67,7 @@ describeWithMounts('live: etcd on a recovered mount point', import.meta.filename
 
   const confirmed = ({ cluster }: RecoveryPlan): string[] => ['--execute', '--confirm', cluster.clusterId ?? ''];
 
-  for (const words of sampled([[], ['--bump-revision', '1000'], ['--new-cluster-id', 'new']], 1))
+  for (const words of [[], ['--bump-revision', '1000'], ['--new-cluster-id', 'new']])
     it(`serves the data, and undo works after the disk is mounted elsewhere: ${['plan', ...words].join(' ')}`, async () => {
       const dataDir = survivor();
       mounts.disk(dataDir);

@@ -13,13 +13,11 @@ import { RELEASES, releasedBuild, RUN_RELEASE } from '../helpers/released-build.
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { RetryingWriter } from '../helpers/retrying-writer.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
-import { sampled } from '../helpers/scope.ts';
 
 /** Each version has to read the snapshots and the trimmed log of the other. */
 const FREQUENT_SNAPSHOTS = { snapshot: { entries: 200 }, limits: { compactionMargin: 0 } };
 
-// CI takes the oldest release, which differs most from this one.
-for (const release of sampled(RELEASES, 1))
+for (const release of RELEASES)
   describe(`live: members of release ${release} and of today in one cluster`, function () {
     this.timeout(300_000);
     let trio: NativeTrio;

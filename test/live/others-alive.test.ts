@@ -13,7 +13,6 @@ import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { TestLab } from '../helpers/lab.ts';
 import { consulBinary, consulPorts, startConsul } from '../helpers/consul-server.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -58,7 +57,7 @@ describe('a recovery beside living members', function () {
     ensureBuilt();
   });
 
-  for (const minor of sampled(['3.4', '3.5'] as const, 1))
+  for (const minor of ['3.4', '3.5'] as const)
     it(`etcd ${minor}: two of three serve, so nothing is changed in place, and they go on taking writes`, async () => {
       const cluster = await TwoOfThree.start(minor);
       const recover = <T>(...words: string[]): Answer<T> =>

@@ -12,7 +12,6 @@ import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 
 describe('live: a rolling restart', function () {
   this.timeout(240_000);
@@ -38,7 +37,7 @@ describe('live: a rolling restart', function () {
     assert.ok(data.members.every(({ gapMs }) => gapMs !== null));
   }
 
-  itWhenLong('of the embedded engine, by the commands of its practice cluster', async () => {
+  it('of the embedded engine, by the commands of its practice cluster', async () => {
     const lab = ['--lab', 'lab'];
     assert.equal((await run(['lab', 'up', '--dir', 'lab'])).exit.code, 0);
     try {
@@ -83,7 +82,7 @@ describe('live: a rolling restart', function () {
     }
   });
 
-  itWhenLong('of etcd: --time-limit ends the whole run, and --timeout does not', async function () {
+  it('of etcd: --time-limit ends the whole run, and --timeout does not', async function () {
     skipWithout(this, etcdBinariesMissing());
     const trio = await EtcdTrio.start('3.5');
     const agent = await RestartAgent.start(async (name) => {
@@ -107,7 +106,7 @@ describe('live: a rolling restart', function () {
     }
   });
 
-  itWhenLong('of Consul, with access control on, and of a server that had left', async function () {
+  it('of Consul, with access control on, and of a server that had left', async function () {
     const found = hashicorpBinary('consul');
     if ('missing' in found) return skipWithout(this, found.missing);
     const token = crypto.randomUUID();

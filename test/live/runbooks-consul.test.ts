@@ -7,7 +7,6 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -48,7 +47,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     assert.match(JSON.stringify(await tool('kv', 'get', 'kept', ...cluster)), /yes/);
   }
 
-  itWhenLong('a recovery, from the last survivor back to three servers', async () => {
+  it('a recovery, from the last survivor back to three servers', async () => {
     const trio = (servers = await HashicorpServers.start('consul', binary));
     const cluster = ['--endpoint', trio.endpoints[2] ?? '', '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);
@@ -64,7 +63,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     await assertVoters(cluster, 's1', 's2', 's3');
   });
 
-  itWhenLong('an upgrade', async () => {
+  it('an upgrade', async () => {
     const trio = (servers = await HashicorpServers.start('consul', older));
     const cluster = ['--endpoint', trio.endpoints.join(','), '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);
@@ -77,7 +76,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     await assertVoters(cluster, 's1', 's2', 's3');
   });
 
-  itWhenLong('the replacement of a server that lost its disk', async () => {
+  it('the replacement of a server that lost its disk', async () => {
     const trio = (servers = await HashicorpServers.start('consul', binary));
     const cluster = ['--endpoint', trio.endpoints.join(','), '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);
@@ -90,7 +89,7 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     await assertVoters(cluster, 's1', 's2', 's3');
   });
 
-  itWhenLong('the replacement of a server that is up: it leaves last', async () => {
+  it('the replacement of a server that is up: it leaves last', async () => {
     const trio = (servers = await HashicorpServers.start('consul', binary, null, 1));
     const cluster = ['--endpoint', trio.endpoints.slice(0, 3).join(','), '--cluster-kind', 'consul'];
     await tool('kv', 'put', 'kept', 'yes', ...cluster);

@@ -12,7 +12,6 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { until } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -79,7 +78,7 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
     for (const name of names) assert.match(etcdctl([at(name)], ['get', 'kept'], etcdBinaries('3.4')), /yes/, name);
   });
 
-  itWhenLong('an upgrade', async () => {
+  it('an upgrade', async () => {
     const trio = (servers = await EtcdTrio.start('3.4'));
     const cluster = ['--endpoint', trio.endpoints.join(',')];
     agent = await RestartAgent.start(async (name) => {
@@ -97,7 +96,7 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
     );
   });
 
-  itWhenLong('the replacement of a member that lost its disk, under its name and address', async () => {
+  it('the replacement of a member that lost its disk, under its name and address', async () => {
     const trio = (servers = await EtcdTrio.start('3.5'));
     const cluster = ['--endpoint', trio.endpoints.join(',')];
     await trio.kill('n3', { wipe: true });
@@ -112,7 +111,7 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
     );
   });
 
-  itWhenLong('the replacement of a member that is up: it leaves last', async () => {
+  it('the replacement of a member that is up: it leaves last', async () => {
     const trio = (servers = await EtcdTrio.start('3.5'));
     const [client = 0, peer = 0] = await freePorts(2);
     const address = `http://127.0.0.1:${peer}`;

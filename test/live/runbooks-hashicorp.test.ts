@@ -5,7 +5,6 @@ import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
@@ -70,7 +69,7 @@ for (const product of ['nomad', 'vault'] as const)
       return list;
     }
 
-    itWhenLong('an upgrade', async () => {
+    it('an upgrade', async () => {
       const { cluster, hook } = await start(older);
       const to = /v(\d+\.\d+\.\d+)/.exec(execFileSync(binary, ['version'], { encoding: 'utf8' }))?.[1] ?? '';
       await tool('upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', hook, '-o', 'up.yaml');
@@ -82,14 +81,14 @@ for (const product of ['nomad', 'vault'] as const)
       );
     });
 
-    itWhenLong('the replacement of a server that lost its disk', async () => {
+    it('the replacement of a server that lost its disk', async () => {
       const { trio, cluster, hook } = await start(binary);
       await trio.lose(2);
       await renderAndRun(['--replace', nameOf(2), ...cluster, '--hook-start', hook]);
       await assertVoters(cluster, [0, 1, 2], 1);
     });
 
-    itWhenLong('the replacement of a server that is up: it leaves last', async () => {
+    it('the replacement of a server that is up: it leaves last', async () => {
       const { trio, cluster, hook } = await start(binary);
       const by = ['--by', nameOf(3), '--address', trio.address(3)];
       await renderAndRun(['--replace', nameOf(0), ...by, ...cluster, '--hook-start', hook], {
@@ -98,7 +97,7 @@ for (const product of ['nomad', 'vault'] as const)
       await assertVoters(cluster.with(1, trio.endpoints.slice(1).join(',')), [1, 2, 3], 1);
     });
 
-    itWhenLong('a recovery, from the last survivor back to three servers', async () => {
+    it('a recovery, from the last survivor back to three servers', async () => {
       const { trio, cluster, hook } = await start(binary);
       await assertVoters(cluster, [0, 1, 2], 0);
       for (const at of [0, 1, 2]) await trio.stop(at);

@@ -3,7 +3,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { MemberList } from '../../src/engine/live/member-list.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { runKilled, toolIn } from '../helpers/killed-runbook.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -31,7 +30,7 @@ describe('live: runbooks of the embedded engine, killed in every step and resume
     assert.match(JSON.stringify(await tool('kv', 'get', 'kept', '--lab', 'lab')), /yes/);
   }
 
-  itWhenLong('a recovery, from the last survivor back to three members', async () => {
+  it('a recovery, from the last survivor back to three members', async () => {
     await tool('lab', 'kill', 'n1', 'n2', 'n3');
     await tool('recover', 'plan', 'lab/n1');
     await tool('runbook', 'render', '-o', 'recovery.yaml');
@@ -39,7 +38,7 @@ describe('live: runbooks of the embedded engine, killed in every step and resume
     await assertMembers('n1-g2 voter', 'n2-g2 voter', 'n3-g2 voter');
   });
 
-  itWhenLong('a rolling restart', async () => {
+  it('a rolling restart', async () => {
     const { members } = await tool<MemberList>('member', 'list', '--lab', 'lab');
     const hook =
       'echo $RAFT_INSPECTOR_MEMBER >>restarts; raft-inspector lab kill $RAFT_INSPECTOR_MEMBER && raft-inspector lab start $RAFT_INSPECTOR_MEMBER';
@@ -60,7 +59,7 @@ describe('live: runbooks of the embedded engine, killed in every step and resume
     await assertMembers('n1 voter', 'n2 voter', 'n4 voter');
   });
 
-  itWhenLong('the replacement of a member that is up: it leaves last', async () => {
+  it('the replacement of a member that is up: it leaves last', async () => {
     await tool('lab', 'start', 'n4');
     await tool('runbook', 'render', '--replace', 'n2', '--by', 'n4', '--lab', 'lab', '-o', 'up.yaml');
     await run('up.yaml', { 'stop-old': () => tool('lab', 'kill', 'n2') });

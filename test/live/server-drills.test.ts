@@ -4,12 +4,9 @@ import path from 'node:path';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
 import { DrillRuns } from '../helpers/drill-runs.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 
 const ENGINES = ['etcd', 'consul', 'nomad', 'vault'] as const;
-/** The long run has every combination. */
-const IN_SHORT_RUN = ['quorum-loss-3 consul', 'quorum-loss-3 nomad', 'backup-only vault'];
 /** A Vault token, or an unseal key in base64. A report also holds the hash of its own style. */
 const VAULT_SECRET = /\bhvs\.|(?<!sha256-)[\w+/]{43}=/;
 
@@ -41,9 +38,7 @@ describe('live: practice drills on real servers', function () {
   }
 
   for (const engine of ENGINES) {
-    const test = (scenario: string) => (IN_SHORT_RUN.includes(`${scenario} ${engine}`) ? it : itWhenLong);
-
-    test('quorum-loss-3')(`${engine}: the loss of the majority loses no acknowledged write`, async function () {
+    it(`${engine}: the loss of the majority loses no acknowledged write`, async function () {
       const record = await runPassing(this, 'quorum-loss-3', engine);
       assert.equal(record.rpo.lost, 0);
       assert.notEqual(record.electionMs, null);
@@ -56,21 +51,18 @@ describe('live: practice drills on real servers', function () {
         assert.equal(checkNamed(record, name), true, name);
     });
 
-    test('backup-only')(
-      `${engine}: the loss of every disk loses only what is newer than the backup`,
-      async function () {
-        const record = await runPassing(this, 'backup-only', engine);
-        const { lost, acknowledged } = record.rpo;
-        assert.ok(lost !== null && lost > 0 && lost < acknowledged, `lost ${lost} of ${acknowledged}`);
-        for (const name of [
-          'the restored cluster is as made',
-          'the backup holds what was acknowledged before it was made',
-          'nothing but the backup was restored',
-          'every acknowledged write is read back',
-        ])
-          assert.equal(checkNamed(record, name), true, name);
-      },
-    );
+    it(`${engine}: the loss of every disk loses only what is newer than the backup`, async function () {
+      const record = await runPassing(this, 'backup-only', engine);
+      const { lost, acknowledged } = record.rpo;
+      assert.ok(lost !== null && lost > 0 && lost < acknowledged, `lost ${lost} of ${acknowledged}`);
+      for (const name of [
+        'the restored cluster is as made',
+        'the backup holds what was acknowledged before it was made',
+        'nothing but the backup was restored',
+        'every acknowledged write is read back',
+      ])
+        assert.equal(checkNamed(record, name), true, name);
+    });
   }
 });
 

@@ -9,7 +9,6 @@ import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
-import { sampled } from '../helpers/scope.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { zeroPage } from '../helpers/vault-disks.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -166,7 +165,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     assert.match(runCli(['inspect', 'fsck', directory]).stdout, /^OK +0 errors, 0 warnings/);
   });
 
-  for (const [name, happen] of sampled(Object.entries(ACCIDENTS), 2)) {
+  for (const [name, happen] of Object.entries(ACCIDENTS)) {
     it(`rebuilds vault.db when ${name}`, async () => {
       const directory = copy(at('base'), 'm');
       happen(path.join(directory, 'vault.db'));

@@ -8,7 +8,6 @@ import { sleep } from '../../src/engine/system/wait.ts';
 import type { Envelope } from '../helpers/cli.ts';
 import { DrillRuns } from '../helpers/drill-runs.ts';
 import { hashicorpBinary, HashicorpServers } from '../helpers/hashicorp-servers.ts';
-import { itWhenLong } from '../helpers/it-when-long.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 
 /** How long the operator takes to unseal the restarted node. */
@@ -25,7 +24,7 @@ describe("live: a drill on the operator's own Vault", function () {
     if (drills.root !== '') drills.end();
   });
 
-  itWhenLong('counts the service of the new leader while the old one is sealed', async function () {
+  it('counts the service of the new leader while the old one is sealed', async function () {
     const found = hashicorpBinary('vault');
     if ('missing' in found) return skipWithout(this, found.missing);
     drills.start();

@@ -21,32 +21,13 @@ const FIXTURES = path.join(ROOT, 'fixtures');
 const CACHE = path.join(os.tmpdir(), 'raft-inspector-cases');
 const DEEPEST = 4;
 
-/** One captured cluster of each kind of trouble; RAFT_INSPECTOR_LONG=1 asks for all of them. */
-const CHOSEN = [
-  'etcd/bit-flips-34',
-  'etcd/db-corrupt-34',
-  'etcd/double-trap-3614',
-  'etcd/foreign-member-3516',
-  'etcd/hot-copy-34',
-  'etcd/missing-snap-34',
-  'etcd/separate-wal-34',
-  'etcd/torn-tail-3614',
-  'hashicorp-raft/bad-bolt-150',
-  'hashicorp-raft/bad-snapshot-112',
-  'hashicorp-raft/wal-missing-segment-173',
-  'consul/term-trap-187',
-];
-const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
-
 /** Members' data below fixtures/: all that was made for a case, and captured clusters. */
 export function fixtureDisks(): DiskCase[] {
   const captured = ['etcd', 'hashicorp-raft', 'consul'].flatMap((system) => memberCases(system));
-  const corpus = captured
-    .filter((name) => isLong || CHOSEN.includes(name))
-    .map((name) => ({
-      name: `corpus/${name}`,
-      places: membersOf(name).map((member) => `${member}=${path.join(ownCopy(name), placeBelow(name, member))}`),
-    }));
+  const corpus = captured.map((name) => ({
+    name: `corpus/${name}`,
+    places: membersOf(name).map((member) => `${member}=${path.join(ownCopy(name), placeBelow(name, member))}`),
+  }));
   return [...corpus, ...casesIn('native'), ...casesIn('cases')];
 }
 

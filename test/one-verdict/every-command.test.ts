@@ -18,7 +18,6 @@ import type { Finding } from '../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../src/engine/model/member-report.ts';
 import { answerOf } from '../helpers/answer.ts';
 import { copyIfShared, fixtureDisks } from './disks.ts';
-import { sampled } from '../helpers/scope.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 interface Judged {
@@ -56,7 +55,7 @@ describe('one verdict on a disk', function () {
   });
   after(() => fs.rmSync(scratch, { recursive: true, force: true }));
 
-  for (const { name, places } of sampled(fixtureDisks(), 6)) {
+  for (const { name, places } of fixtureDisks()) {
     describe(name, () => {
       let judged: Map<string, Judged>;
       before(async () => {

@@ -7,7 +7,6 @@ import { copyMember } from '../helpers/corpus.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { lookingCommands } from './commands.ts';
-import { sampled } from '../helpers/scope.ts';
 
 /** The user `nobody` on Debian. */
 const NOBODY = 65534;
@@ -37,14 +36,11 @@ describe('read-only: a tree that may only be read', function () {
     parent = '';
   });
 
-  for (const [name, member] of sampled(
-    [
-      ['etcd/double-trap-3614', 'n1'],
-      ['hashicorp-raft/truncated-log-112', 'node-1'],
-      ['hashicorp-raft/wal-healthy-173', 'node-1'],
-    ] as const,
-    1,
-  )) {
+  for (const [name, member] of [
+    ['etcd/double-trap-3614', 'n1'],
+    ['hashicorp-raft/truncated-log-112', 'node-1'],
+    ['hashicorp-raft/wal-healthy-173', 'node-1'],
+  ] as const) {
     it(`${name}, as the user nobody`, () => {
       const directory = copyMember(name, member);
       parent = path.dirname(directory);

@@ -7,7 +7,6 @@ import { joinSegments } from '../../src/engine/workflows/repository/join.ts';
 import { readLog } from '../../src/engine/workflows/repository/read-log.ts';
 import { nameByTime, nameHistory, writeJson } from '../../src/engine/workflows/repository/record.ts';
 import { decodeEntries, encodeEntry, nameSegment, toTip } from '../../src/engine/workflows/repository/segment.ts';
-import { sampled } from '../helpers/scope.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
 const START_MS = Date.parse('2026-03-14T00:00:00Z');
@@ -50,7 +49,7 @@ describe('joined segments, in a repository that the test builds', function () {
   const listNames = (store: MemoryStore, suffix: string) =>
     [...store.objects.keys()].filter((name) => name.endsWith(suffix));
 
-  for (const seconds of sampled([3600, 86_400], 1))
+  for (const seconds of [3600, 86_400])
     it(`let ${seconds} s of log be restored with one request for each 256 segments`, async () => {
       const store = await buildRepository(seconds);
       await joinSegments(store, HISTORY);

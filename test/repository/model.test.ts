@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { rounds, sampled } from '../helpers/scope.ts';
 import { PLANTED_FAULTS } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
-const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, rounds(2000)];
+const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 2000];
 
 describe('a backup repository, in random sequences on a simulated cluster', function () {
   this.timeout(300_000 + (LAST - FIRST) * 300);
@@ -17,7 +16,7 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     if (SEEDS === undefined) for (const name of promises) assert.ok(counts[name]! > 100, name);
   });
 
-  for (const [fault, edits] of SEEDS === undefined ? sampled(Object.entries(PLANTED_FAULTS), 2) : [])
+  for (const [fault, edits] of SEEDS === undefined ? Object.entries(PLANTED_FAULTS) : [])
     it(`notices when ${fault}`, async () => {
       const { failures } = await runSimulated(1, 600, edits);
       console.log(`      ${failures[0]?.slice(0, 150)}`);

@@ -14,8 +14,6 @@ export interface Row {
   readonly state: string;
   /** What the scenario shows. */
   readonly ability: string;
-  /** The products on which every run of the slow tests has it. The long run has it on all. */
-  readonly always: readonly ProductName[];
   /** Why a product lacks the ability, or cannot be in the state. */
   readonly gaps?: Readonly<Partial<Record<ProductName, string>>>;
 }
@@ -30,91 +28,74 @@ export const MATRIX = {
   'half-upgraded': {
     state: 'half upgraded',
     ability: 'shows both versions, and its advice finishes the upgrade',
-    always: ['etcd'],
   },
   healthy: {
     state: 'healthy',
     ability: 'shows members and leader, saves a snapshot, plans a restart',
-    always: ALL,
   },
   detection: {
     state: 'healthy',
     ability: 'detects the product',
-    always: ALL,
   },
   'wrong-rights': {
     state: 'healthy',
     ability: 'says where credentials go if they are missing or wrong',
-    always: ALL,
   },
   keys: {
     state: 'healthy',
     ability: '`kv put`, `get` and `delete`',
-    always: ALL,
     gaps: { nomad: NO_KEYS, vault: NO_KEYS },
   },
   stepdown: {
     state: 'healthy',
     ability: '`leader stepdown`',
-    always: ALL,
     gaps: { consul: 'Consul hands over the leadership from 1.15 on, and the suite runs 1.8. The command says so.' },
   },
   'member-down': {
     state: 'one member down',
     ability: 'names it, still saves a snapshot, refuses an upgrade',
-    always: ['consul', 'native'],
   },
   'member-frozen': {
     state: 'one member frozen',
     ability: 'does not call it healthy, even if only the leader is asked',
-    always: ALL,
   },
   'needless-recovery': {
     state: 'one member down',
     ability: 'refuses to recover it while the others serve',
-    always: ALL,
   },
   'majority-down': {
     state: 'no leader',
     ability: 'says that the majority is missing',
-    always: ['etcd', 'nomad'],
   },
   'all-down': {
     state: 'no leader',
     ability: 'says that no member answers',
-    always: ['etcd'],
   },
   'one-sealed': {
     state: 'sealed',
     ability: 'names the sealed member, still saves a snapshot',
-    always: ['vault'],
     gaps: WITHOUT_SEAL,
   },
   'all-sealed': {
     state: 'sealed',
     ability: 'says that all members are sealed',
-    always: [],
     gaps: WITHOUT_SEAL,
   },
   'two-clusters': {
     state: 'two clusters',
     ability: 'refuses to choose, and shows which endpoint is whose',
-    always: ['etcd', 'consul', 'vault'],
   },
   'member-certificate': {
     state: 'expired certificate',
     ability: "reports a member's, and works through the others",
-    always: ['etcd', 'vault'],
   },
   'own-certificate': {
     state: 'expired certificate',
     ability: "reports the operator's own",
-    always: ALL,
   },
   removed: {
     state: 'removed',
     ability: 'removes a member that is down, and no longer counts it',
-    always: ['consul', 'vault', 'native'],
   },
 } as const satisfies Record<string, Row>;
 

@@ -6,8 +6,6 @@ import { type ProductName, PRODUCTS, ROWS } from './matrix.ts';
 import { Operator } from './operator.ts';
 import { bringBack, REFUSALS, type Scene, SCENARIOS } from './scenarios.ts';
 
-const isLong = process.env['RAFT_INSPECTOR_LONG'] === '1';
-
 /** Walks one cluster of a product through its scenarios. After each, the cluster has to be well again. */
 export function walk(product: ProductName, maker: ClusterMaker): void {
   describe(`scenarios: ${PRODUCTS[product]}`, function () {
@@ -30,10 +28,10 @@ export function walk(product: ProductName, maker: ClusterMaker): void {
     before(ensureBuilt);
     after(end);
 
-    for (const [id, { state, ability, always, gaps }] of ROWS) {
+    for (const [id, { state, ability, gaps }] of ROWS) {
       const gap = gaps?.[product];
       const scenario = gap === undefined ? SCENARIOS[id] : REFUSALS[id];
-      if (scenario === undefined || !(isLong || always.includes(product))) continue;
+      if (scenario === undefined) continue;
       it(`${id}: ${state}, ${gap === undefined ? ability : 'is refused with the reason'}`, async function () {
         const build = id === 'half-upgraded' ? 'older' : 'current';
         try {

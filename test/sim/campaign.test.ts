@@ -4,7 +4,6 @@ import path from 'node:path';
 import { ROOT } from '../helpers/cli.ts';
 import { replaySeed, runPart } from './campaign-part.ts';
 import { renderReport } from './campaign.ts';
-import { rounds, sampled } from '../helpers/scope.ts';
 
 interface CorpusEntry {
   readonly seed: string;
@@ -15,13 +14,13 @@ interface CorpusEntry {
 describe('simulator', () => {
   const corpus = JSON.parse(fs.readFileSync(path.join(ROOT, 'test/testdata/sim/seeds.json'), 'utf8')) as CorpusEntry[];
 
-  for (const { seed, why } of sampled(corpus, 4)) {
+  for (const { seed, why } of corpus) {
     it(`seed ${seed} of the corpus: ${why}`, async () => assert.deepEqual((await replaySeed(seed, 0)).violations, []));
   }
 
   it('drawn seeds keep every invariant, and recovery tells the truth; long/ runs 400', async function () {
     this.timeout(180_000);
-    const report = await runPart({ from: 1, seeds: rounds(12), bugs: [] });
+    const report = await runPart({ from: 1, seeds: 12, bugs: [] });
     assert.deepEqual(report.failures, [], renderReport(report));
   });
 });

@@ -7,10 +7,9 @@ import { Faults } from './faults.ts';
 import { forbidTheRealWorld, NondeterminismError } from './guard.ts';
 import { Prng } from './prng.ts';
 import { runSeed } from './simulation.ts';
-import { rounds } from '../helpers/scope.ts';
 
 describe('determinism', () => {
-  for (let seed = 1; seed <= rounds(5); seed += 1) {
+  for (let seed = 1; seed <= 5; seed += 1) {
     it(`seed ${seed}, run twice, gives one trace`, async () => {
       const [first, second] = [await runSeed({ seed: String(seed) }), await runSeed({ seed: String(seed) })];
       assert.equal(first.traceHash, second.traceHash);

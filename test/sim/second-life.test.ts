@@ -3,7 +3,6 @@ import { decodeIdentity } from '../../src/engine/raft/native/named-records.ts';
 import { readMeta } from '../../src/engine/raft/storage/meta.ts';
 import { runSeed } from './simulation.ts';
 import { continueAfter, judgeRecovery } from './recovery-judge.ts';
-import { sampled } from '../helpers/scope.ts';
 
 /** The first run from this seed on that has a second life. Which seeds do changes with the engine. */
 async function twoLives(from: number) {
@@ -20,7 +19,7 @@ async function twoLives(from: number) {
 describe('a run that goes on after quorum loss', function () {
   this.timeout(120_000);
 
-  for (const seed of sampled([19, 119, 219], 1)) {
+  for (const seed of [19, 119, 219]) {
     it(`from seed ${seed}: a cluster of one that grows back, among old members that nobody hears`, async () => {
       const { first, second } = await twoLives(seed);
       assert.deepEqual(second.violations, []);

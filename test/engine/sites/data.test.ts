@@ -18,7 +18,6 @@ import { START_BLOCKER } from '../../../src/engine/system/start-blocker.ts';
 import { dataOn, dyingHost, metered, readFiles, writeFiles } from '../../helpers/host-data.ts';
 import { localHost } from '../../helpers/local-host.ts';
 import { describeWithMounts, Mounts } from '../../helpers/mounts.ts';
-import { isLong } from '../../helpers/it-when-long.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
 import { programLoaded } from '../../helpers/program-loaded.ts';
@@ -26,8 +25,8 @@ import { programLoaded } from '../../helpers/program-loaded.ts';
 const OLD = { 'member/snap/db': 'old db', 'member/snap/1.snap': 'old snap', 'member/wal/0.wal': 'old log' };
 const NEW = { 'member/snap/db': 'new db', 'member/snap/2.snap': 'new snap', 'member/wal/0.wal': 'new log' };
 const MIB = 1 << 20;
-/** `npm run test:long` takes every point. */
-const STRIDE = isLong ? 1 : 5;
+/** The soak takes every point. */
+const STRIDE = process.env['RAFT_INSPECTOR_CRASH'] === 'long' ? 1 : 5;
 
 let root: string;
 let dataDir: string;

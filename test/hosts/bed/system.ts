@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../../helpers/cli.ts';
-import { isSample } from '../../helpers/scope.ts';
 import { BOOT_DIRECTORY, type Disk } from './disk.ts';
 
 export const LOGIN_USER = 'ops';
@@ -25,8 +24,8 @@ PrintMotd no
 Subsystem sftp internal-sftp
 `;
 
-/** CI opens so many connections that it uses a cheaper key exchange. Campaigns and benchmarks keep OpenSSH's default. */
-const KEY_EXCHANGE = isSample ? 'KexAlgorithms curve25519-sha256\n' : '';
+/** Tests open so many connections that they use a cheaper key exchange. Benchmarks keep OpenSSH's default. */
+const KEY_EXCHANGE = process.env['RAFT_INSPECTOR_TEST_REPORT'] ? 'KexAlgorithms curve25519-sha256\n' : '';
 
 const EARLY = '[Unit]\nDefaultDependencies=no\n';
 /** All that systemd starts besides the product. The targets are empty, and exist because units refer to them. */

@@ -3,7 +3,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { cli, type TestLab, until } from '../../helpers/lab.ts';
 import { connect, leaderOf, list, live, ruleOf, settled, started, WatchedLab } from '../../helpers/live-lab.ts';
 import { LiveWriter } from '../../helpers/live-writer.ts';
@@ -19,7 +18,7 @@ describe('members added, replaced and lost under load', function () {
   });
   after(() => watched.end());
 
-  itWhenLong('changes one member at a time under load; no acknowledged write is lost or doubled', async () => {
+  it('changes one member at a time under load; no acknowledged write is lost or doubled', async () => {
     const prefix = 'load/';
     const { revision: from } = (await live<{ revision: number }>(lab, 0, 'kv', 'put', 'mark', 'before the load'))
       .envelope.data;

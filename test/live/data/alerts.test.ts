@@ -5,7 +5,6 @@ import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { ensureBuilt, ROOT } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { pause } from '../../helpers/pause.ts';
@@ -25,7 +24,7 @@ describe('live: the alerts for backups, in a real Prometheus and in real time', 
     for (const cleanUp of cleanups.toReversed()) await cleanUp();
   });
 
-  itWhenLong('fire for a hanging store, a restarting shipper and a shipper without data', async function () {
+  it('fire for a hanging store, a restarting shipper and a shipper without data', async function () {
     skipWithout(this, etcdBinariesMissing() ?? minioMissing() ?? programMissing('prometheus', '--version'));
     ensureBuilt();
     const [trio, minio] = await Promise.all([EtcdTrio.start('3.5', [], ['n1']), Minio.start()]);

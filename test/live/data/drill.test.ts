@@ -4,7 +4,6 @@ import path from 'node:path';
 import { objectiveValue } from '../../../src/engine/report/words.ts';
 import { openRepository } from '../../../src/engine/workflows/repository/catalog.ts';
 import { DrillRuns } from '../../helpers/drill-runs.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 
@@ -37,7 +36,7 @@ describe('live: a drill restores etcd from a repository alone', function () {
     return fs.readdirSync(results).map(read).join('\n');
   }
 
-  itWhenLong('from a directory, whose other files stay', async () => {
+  it('from a directory, whose other files stay', async () => {
     const repo = path.join(drills.root, 'backups');
     fs.mkdirSync(repo);
     fs.writeFileSync(path.join(repo, 'shipper.json'), '{}');
@@ -65,7 +64,7 @@ describe('live: a drill restores etcd from a repository alone', function () {
   });
 
   for (const phase of ['rebuild', 'grow'])
-    itWhenLong(`leaves nothing behind after Ctrl-C in the phase ${phase}`, async () => {
+    it(`leaves nothing behind after Ctrl-C in the phase ${phase}`, async () => {
       const text = 'scenario: continuous-backup\nengine: etcd\nrepo: backups\nload: {minRate: 1}\n';
       fs.writeFileSync(path.join(drills.root, 'drill.yaml'), text);
       const { code, stderr } = await drills.cli(['drill', 'run', 'drill.yaml'], phase);

@@ -4,14 +4,13 @@ import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { etcdctl } from '../../helpers/etcd-server.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
-import { isLong, itWhenLong } from '../../helpers/it-when-long.ts';
 import { ControlPlane, kubernetesMissing } from '../../helpers/kubernetes.ts';
 import { pause } from '../../helpers/pause.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { RunningShipper } from './shipper.ts';
 import { ETCD, tool } from './stores.ts';
 
-const WATCHED_SECONDS = isLong ? 60 : 10;
+const WATCHED_SECONDS = 60;
 const SHOP = '/api/v1/namespaces/shop';
 const APPS = '/apis/apps/v1/namespaces/shop';
 const WIDGETS = '/apis/example.com/v1/namespaces/shop/widgets';
@@ -113,64 +112,58 @@ describe('live: a deleted Kubernetes namespace', function () {
     assert.equal(ran.code, 0, ran.stdout + ran.stderr);
     await pause(WATCHED_SECONDS * 1000);
     // A ReplicaSet starts new pods before its old ones are back, and on a busy machine it may keep either.
-    const isCompared = (object: string): boolean => isLong || !/"name":"\w+-\w+-\w+"/.test(object);
+    const isCompared = (object: string): boolean => !/"name":"\w+-\w+-\w+"/.test(object);
     assert.deepEqual((await listObjects()).filter(isCompared), objects.filter(isCompared));
   });
 
-  itWhenLong(
-    'comes back from a repository whose newest snapshot was taken after the delete and a compaction',
-    async () => {
-      const [depot, repo] = ['/api/v1/namespaces/depot', path.join(etcd.root, 'repo')];
-      const secret = (name: string, password: string) => ({ metadata: { name }, stringData: { password } });
-      const save = () => tool(['snapshot', 'save', '--repo', repo, ...etcd.words]);
-      async function listDepot(): Promise<unknown[]> {
-        const lists = await Promise.all(
-          ['secrets', 'configmaps', 'serviceaccounts'].map((kind) => get(`${depot}/${kind}`)),
-        );
-        return [await get(depot), ...lists.flatMap(({ items }) => items)].map(
-          ({ metadata: { name, uid, deletionTimestamp }, data }) => ({ name, uid, deletionTimestamp, data }),
-        );
-      }
-      await create('/api/v1/namespaces', 'depot');
-      for (const name of ['db', 'retired']) await plane.request('POST', `${depot}/secrets`, secret(name, 'old'));
-      const appliedIndex = async () => JSON.parse(ctl('endpoint', 'status', '-w', 'json'))[0].Status.raftAppliedIndex;
-      shipper = new RunningShipper(
-        { directories: [path.join(etcd.root, 'n1')], words: etcd.words, appliedIndex },
-        repo,
+  it('comes back from a repository whose newest snapshot was taken after the delete and a compaction', async () => {
+    const [depot, repo] = ['/api/v1/namespaces/depot', path.join(etcd.root, 'repo')];
+    const secret = (name: string, password: string) => ({ metadata: { name }, stringData: { password } });
+    const save = () => tool(['snapshot', 'save', '--repo', repo, ...etcd.words]);
+    async function listDepot(): Promise<unknown[]> {
+      const lists = await Promise.all(
+        ['secrets', 'configmaps', 'serviceaccounts'].map((kind) => get(`${depot}/${kind}`)),
       );
-      await shipper.event('snapshot');
+      return [await get(depot), ...lists.flatMap(({ items }) => items)].map(
+        ({ metadata: { name, uid, deletionTimestamp }, data }) => ({ name, uid, deletionTimestamp, data }),
+      );
+    }
+    await create('/api/v1/namespaces', 'depot');
+    for (const name of ['db', 'retired']) await plane.request('POST', `${depot}/secrets`, secret(name, 'old'));
+    const appliedIndex = async () => JSON.parse(ctl('endpoint', 'status', '-w', 'json'))[0].Status.raftAppliedIndex;
+    shipper = new RunningShipper({ directories: [path.join(etcd.root, 'n1')], words: etcd.words, appliedIndex }, repo);
+    await shipper.event('snapshot');
 
-      await create(`${depot}/configmaps`, 'early', { data: { size: '1' } });
-      await plane.request('DELETE', `${depot}/secrets/retired`);
-      save();
-      await create(`${depot}/configmaps`, 'late', { data: { size: '2' } });
-      await plane.request('PUT', `${depot}/secrets/db`, secret('db', 'new'));
-      await plane.until('a service account', async () => (await get(`${depot}/serviceaccounts`)).items.length === 1);
-      const objects = await listDepot();
-      assert.equal(objects.length, 5);
-      await deleteAndCompact('depot');
-      await shipper.catchUp();
-      save();
+    await create(`${depot}/configmaps`, 'early', { data: { size: '1' } });
+    await plane.request('DELETE', `${depot}/secrets/retired`);
+    save();
+    await create(`${depot}/configmaps`, 'late', { data: { size: '2' } });
+    await plane.request('PUT', `${depot}/secrets/db`, secret('db', 'new'));
+    await plane.until('a service account', async () => (await get(`${depot}/serviceaccounts`)).items.length === 1);
+    const objects = await listDepot();
+    assert.equal(objects.length, 5);
+    await deleteAndCompact('depot');
+    await shipper.catchUp();
+    save();
 
-      const words = ['kv', 'restore', '--repo', repo, '--namespace', 'depot', ...etcd.words];
-      const done = tool([...words, '--journal', path.join(etcd.root, 'journal'), '--execute']);
-      assert.deepEqual(done.findings, []);
-      await plane.until('the objects', async () => (await listDepot()).length === objects.length);
-      assert.deepEqual(await listDepot(), objects);
+    const words = ['kv', 'restore', '--repo', repo, '--namespace', 'depot', ...etcd.words];
+    const done = tool([...words, '--journal', path.join(etcd.root, 'journal'), '--execute']);
+    assert.deepEqual(done.findings, []);
+    await plane.until('the objects', async () => (await listDepot()).length === objects.length);
+    assert.deepEqual(await listDepot(), objects);
 
-      // At this target, the nearest snapshot holds the object only with its deletion mark.
-      const stuck = `${depot}/configmaps/stuck`;
-      await plane.request('POST', `${depot}/configmaps`, {
-        metadata: { name: 'stuck', finalizers: ['example.com/hold'] },
-      });
-      await plane.request('DELETE', stuck);
-      compact();
-      save();
-      const until = String(await appliedIndex());
-      await plane.request('PUT', stuck, { metadata: { ...(await get(stuck)).metadata, finalizers: [] } });
-      await shipper.catchUp();
-      const { keys } = tool([...words, '--until', until]).data;
-      assert.equal(keys.find(({ key }: { key: string }) => key.endsWith('/stuck')).action, 'create');
-    },
-  );
+    // At this target, the nearest snapshot holds the object only with its deletion mark.
+    const stuck = `${depot}/configmaps/stuck`;
+    await plane.request('POST', `${depot}/configmaps`, {
+      metadata: { name: 'stuck', finalizers: ['example.com/hold'] },
+    });
+    await plane.request('DELETE', stuck);
+    compact();
+    save();
+    const until = String(await appliedIndex());
+    await plane.request('PUT', stuck, { metadata: { ...(await get(stuck)).metadata, finalizers: [] } });
+    await shipper.catchUp();
+    const { keys } = tool([...words, '--until', until]).data;
+    assert.equal(keys.find(({ key }: { key: string }) => key.endsWith('/stuck')).action, 'create');
+  });
 });

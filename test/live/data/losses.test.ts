@@ -9,7 +9,6 @@ import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
@@ -102,26 +101,23 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     assert.equal(await countRestored(), 25);
   });
 
-  itWhenLong(
-    'takes a new snapshot when that of the running shipper is lost, and says what is missing until then',
-    async () => {
-      await start();
-      tool(['snapshot', 'save', ...repo, ...store.words]);
-      await write(5);
-      const shipper = follow();
-      const { object } = await shipper.event('snapshot');
-      await write(5);
-      await shipper.catchUp();
-      shipper.child.kill('SIGSTOP');
-      for (const suffix of ['.snap', '.json']) fs.rmSync(at(`repo/${object.replace('.snap', suffix)}`));
-      const lacking = preview();
-      assert.deepEqual(rules(lacking), ['repository-unexplained', 'entries-missing']);
-      assert.equal(lacking.data.asOf.missing.to, await store.appliedIndex());
-      shipper.child.kill('SIGCONT');
-      await shipper.catchUp();
-      assert.equal(await countRestored(), 10);
-    },
-  );
+  it('takes a new snapshot when that of the running shipper is lost, and says what is missing until then', async () => {
+    await start();
+    tool(['snapshot', 'save', ...repo, ...store.words]);
+    await write(5);
+    const shipper = follow();
+    const { object } = await shipper.event('snapshot');
+    await write(5);
+    await shipper.catchUp();
+    shipper.child.kill('SIGSTOP');
+    for (const suffix of ['.snap', '.json']) fs.rmSync(at(`repo/${object.replace('.snap', suffix)}`));
+    const lacking = preview();
+    assert.deepEqual(rules(lacking), ['repository-unexplained', 'entries-missing']);
+    assert.equal(lacking.data.asOf.missing.to, await store.appliedIndex());
+    shipper.child.kill('SIGCONT');
+    await shipper.catchUp();
+    assert.equal(await countRestored(), 10);
+  });
 
   it('refuses an empty successor until a person lifts that, and then says that it replaced the old cluster', async () => {
     await start();
@@ -166,23 +162,20 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     assert.match(screen.stdout, new RegExp(`state as of entry ${await store.appliedIndex()}, 20\\d\\d-`));
   });
 
-  itWhenLong(
-    'restores a time within an outage from a snapshot that was saved in it, after the shipper has caught up',
-    async () => {
-      await start();
-      await shipWrites(5);
-      for (let count = 0; count < 10; count++) await store.put('large', 'x'.repeat(1 << 20));
-      await store.delete('large');
-      await write(20);
-      tool(['snapshot', 'save', ...repo, ...store.words]);
-      const before = new Date().toISOString();
-      await write(5);
-      await shipWrites(0);
-      assert.equal(await countRestored('--before', before), 25);
-    },
-  );
+  it('restores a time within an outage from a snapshot that was saved in it, after the shipper has caught up', async () => {
+    await start();
+    await shipWrites(5);
+    for (let count = 0; count < 10; count++) await store.put('large', 'x'.repeat(1 << 20));
+    await store.delete('large');
+    await write(20);
+    tool(['snapshot', 'save', ...repo, ...store.words]);
+    const before = new Date().toISOString();
+    await write(5);
+    await shipWrites(0);
+    assert.equal(await countRestored('--before', before), 25);
+  });
 
-  itWhenLong('keeps the idle end of a range when another history begins', async () => {
+  it('keeps the idle end of a range when another history begins', async () => {
     await start();
     const shipper = follow();
     await shipper.event('snapshot');
@@ -211,47 +204,44 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     tool(['snapshot', 'verify', ...repo, '--max-age', '1s'], 10);
   });
 
-  itWhenLong(
-    'lets a standby take over from a shipper whose member was set aside after a restore to an early entry',
-    async () => {
-      await start();
-      const [client = 0, peer = 0] = await freePorts(2);
-      const words = ['--endpoint', `${trio.endpoints[0]},http://127.0.0.1:${client}`];
-      const first = follow({ words: ['--standby'] }, { ...store, words });
-      await first.event('snapshot');
-      await write(20);
-      const early = ['--until', String(await store.appliedIndex())];
-      await write(60);
-      await first.catchUp();
-      await trio.kill('n1', { wipe: true });
-      tool([
-        'snapshot',
-        'restore',
-        ...repo,
-        ...early,
-        '--into',
-        at('n2'),
-        '--name',
-        'n2',
-        '--address',
-        trio.peerUrl('n1'),
-        '--execute',
-      ]);
-      const server = await startEtcd({ binary: ETCD, dataDir: at('n2'), name: 'n2', ports: { client, peer } });
-      try {
-        const api = new EtcdApi(server.clientUrl);
-        await write(5, api);
-        const moved = { ...store, words, directories: [at('n2')], appliedIndex: () => api.appliedIndex() };
-        assert.equal((await follow({ words: ['--standby'] }, moved).event('snapshot')).reason, 'restored');
-        assert.deepEqual(rules(preview()), ['history-replaced']);
-        assert.equal(await countRestored(), 25);
-      } finally {
-        await server.kill();
-      }
-    },
-  );
+  it('lets a standby take over from a shipper whose member was set aside after a restore to an early entry', async () => {
+    await start();
+    const [client = 0, peer = 0] = await freePorts(2);
+    const words = ['--endpoint', `${trio.endpoints[0]},http://127.0.0.1:${client}`];
+    const first = follow({ words: ['--standby'] }, { ...store, words });
+    await first.event('snapshot');
+    await write(20);
+    const early = ['--until', String(await store.appliedIndex())];
+    await write(60);
+    await first.catchUp();
+    await trio.kill('n1', { wipe: true });
+    tool([
+      'snapshot',
+      'restore',
+      ...repo,
+      ...early,
+      '--into',
+      at('n2'),
+      '--name',
+      'n2',
+      '--address',
+      trio.peerUrl('n1'),
+      '--execute',
+    ]);
+    const server = await startEtcd({ binary: ETCD, dataDir: at('n2'), name: 'n2', ports: { client, peer } });
+    try {
+      const api = new EtcdApi(server.clientUrl);
+      await write(5, api);
+      const moved = { ...store, words, directories: [at('n2')], appliedIndex: () => api.appliedIndex() };
+      assert.equal((await follow({ words: ['--standby'] }, moved).event('snapshot')).reason, 'restored');
+      assert.deepEqual(rules(preview()), ['history-replaced']);
+      assert.equal(await countRestored(), 25);
+    } finally {
+      await server.kill();
+    }
+  });
 
-  itWhenLong('follows a cluster that etcdutl has restored from the snapshot of other members', async () => {
+  it('follows a cluster that etcdutl has restored from the snapshot of other members', async () => {
     await start(['x1']);
     await write(5);
     const other = trio;
@@ -272,28 +262,25 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     assert.equal(await countRestored(), 8);
   });
 
-  itWhenLong(
-    'waits at its start for a server that is down or slow, and reports no fresh backup meanwhile',
-    async () => {
-      await start();
-      await write(1);
-      await trio.kill('n1');
-      const proxy = await TcpProxy.open(() => trio.ports[0]!.client);
-      proxy.delayMs = 900;
-      try {
-        const [address, words] = [`127.0.0.1:${(await freePorts(1))[0]}`, ['--endpoint', proxy.address]];
-        const limited = new RunningCli(['snapshot', 'follow', at('n1'), ...repo, ...store.words, '--timeout', '5s']);
-        assert.equal(await limited.ended, 6);
-        const shipper = follow({ words: ['--metrics', address] }, { ...store, words });
-        await shipper.event('problem');
-        const metrics = await (await fetch(`http://${address}/metrics`)).text();
-        assert.match(metrics, /^raft_backup_complete_timestamp_seconds\S* 0$/m);
-        assert.match(metrics, /^raft_backup_lag_seconds\S* \d{10}/m);
-        await trio.run('n1', '3.5');
-        await shipper.event('snapshot');
-      } finally {
-        await proxy.close();
-      }
-    },
-  );
+  it('waits at its start for a server that is down or slow, and reports no fresh backup meanwhile', async () => {
+    await start();
+    await write(1);
+    await trio.kill('n1');
+    const proxy = await TcpProxy.open(() => trio.ports[0]!.client);
+    proxy.delayMs = 900;
+    try {
+      const [address, words] = [`127.0.0.1:${(await freePorts(1))[0]}`, ['--endpoint', proxy.address]];
+      const limited = new RunningCli(['snapshot', 'follow', at('n1'), ...repo, ...store.words, '--timeout', '5s']);
+      assert.equal(await limited.ended, 6);
+      const shipper = follow({ words: ['--metrics', address] }, { ...store, words });
+      await shipper.event('problem');
+      const metrics = await (await fetch(`http://${address}/metrics`)).text();
+      assert.match(metrics, /^raft_backup_complete_timestamp_seconds\S* 0$/m);
+      assert.match(metrics, /^raft_backup_lag_seconds\S* \d{10}/m);
+      await trio.run('n1', '3.5');
+      await shipper.event('snapshot');
+    } finally {
+      await proxy.close();
+    }
+  });
 });

@@ -15,7 +15,6 @@ import { pause } from '../../helpers/pause.ts';
 import { releasedBuild, RUN_RELEASE } from '../../helpers/released-build.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { etcdStore, tool } from './stores.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 
 describe('live: a backup in operation', function () {
   this.timeout(240_000);
@@ -135,7 +134,7 @@ describe('live: a backup in operation', function () {
     assert.equal(fs.existsSync(at('repo')), false);
   });
 
-  itWhenLong('renews a token of Vault, and warns before it reaches its limit', async function () {
+  it('renews a token of Vault, and warns before it reaches its limit', async function () {
     const vault = await start(this, 'vault');
     const shipper = followMember(vault);
     await untilSaid(shipper, /"snapshot"/);

@@ -6,7 +6,6 @@ import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
 import { hashicorpBinary } from '../../helpers/hashicorp-servers.ts';
-import { sampled } from '../../helpers/scope.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { RunningShipper } from './shipper.ts';
 import { type Keys, startStore, type Store, tool } from './stores.ts';
@@ -14,7 +13,7 @@ import { type Keys, startStore, type Store, tool } from './stores.ts';
 const [FIRST = 1, LAST = FIRST] = (process.env['RAFT_INSPECTOR_REPLAY_SEEDS'] ?? '1').split('-').map(Number);
 
 for (let seed = FIRST; seed <= LAST; seed++)
-  for (const product of sampled(['etcd', 'nomad', 'consul', 'vault', 'native'] as const, 2))
+  for (const product of ['etcd', 'nomad', 'consul', 'vault', 'native'] as const)
     describe(`live: getting data of ${product} back, seed ${seed}`, function () {
       this.timeout(240_000);
       const random = chance(seed);

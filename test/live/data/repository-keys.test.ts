@@ -9,7 +9,6 @@ import { BIN, ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { base64 } from '../../helpers/etcd-server.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
-import { itWhenLong } from '../../helpers/it-when-long.ts';
 import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { NativeTrio } from '../../helpers/native-trio.ts';
@@ -109,7 +108,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { ...expected, other: 'x' });
   });
 
-  itWhenLong('reads only the snapshots that it needs, and does without a damaged one', async () => {
+  it('reads only the snapshots that it needs, and does without a damaged one', async () => {
     await start('3.5');
     await follow();
     await save();
@@ -126,7 +125,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', 'app/b': 'good', other: 'x' });
   });
 
-  itWhenLong('finds the last good value when a failed write follows it after a later snapshot', async () => {
+  it('finds the last good value when a failed write follows it after a later snapshot', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');
@@ -152,7 +151,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', 'app/b': 'good', 'app/c': 'good', other: 'x' });
   });
 
-  itWhenLong('confirms values from before and after an upgrade, each with its own version of etcd', async () => {
+  it('confirms values from before and after an upgrade, each with its own version of etcd', async () => {
     await start('3.4');
     await follow();
     await writeAndDelete('app/old');
@@ -173,7 +172,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/old': 'good', 'app/new': 'good', other: 'x' });
   });
 
-  itWhenLong('takes a value from the next snapshot when no server can confirm it', async () => {
+  it('takes a value from the next snapshot when no server can confirm it', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');
@@ -183,7 +182,7 @@ describe('live: keys from a repository of etcd', function () {
     assert.deepEqual(await store.readAll(), { 'app/a': 'good', other: 'x' });
   });
 
-  itWhenLong('says that it has not read an earlier timeline, and reads it when asked', async () => {
+  it('says that it has not read an earlier timeline, and reads it when asked', async () => {
     await start('3.5');
     await follow();
     await writeAndDelete('app/a');

@@ -9,7 +9,6 @@ import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
-import { isLong, itWhenLong } from '../../helpers/it-when-long.ts';
 import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { pause } from '../../helpers/pause.ts';
@@ -17,7 +16,7 @@ import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 import { RunningShipper } from './shipper.ts';
 import { etcdStore, type Keys, type Store, tool } from './stores.ts';
 
-const KILLS = isLong ? 25 : 2;
+const KILLS = process.env['RAFT_INSPECTOR_CRASH'] === 'long' ? 25 : 2;
 
 function listFiles(directory: string): string[] {
   const entries = fs.readdirSync(directory, { recursive: true, withFileTypes: true });
@@ -95,7 +94,7 @@ describe('live: a backup repository of etcd', function () {
     tool(['snapshot', 'verify', '--repo', at('repo')]);
   });
 
-  itWhenLong(`restores everything that it lists after prune is killed, ${KILLS} times`, async () => {
+  it(`restores everything that it lists after prune is killed, ${KILLS} times`, async () => {
     await (await fill(5)).end();
     const repo = ['--repo', at('copy')];
     const words = ['snapshot', 'prune', ...repo, '--keep', '2'];
@@ -187,7 +186,7 @@ describe('live: a backup repository of etcd', function () {
     assert.equal(tool(words, 4).error?.rule, 'other-history');
   });
 
-  itWhenLong('encrypts so that age opens the files, and outlasts an outage of S3', async function () {
+  it('encrypts so that age opens the files, and outlasts an outage of S3', async function () {
     skipWithout(this, minioMissing() ?? programMissing('age', '--version'));
     const identity = await generateIdentity();
     fs.writeFileSync(at('key.txt'), `# the key\n${identity}\n`);

@@ -1,12 +1,11 @@
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
-import { isLong } from '../../helpers/it-when-long.ts';
 import { minioMissing } from '../../helpers/minio.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { type Counts, runSequence } from '../../repository/model/judge.ts';
 import { RealWorld } from '../../repository/model/real.ts';
 
-const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'] ?? (isLong ? '1-20' : '7');
+const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'] ?? '7';
 const [FIRST = 1, LAST = FIRST] = SEEDS.split('-').map(Number);
 
 describe('live: a backup repository, in random sequences on etcd and MinIO', function () {

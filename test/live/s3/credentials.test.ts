@@ -6,7 +6,6 @@ import { EXIT } from '../../../src/engine/errors.ts';
 import { run } from '../../../src/engine/system/process.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../../helpers/cli.ts';
-import { sampled } from '../../helpers/scope.ts';
 import { CredentialStandIn } from '../../helpers/credential-stand-in.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { WITHOUT_AWS } from '../../helpers/without-aws.ts';
@@ -188,7 +187,7 @@ describe('the credentials for S3, from stand-ins for the services of AWS', () =>
       }
 
       const sources = Object.entries({ byProcess, byRole, byWebIdentity, byContainer, byInstance });
-      for (const [name, configure] of build === 'bundle' ? sources : sampled(sources, 2))
+      for (const [name, configure] of build === 'bundle' ? sources : sources)
         it(`are found ${name}, on the reading thread and on the main thread`, async () => {
           for (const verb of [['list'], ['prune', '--keep', '1']]) {
             const { exit, stderr } = await runTool(verb, configure());

@@ -51,7 +51,7 @@ async function findFailingTest(bugs: readonly string[], directory: string, title
   const output = `${bundle.file}.json`;
   const words = ['node_modules/mocha/bin/mocha.js', bundle.file, '--no-config', '--bail', '--exit', '--grep', titles];
   words.push('--timeout', String(TEST_TIMEOUT_MS), '--reporter', 'json', '--reporter-option', `output=${output}`);
-  const options = { cwd: ROOT, timeout: PATIENCE_MS, env: { ...process.env, RAFT_INSPECTOR_SCOPE: '' } };
+  const options = { cwd: ROOT, timeout: PATIENCE_MS };
   const cause = await new Promise((resolve) => execFile(process.execPath, words, options, resolve));
   if (!fs.existsSync(output)) throw new Error(`the tests of ${directory} ended without a report`, { cause });
   const { tests, failures } = JSON.parse(fs.readFileSync(output, 'utf8')) as MochaReport;

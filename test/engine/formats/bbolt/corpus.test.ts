@@ -5,7 +5,6 @@ import { CorruptDataError, UnreadableError } from '../../../../src/engine/errors
 import { BoltFile } from '../../../../src/engine/formats/bbolt/file.ts';
 import { FileSource } from '../../../../src/engine/system/file-source.ts';
 import { corpusCases, truthOf, unpackCase } from '../../../helpers/corpus.ts';
-import { dividedCases } from '../../../helpers/scope.ts';
 
 interface BoltTruth {
   file: string;
@@ -54,7 +53,7 @@ function countsOf(bolt: BoltFile): Record<string, number> {
 
 describe('bbolt files of the corpus', () => {
   let seen = 0;
-  const cases = dividedCases(corpusCases(), 20);
+  const cases = corpusCases();
   for (const name of cases) {
     it(`${name}: transaction, rows of each bucket, check`, () => {
       for (const truth of boltFiles(name)) {

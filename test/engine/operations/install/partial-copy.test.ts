@@ -9,7 +9,6 @@ import { AbsentBytesError, partialOf } from '../../../../src/engine/system/parti
 import { applyOnHost } from '../../../../src/engine/operations/install/on-host.ts';
 import { corpusCases, unpackCase, unpackMember } from '../../../helpers/corpus.ts';
 import { dataOn, readFiles, writeFiles } from '../../../helpers/host-data.ts';
-import { isLong } from '../../../helpers/it-when-long.ts';
 import { compareWithFullCopy, copyWithoutReserve, planFromCopy, SMALL_LIMITS } from '../../../helpers/partial-copy.ts';
 import { localHost } from '../../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -38,7 +37,7 @@ describe('a partial copy of the data on a host', function () {
       assert.deepEqual([refusal, unread.length > 0], [undefined, true]);
     });
 
-  for (const name of isLong ? corpusCases() : [])
+  for (const name of corpusCases())
     it(`decides as from a full copy for each member of ${name}`, async () => {
       const top = unpackCase(name);
       for (const member of fs.readdirSync(top).filter((each) => fs.statSync(path.join(top, each)).isDirectory()))

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { CoreStorm } from '../../../helpers/core-storm.ts';
-import { rounds } from '../../../helpers/scope.ts';
 
-const SEEDS = Number(process.env['CORE_SEEDS'] ?? rounds(150));
+const SEEDS = Number(process.env['CORE_SEEDS'] ?? 150);
 const FIRST = Number(process.env['CORE_SEED'] ?? 1);
 const TERM_QUIET_TICKS = 150;
 

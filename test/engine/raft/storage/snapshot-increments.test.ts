@@ -12,7 +12,6 @@ import { StorageDamagedError } from '../../../../src/engine/raft/ports/damage.ts
 import type { SnapshotHead, SnapshotManifest } from '../../../../src/engine/raft/ports/snapshot-files.ts';
 import { SnapshotFileStore } from '../../../../src/engine/raft/storage/snapshot-files.ts';
 import { restoreNativeSnapshot } from '../../../../src/engine/products/embedded/recover/restore.ts';
-import { rounds } from '../../../helpers/scope.ts';
 import { CONFIGURATION } from './storage-fixtures.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
@@ -113,7 +112,7 @@ describe('snapshot increments', () => {
       assert.ok((await read(last)).equals(await gather(content())));
       assert.deepEqual(offline(last), []);
     });
-    await fc.assert(property, { numRuns: rounds(60), endOnFailure: true });
+    await fc.assert(property, { numRuns: 60, endOnFailure: true });
   });
 
   it('are saved as the very file that a full snapshot would be', async () => {

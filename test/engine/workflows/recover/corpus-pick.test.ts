@@ -10,7 +10,6 @@ import { comparePairs } from '../../../../src/engine/cluster/pick/divergence.ts'
 import { examine, pick } from '../../../../src/engine/cluster/pick/pick.ts';
 import { corpusCases, truthOf, unpackMember } from '../../../helpers/corpus.ts';
 import type { Truth } from '../../../helpers/corpus.ts';
-import { dividedCases } from '../../../helpers/scope.ts';
 
 interface Case {
   truth: Truth;
@@ -34,7 +33,7 @@ const picked = corpusCases().filter((name) => truthOf(name).members !== undefine
 
 describe('picking from the captured clusters', function () {
   this.timeout(30_000);
-  for (const name of dividedCases(picked, 20)) {
+  for (const name of picked) {
     it(`${name}: source and divergence as the servers' own tools say`, async () => {
       const { truth, evidences, readings } = await survey(name);
       const pairs = comparePairs(evidences, (evidence) => readings.get(evidence));

@@ -4,7 +4,6 @@ import { rankMembers } from '../../../../src/engine/cluster/pick/rank.ts';
 import type { SurveyedMember } from '../../../../src/engine/cluster/pick/survey.ts';
 import { AbstractCluster, randomFrom } from './abstract-cluster.ts';
 import type { ModelRules } from './abstract-cluster.ts';
-import { rounds } from '../../../helpers/scope.ts';
 
 const RAFT: ModelRules = { erratum: true, configurationCounts: 'at-append' };
 const UNATTESTED = { noMembershipChange: false, voters: null };
@@ -61,7 +60,7 @@ describe('the recovery theorem against an abstract model of Raft', function () {
   this.timeout(60_000);
 
   it('names no source as proven that lacks a committed entry, in a million surveys', () => {
-    const surveys = rounds(1_000_000);
+    const surveys = 1_000_000;
     const tally = run(surveys, 20260101, RAFT);
     assert.ok(tally.surveys >= surveys);
     assert.ok(tally.proven > surveys / 10, `only ${tally.proven} surveys were proven`);
@@ -70,7 +69,7 @@ describe('the recovery theorem against an abstract model of Raft', function () {
   });
 
   it('holds as well where configurations count from their commit on', () => {
-    assert.equal(run(rounds(200_000), 7, { ...RAFT, configurationCounts: 'at-apply' }).wrong, 0);
+    assert.equal(run(200_000, 7, { ...RAFT, configurationCounts: 'at-apply' }).wrong, 0);
   });
 
   it('fails when a rolled-back disk counts as whole, so the check can fail', () => {
@@ -85,7 +84,7 @@ describe('the recovery theorem against an abstract model of Raft', function () {
     it(`the only voter of its newest configuration holds all that was committed, ${configurationCounts}`, () => {
       const alone = { disks: 0, wrong: 0 };
       const random = randomFrom(17);
-      for (let clusters = 0; clusters < rounds(40_000); clusters++) {
+      for (let clusters = 0; clusters < 40_000; clusters++) {
         // Small ones shrink to one voter often.
         const cluster = new AbstractCluster(3, 2, random, { ...RAFT, configurationCounts });
         for (let steps = 40 + random(120); steps > 0; steps--) cluster.step();
@@ -98,7 +97,7 @@ describe('the recovery theorem against an abstract model of Raft', function () {
           if (cluster.lacksCommitted(at, last.index)) alone.wrong += 1;
         }
       }
-      assert.ok(alone.disks > rounds(100), `only ${alone.disks}`);
+      assert.ok(alone.disks > 100, `only ${alone.disks}`);
       assert.equal(alone.wrong, 0);
     });
 

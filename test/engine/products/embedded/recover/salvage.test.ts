@@ -21,9 +21,8 @@ import {
 } from './damaged-members.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { undoPlan } from '../../../../helpers/undo-plan.ts';
-import { rounds } from '../../../../helpers/scope.ts';
 
-const SEEDS = Number(process.env['RAFT_INSPECTOR_SALVAGE_SEEDS'] ?? rounds(10));
+const SEEDS = Number(process.env['RAFT_INSPECTOR_SALVAGE_SEEDS'] ?? 10);
 const FIRST_SEED = Number(process.env['RAFT_INSPECTOR_SALVAGE_FROM'] ?? 1);
 
 describe('the last resort: a damaged member of the embedded engine', function () {

@@ -5,10 +5,9 @@ import type { MemberReading } from '../../../../../src/engine/model/reading.ts';
 import { decodeEtcdEntry } from '../../../../../src/engine/products/etcd/disk/requests.ts';
 import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { corpusCases, truthOf, unpackMember, type Truth } from '../../../../helpers/corpus.ts';
-import { dividedCases } from '../../../../helpers/scope.ts';
 
 const cases = corpusCases().filter((name) => name.startsWith('etcd/'));
-const members = dividedCases(cases, 5).flatMap((name) =>
+const members = cases.flatMap((name) =>
   Object.entries<Truth>(truthOf(name).members ?? {}).map(([member, truth]) => ({ name, member, truth })),
 );
 

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { corpusCases, truthOf, unpackMember } from '../../../../helpers/corpus.ts';
 import { failures, stage } from './staged.ts';
-import { divided } from '../../../../helpers/scope.ts';
 
 /** Members of 3.6 and 3.7: Debian has no such server, so what is written for it is read back by our own reader only. */
 const cases = corpusCases()
@@ -17,7 +16,7 @@ describe('etcd targets on 3.6 and 3.7 directories', () => {
     if (parent !== null) fs.rmSync(parent, { recursive: true, force: true });
   });
 
-  for (const { name, truth } of divided(cases, 3)) {
+  for (const { name, truth } of cases) {
     const member = truth.expected_source as string;
     const boot = truth.members[member].boot_check_full_log ?? truth.members[member].boot_check;
 

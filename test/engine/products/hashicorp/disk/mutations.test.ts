@@ -8,10 +8,9 @@ import { raftWalReader } from '../../../../../src/engine/products/hashicorp/disk
 import { CONSUL_DISKS, layConsulDisk, type ConsulDisk } from '../../../../helpers/consul-disks.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { Chance, MutableTree, trimPreallocation } from '../../../../helpers/mutations.ts';
-import { rounds } from '../../../../helpers/scope.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const ROUNDS = rounds(80);
+const ROUNDS = 80;
 const MAX_MS = 3000;
 
 /** A member of the corpus, or a data directory of Consul with a peers.json that waits. */

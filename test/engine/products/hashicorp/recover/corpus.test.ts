@@ -8,7 +8,6 @@ import { corpusCases } from '../../../../helpers/corpus.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { apply, copyCase, planFor, recoverableCases, serverIdsOf } from './plan-and-apply.ts';
 import { commandsOf, failed, removeAll } from './recover-directory.ts';
-import { divided } from '../../../../helpers/scope.ts';
 import { undoPlan } from '../../../../helpers/undo-plan.ts';
 
 /** Names, sizes and bytes; times are not kept by an undo in every place. */
@@ -22,7 +21,7 @@ describe('every recoverable case of the corpus: plan, apply, read back, undo', f
   this.timeout(60_000);
   afterEach(removeAll);
 
-  for (const { name, sources, members } of divided(recoverableCases(corpusCases()), 6)) {
+  for (const { name, sources, members } of recoverableCases(corpusCases())) {
     const isWal = name.includes('/wal-');
     it(`${name}${isWal ? ' (checked by our reader only)' : ''}`, async () => {
       const copy = copyCase(name);

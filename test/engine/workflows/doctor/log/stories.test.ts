@@ -5,7 +5,6 @@ import path from 'node:path';
 import zlib from 'node:zlib';
 import { ROOT } from '../../../../helpers/cli.ts';
 import { explainText, findWrongAnswers, linesAt, type Story, withPodNames } from '../../../../helpers/log-stories.ts';
-import { sampled } from '../../../../helpers/scope.ts';
 
 const FIXTURES = path.join(ROOT, 'fixtures/logs');
 const TIME = /\d{4}[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:\.(\d+))?/;
@@ -96,7 +95,7 @@ describe('doctor --log on recorded logs of real clusters', () => {
     it(`gives the same answers about ${name} in any order and form`, async () => {
       const story = read();
       const wrong: string[] = [];
-      for (const moment of sampled(story.moments, 4)) {
+      for (const moment of story.moments) {
         const members = linesAt(story, moment);
         const witness = members[moment.fault?.witness ?? 0]!;
         const inputs = [

@@ -10,7 +10,6 @@ import {
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { resealMeta } from '../../../../../helpers/bbolt-writer.ts';
 import { writeBackend } from './backend.ts';
-import { rounds } from '../../../../../helpers/scope.ts';
 import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 let directory: string;
@@ -86,7 +85,7 @@ describe('hostile etcd backends', () => {
     let state = 42;
     const draw = (below: number) =>
       Math.floor(((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32) * below);
-    for (let round = 0; round < rounds(600); round++) {
+    for (let round = 0; round < 600; round++) {
       const mutate = (bytes: Buffer) => {
         for (let n = 1 + draw(4); n > 0; n--) {
           const at = draw(bytes.length - 8);

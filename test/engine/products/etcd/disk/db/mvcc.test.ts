@@ -5,7 +5,6 @@ import { crc32c } from '../../../../../../src/engine/system/crc32c.ts';
 import { readEtcdDb, readSnapshotStatus } from '../../../../../../src/engine/products/etcd/disk/db/index.ts';
 import { FileSource } from '../../../../../../src/engine/system/file-source.ts';
 import { rowOf, writeBackend, type Change } from './backend.ts';
-import { rounds } from '../../../../../helpers/scope.ts';
 import { temporaryDirectory } from '../../../../../helpers/temporary-directory.ts';
 
 let directory: string;
@@ -66,7 +65,7 @@ function plainHash(changes: Change[], compact: number, at: number): number {
 describe('HashKV', () => {
   it('equals the plain computation over drawn histories, compactions and revisions', () => {
     const file = path.join(directory, 'db');
-    for (let seed = 1; seed <= rounds(400); seed++) {
+    for (let seed = 1; seed <= 400; seed++) {
       const { changes, compact, at } = history(seed);
       writeBackend(file, changes, compact);
       using source = FileSource.open(file);
@@ -80,7 +79,7 @@ describe('HashKV', () => {
 
   it('is the same from one pass over the pages as row by row', () => {
     const file = path.join(directory, 'db');
-    for (let seed = 1; seed <= rounds(400); seed++) {
+    for (let seed = 1; seed <= 400; seed++) {
       const { changes, compact } = history(seed);
       writeBackend(file, changes, compact);
       using source = FileSource.open(file);

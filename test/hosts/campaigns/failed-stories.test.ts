@@ -1,0 +1,19 @@
+// Seeds of `npm run test:outages:hosts` that have failed. The stories in compound-outages.test.ts check single answers.
+import assert from 'node:assert/strict';
+import { skipWithout } from '../../helpers/skip-without.ts';
+import { isPassed } from '../../outages/real/judge.ts';
+import { playOnHosts } from '../../outages/real/play.ts';
+import { drawStory, formatStory } from '../../outages/story.ts';
+import { bedMissing } from '../bed/bed.ts';
+
+const SEEDS = [['vault', 546]] as const;
+
+describe('stories that have failed on real servers', function () {
+  this.timeout(900_000);
+  for (const [product, seed] of SEEDS)
+    it(`${product}, seed ${seed}: ${formatStory(drawStory(seed))}`, async function () {
+      skipWithout(this, bedMissing({ product }));
+      const { verdict, reason, trail } = await playOnHosts(product, drawStory(seed));
+      assert.ok(isPassed(verdict), `${verdict}: ${reason} ${trail.join(' ')}`);
+    });
+});
