@@ -39,7 +39,7 @@ describe('hosts: a drill on etcd that does not go as planned', function () {
     assert.deepEqual([await etcdMemberIds(bed()), await settings()], before);
   });
 
-  for (const phase of ['set data aside', 'plan', 'start etcd-', 'join etcd-'])
+  for (const phase of ['set data aside', 'plan', 'start etcd-', 'verify etcd-', 'join etcd-'])
     it(`is put right by the same command after kill -9 at "${phase}"`, async () => {
       const { preview, execute } = await previewDrill(bed(), 'quorum-loss-3');
       const running = bed().spawnCli(execute);

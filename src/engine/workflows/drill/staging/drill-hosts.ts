@@ -236,7 +236,8 @@ export class DrillHosts implements MemberControl {
     try {
       if (prepared.conflict !== null) throw prepared.conflict;
       const { situation, summary } = prepared.preview;
-      if (!expected.includes(situation))
+      // The survivor already serves before its rebuild has been verified.
+      if (!expected.includes(situation) && !prepared.continuesRebuild)
         throw new CheckFailedError(`recover run found another situation than the drill expects: ${summary}`, '');
       const report = await prepared.execute();
       const { healthy, wanted } = report.voters;

@@ -44,6 +44,8 @@ export interface PreparedRun {
   readonly obstacles: readonly InspectorError[];
   /** Whether `execute` has anything to do or to record. */
   readonly hasWork: boolean;
+  /** Whether it goes on with a rebuild that an earlier run has begun in this case, and so gives up nothing new. */
+  readonly continuesRebuild: boolean;
   /**
    * Carries out the preview, and releases the locks. The result is `partial` if voters are still missing.
    * @throws {DriftError} `hosts-changed`, if the preview no longer holds.
@@ -98,6 +100,7 @@ class Run {
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
     const isRebuild = first.course.source !== null;
+    const begun = this.runCase.journal.rebuild;
     const isHealthy = !hasWork && first.course.situation === 'healthy';
     const pods = isHealthy ? await awaitReadyPods(first.survey, false) : undefined;
     if (isConfirmed && isRebuild && this.runCase.promisesNoLoss) throw hostsChanged(first.course);
@@ -109,6 +112,7 @@ class Run {
       conflict: first.course.conflict,
       obstacles: first.forecast.obstacles,
       hasWork,
+      continuesRebuild: isRebuild && begun !== null && begun.stage !== 'verified',
       release: () => this.release(),
       soFar: () =>
         this.isBegun ? { ...incidentReport(this.runCase.journal, 'partial', null), serversNow: this.serversNow } : null,
