@@ -91,7 +91,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     return { root, dataDir, plan, file, original: tree(dataDir, isMountPoint) };
   }
 
-  // A short run has one exchange in each layout.
+  // Outside the soak, there is one exchange in each layout.
   const swaps = Object.entries(SWAPS).filter((_, at) => LONG || at === (isMountPoint ? 2 : 0));
   for (const [name, swap] of swaps) {
     it(`apply, exchanging ${name}: a re-run finishes, undo gives the original back`, async () => {

@@ -58,7 +58,7 @@ function killEverywhere(suite: Suite, mounts: Mounts | null): void {
     children.remove();
   });
 
-  // A short run has one case of each store, in one of the two layouts.
+  // Outside the soak, there is one case of each store, in one of the two layouts.
   const short = isMountPoint ? ['etcd/acked-beyond-commit-3614', 'native/v1-healthy'] : ['consul/quorum-loss-187'];
   for (const sample of CASES.filter(({ name }) => LONG || short.includes(name))) {
     it(`apply and undo of ${sample.name} ${sample.words.join(' ')}`, async () => {

@@ -13,7 +13,7 @@ import { ensureBuilt, ROOT } from './cli.ts';
 import { TcpProxy } from './tcp-proxy.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
-/** Set by the long script: a shared machine says nothing about time. */
+/** Only the soak judges times, because it runs one test at a time. */
 const JUDGES_TIME = process.env['RAFT_INSPECTOR_JUDGE_TIME'] === '1';
 const LOAD = { clients: 8, rate: 150, minRate: JUDGES_TIME ? 100 : 1, warmupMs: 500, timeoutMs: 5000 };
 

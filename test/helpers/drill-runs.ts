@@ -10,7 +10,7 @@ import { scenarioNamed } from '../../src/engine/workflows/drill/scenarios/index.
 import { BIN, ensureBuilt, type Envelope } from './cli.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
-/** A busy machine must not decide: safety is judged here, and times are printed. The long script judges times as well. */
+/** A busy machine must not decide: safety is judged here, and times are printed. The soak judges times as well. */
 const PATIENT: Record<string, number> =
   process.env['RAFT_INSPECTOR_JUDGE_TIME'] === '1'
     ? {}

@@ -12,12 +12,12 @@ export const EARLY_RELEASES = ['f47823b', '582d6975'] as const;
 /** The first release that has `recover run`. */
 export const RUN_RELEASE = '1a525ec8';
 
-export const RELEASES = [...EARLY_RELEASES, RUN_RELEASE] as const;
-
 /** The release whose unfinished recoveries, on hosts and in a StatefulSet, every later version finishes and undoes. */
 export const CASE_RELEASE = '9ea5cd4c';
 
-type Release = (typeof RELEASES)[number] | typeof CASE_RELEASE;
+export const RELEASES = [...EARLY_RELEASES, RUN_RELEASE, CASE_RELEASE] as const;
+
+type Release = (typeof RELEASES)[number];
 
 /** Builds a released version of this tool once, from its history: for members that still run it. */
 export function releasedBuild(commit: Release = 'f47823b'): { bin: string } | { missing: string } {

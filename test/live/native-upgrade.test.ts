@@ -9,7 +9,7 @@ import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-r
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
 import { cli, until } from '../helpers/lab.ts';
 import { NativeTrio } from '../helpers/native-trio.ts';
-import { RELEASES, releasedBuild, RUN_RELEASE } from '../helpers/released-build.ts';
+import { EARLY_RELEASES, RELEASES, releasedBuild } from '../helpers/released-build.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { RetryingWriter } from '../helpers/retrying-writer.ts';
 import { skipSaying } from '../helpers/skip-without.ts';
@@ -95,8 +95,8 @@ for (const release of RELEASES)
       assert.equal(list.code, 0);
     });
 
-    // This release has the newest feature level already.
-    if (release === RUN_RELEASE) return;
+    // Later releases have the newest feature level already.
+    if (!EARLY_RELEASES.some((early) => early === release)) return;
 
     it('have the new features once they are switched on, last, and a member of the old version then ends', async () => {
       const enable = (...words: string[]) =>

@@ -28,73 +28,82 @@ export function build(): void {
     throw new Error('The build failed, so no test was run.');
 }
 
-/** Runs of mocha that may overlap. They share the claims on ports, and all end if this process is interrupted. */
-export class MochaRuns {
-  private readonly directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-run-'));
-  private readonly claims = path.join(this.directory, 'ports');
-  private readonly running = new Map<ChildProcess, { startedAtMs: number; group: ControlGroup }>();
-  private isInterrupted = false;
+const running = new Map<ChildProcess, { startedAtMs: number; group: ControlGroup }>();
+let sharedClaims: string | undefined;
+let isInterrupted = false;
 
-  constructor() {
-    fs.mkdirSync(this.claims);
-    process.once('exit', () => fs.rmSync(this.directory, { recursive: true, force: true }));
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => void this.interrupt());
-  }
+/** Each run has a session of its own, which Ctrl-C does not reach. */
+export function endRunsOnSignal(): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => void interrupt());
+}
 
-  async run({ files, options = [], row, log }: MochaRun): Promise<MochaResult> {
-    const own = fs.mkdtempSync(path.join(this.directory, 'report-'));
-    const [report, skips] = [path.join(own, 'tests.json'), path.join(own, 'skips.ndjson')];
-    const output = log === undefined ? 'inherit' : fs.openSync(log, 'w');
-    const words = ['--reporter', './test/runner/reporter.cjs', '--require', './test/runner/select-tests.ts'];
-    const [group, startedAtMs] = [new ControlGroup(), Date.now()];
-    const child = spawn(process.execPath, ['node_modules/mocha/bin/mocha.js', ...words, ...options, ...files], {
-      cwd: ROOT,
-      detached: true,
-      stdio: ['ignore', output, output],
-      env: {
-        ...process.env,
-        // No test leaves this machine, and with it each of thousands of processes takes 60 ms longer to start.
-        NODE_EXTRA_CA_CERTS: undefined,
-        AWS_EC2_METADATA_DISABLED: 'true',
-        RAFT_INSPECTOR_PORT_CLAIMS: this.claims,
-        RAFT_INSPECTOR_TEST_REPORT: report,
-        RAFT_INSPECTOR_TEST_SKIPS: skips,
-        RAFT_INSPECTOR_TEST_ROW: row,
-      },
-    });
-    group.add(child.pid!);
-    this.running.set(child, { startedAtMs, group });
-    const [code] = (await once(child, 'exit')) as [number | null];
-    // An interrupted run has no result.
-    if (this.isInterrupted) return new Promise(() => {});
-    const times = { seconds: (Date.now() - startedAtMs) / 1000, cpuSeconds: group.readCpuSeconds() };
-    if (output !== 'inherit') fs.closeSync(output);
-    await group.remove();
-    this.running.delete(child);
-    this.releaseOldClaims();
+async function interrupt(): Promise<void> {
+  if (isInterrupted) return;
+  isInterrupted = true;
+  for (const child of running.keys())
+    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, 'SIGKILL');
+  await Promise.all([...running.values()].map(({ group }) => group.remove()));
+  console.error('The tests were interrupted.');
+  process.exit(130);
+}
 
-    const tests = withSkipReasons(readLines<TestResult[]>(report).flat(), readLines<Skip>(skips));
-    if (hasFailed(tests) || (code === 0 && fs.existsSync(report))) return { tests, ...times };
-    const reason = `it ended with ${code ?? 'a signal'}, and reported no failed test`;
-    return { tests: [...tests, { file: files[0] ?? '', title: 'mocha', state: 'failed', ms: 0, reason }], ...times };
-  }
+export async function runMocha({ files, options = [], row, log }: MochaRun): Promise<MochaResult> {
+  const claims = openClaims();
+  const own = fs.mkdtempSync(path.join(path.dirname(claims), 'report-'));
+  const [report, skips] = [path.join(own, 'tests.json'), path.join(own, 'skips.ndjson')];
+  const output = log === undefined ? 'inherit' : fs.openSync(log, 'w');
+  const words = ['--reporter', './test/runner/reporter.cjs', '--require', './test/runner/select-tests.ts'];
+  const [group, startedAtMs] = [new ControlGroup(), Date.now()];
+  const child = spawn(process.execPath, ['node_modules/mocha/bin/mocha.js', ...words, ...options, ...files], {
+    cwd: ROOT,
+    detached: true,
+    stdio: ['ignore', output, output],
+    env: {
+      ...process.env,
+      // No test leaves this machine, and with it each of thousands of processes takes 60 ms longer to start.
+      NODE_EXTRA_CA_CERTS: undefined,
+      AWS_EC2_METADATA_DISABLED: 'true',
+      RAFT_INSPECTOR_PORT_CLAIMS: claims,
+      RAFT_INSPECTOR_TEST_REPORT: report,
+      RAFT_INSPECTOR_TEST_SKIPS: skips,
+      RAFT_INSPECTOR_TEST_ROW: row,
+    },
+  });
+  group.add(child.pid!);
+  running.set(child, { startedAtMs, group });
+  const [code] = (await once(child, 'exit')) as [number | null];
+  // An interrupted run has no result.
+  if (isInterrupted) return new Promise(() => {});
+  const times = { seconds: (Date.now() - startedAtMs) / 1000, cpuSeconds: group.readCpuSeconds() };
+  if (output !== 'inherit') fs.closeSync(output);
+  await group.remove();
+  running.delete(child);
+  releaseOldClaims(claims);
 
-  /** A long run would use up the ports. A claim that is older than every running process belongs to none of them. */
-  private releaseOldClaims(): void {
-    const oldestMs = Math.min(Date.now(), ...[...this.running.values()].map(({ startedAtMs }) => startedAtMs));
-    for (const port of fs.readdirSync(this.claims)) {
-      const claim = path.join(this.claims, port);
-      if (fs.statSync(claim).mtimeMs < oldestMs) fs.rmSync(claim);
-    }
-  }
+  const tests = withSkipReasons(readLines<TestResult[]>(report).flat(), readLines<Skip>(skips));
+  const hasReport = fs.existsSync(report);
+  fs.rmSync(own, { recursive: true });
+  if (hasFailed(tests) || (code === 0 && hasReport)) return { tests, ...times };
+  const reason = `it ended with ${code ?? 'a signal'}, and reported no failed test`;
+  return { tests: [...tests, { file: files[0] ?? '', title: 'mocha', state: 'failed', ms: 0, reason }], ...times };
+}
 
-  private async interrupt(): Promise<never> {
-    this.isInterrupted = true;
-    for (const child of this.running.keys())
-      if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, 'SIGKILL');
-    await Promise.all([...this.running.values()].map(({ group }) => group.remove()));
-    console.error('The tests were interrupted.');
-    process.exit(130);
+/** Runs overlap, so they share one directory of claims on ports. */
+function openClaims(): string {
+  if (sharedClaims !== undefined) return sharedClaims;
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-run-'));
+  process.once('exit', () => fs.rmSync(directory, { recursive: true, force: true }));
+  sharedClaims = path.join(directory, 'ports');
+  fs.mkdirSync(sharedClaims);
+  return sharedClaims;
+}
+
+/** Hours of tests would use up the ports. A claim that is older than every running process belongs to none of them. */
+function releaseOldClaims(claims: string): void {
+  const oldestMs = Math.min(Date.now(), ...[...running.values()].map(({ startedAtMs }) => startedAtMs));
+  for (const port of fs.readdirSync(claims)) {
+    const claim = path.join(claims, port);
+    if (fs.statSync(claim).mtimeMs < oldestMs) fs.rmSync(claim);
   }
 }
 

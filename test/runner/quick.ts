@@ -1,6 +1,6 @@
 // npm test -- [--times] [--jobs N] [options of mocha] [files]
 // Builds the tool, and runs the quick tests. A file that is named runs whole, whatever its tier.
-import { build, MochaRuns } from './mocha.ts';
+import { build, endRunsOnSignal, runMocha } from './mocha.ts';
 import { hasFailed, renderOutcome, type TestResult } from './outcome.ts';
 import { BEDS_AT_A_TIME } from './schedule.ts';
 import { listQuickFiles, needsBed, readTable } from './table.ts';
@@ -21,12 +21,12 @@ const groups = [
 ];
 
 build();
-const runs = new MochaRuns();
+endRunsOnSignal();
 const tests: TestResult[] = [];
 for (const group of groups.filter((each) => each.files.length > 0)) {
   const jobs = options.includes('--jobs') ? [] : ['--jobs', String(group.jobs)];
   const row = named.length > 0 ? undefined : 'quick';
-  tests.push(...(await runs.run({ files: group.files, options: ['--parallel', ...jobs, ...options], row })).tests);
+  tests.push(...(await runMocha({ files: group.files, options: ['--parallel', ...jobs, ...options], row })).tests);
 }
 
 const msByFile = new Map<string, number>();

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { findTouched, isBelow } from './changed.ts';
 import { listChangedFiles, nameCheckout } from './checkout.ts';
-import { build, type MochaResult, MochaRuns } from './mocha.ts';
+import { build, endRunsOnSignal, type MochaResult, runMocha } from './mocha.ts';
 import { hasFailed, renderCounts, renderOutcome } from './outcome.ts';
 import { Results } from './results.ts';
 import { estimateSeconds, runOverlapping, takeShard } from './schedule.ts';
@@ -64,10 +64,11 @@ async function main(): Promise<number> {
   }
 
   if (open.length > 0) build();
-  const [runs, startedAtMs] = [new MochaRuns(), Date.now()];
+  endRunsOnSignal();
+  const startedAtMs = Date.now();
   await runOverlapping(open, async (row) => {
     const log = results.fileOf(row, 'log');
-    const result = await runs.run({ files: [row.file], options: ['--exit'], row: row.id, log });
+    const result = await runMocha({ files: [row.file], options: ['--exit'], row: row.id, log });
     results.write(row, result);
     done.set(row, result);
     const [verdict, seconds] = [hasFailed(result.tests) ? 'FAILED' : 'ok', Math.round(result.seconds)];

@@ -18,7 +18,7 @@ describe('simulator', () => {
     it(`seed ${seed} of the corpus: ${why}`, async () => assert.deepEqual((await replaySeed(seed, 0)).violations, []));
   }
 
-  it('drawn seeds keep every invariant, and recovery tells the truth; long/ runs 400', async function () {
+  it('drawn seeds keep every invariant, and recovery tells the truth', async function () {
     this.timeout(180_000);
     const report = await runPart({ from: 1, seeds: 12, bugs: [] });
     assert.deepEqual(report.failures, [], renderReport(report));

@@ -5,16 +5,12 @@ import { checkQuorumLoss, DrillRuns } from '../../helpers/drill-runs.ts';
 import { until } from '../../helpers/lab.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 
-/** How often each loss of a majority is drilled; the long script says 20. */
+/** How often each loss of a majority is drilled. */
 const RUNS = Number(process.env['RAFT_INSPECTOR_DRILLS'] ?? 1);
-/** The others, one after the other, or `all` that need no list of faults; without a word a few stand for them. */
-const ASKED = process.env['RAFT_INSPECTOR_DRILL_SCENARIOS'] ?? 'backup-only';
-const OTHERS =
-  ASKED === 'all'
-    ? catalogue()
-        .map(({ name }) => name)
-        .filter((name) => name !== 'faults' && !name.startsWith('quorum-loss'))
-    : ASKED.split(',').filter((name) => name !== '');
+/** The other scenarios that need no list of faults. */
+const OTHERS = catalogue()
+  .map(({ name }) => name)
+  .filter((name) => name !== 'faults' && !name.startsWith('quorum-loss'));
 
 describe(`lab: drills on real processes, each loss of a majority ${RUNS} time${RUNS > 1 ? 's' : ''}`, function () {
   this.timeout(300_000 * Math.max(1, RUNS));
@@ -22,15 +18,15 @@ describe(`lab: drills on real processes, each loss of a majority ${RUNS} time${R
   before(() => drills.start());
   after(() => drills.end());
 
-  // In a short run, test/lab/drills.test.ts covers the loss of a majority.
-  for (const nodes of RUNS === 1 ? [] : ([3, 5] as const)) {
+  // test/lab/drills.test.ts has one drill of three members.
+  for (const nodes of RUNS === 1 ? ([5] as const) : ([3, 5] as const)) {
     it(`${nodes} members lose their majority and come back`, async () => {
       for (let at = 0; at < RUNS; at += 1) checkQuorumLoss(await drills.run(`quorum-loss-${nodes}`), nodes);
       assert.deepEqual(drills.left(), [], 'nothing is left behind');
     });
   }
 
-  for (const machine of ASKED === 'all' ? ['jobs', 'config', 'registry'] : [])
+  for (const machine of ['jobs', 'config', 'registry'])
     it(`members of ${machine} lose their majority and come back`, async () =>
       checkQuorumLoss(await drills.run('quorum-loss-3', { machine }), 3));
 

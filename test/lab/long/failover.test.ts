@@ -6,7 +6,7 @@ import { TestLab, until } from '../../helpers/lab.ts';
 import { Load } from '../../helpers/load.ts';
 
 const RUNS = Number(process.env['RAFT_INSPECTOR_FAILOVERS'] ?? 3);
-/** Judged by the long script only: a shared machine says nothing about time. */
+/** Only the soak judges times, because it runs one test at a time. */
 const LIMIT_MS =
   process.env['RAFT_INSPECTOR_FAILOVER_LIMIT_MS'] === undefined
     ? null

@@ -6,7 +6,7 @@ import { RaftClient } from '../../../src/engine/raft/client/raft-client.ts';
 import type { NodeStatus } from '../../../src/engine/raft/ports/node-api.ts';
 import { Chaos } from '../../helpers/chaos.ts';
 
-/** Runs of each variant; the long script says 5. Without a number one victim and moment stand for all. */
+/** Runs of each variant, which the soak sets. Without a number, one victim and moment stand for all. */
 const RUNS = process.env['RAFT_INSPECTOR_CHAOS_RUNS'];
 const VICTIMS = ['leader', 'follower', 'subject'] as const;
 const MOMENTS = ['on the leader alone', 'on a minority', 'committed, not applied', 'its reply held'] as const;

@@ -5,7 +5,7 @@ import { RetriedJobs } from '../../../src/engine/workflows/drill/scenarios/failo
 import { NO_APPENDS } from '../../../src/engine/workflows/drill/stage/lab-stage.ts';
 import { Chaos } from '../../helpers/chaos.ts';
 
-/** Kills in each window; the long script says 20. Without a number one window stands for all. */
+/** Kills in each window, which the soak sets. Without a number, one window stands for all. */
 const RUNS = process.env['RAFT_INSPECTOR_CHAOS_RUNS'];
 const WINDOWS = ['on the leader alone', 'on one follower, its ack held', 'committed, the reply held'] as const;
 const JOBS = 3;

@@ -9,7 +9,7 @@ import { Load } from '../../helpers/load.ts';
 
 const RUNS = Number(process.env['RAFT_INSPECTOR_PARTITIONS'] ?? 1);
 const CUT_MS = Number(process.env['RAFT_INSPECTOR_PARTITION_MS'] ?? 2500);
-/** Set by the long script: a shared machine says nothing about time. */
+/** Only the soak judges times, because it runs one test at a time. */
 const JUDGES_TIME = process.env['RAFT_INSPECTOR_JUDGE_TIME'] === '1';
 const CALL_MS = 700;
 

@@ -11,6 +11,7 @@ import { markOf, NO_TIMERS } from '../../../helpers/write-ahead.ts';
 import { Prng } from '../../../sim/prng.ts';
 
 const SEEDS = Number(process.env['RAFT_INSPECTOR_WAL_SEEDS'] ?? 6);
+const FROM = Number(process.env['RAFT_INSPECTOR_WAL_FROM'] ?? 1);
 const LIVES = 8;
 
 interface Medium {
@@ -122,7 +123,7 @@ function contentOf(store: KvReader): string {
 describe('write-ahead file: power failures', () => {
   const reached = { laps: 0, inFile: 0 };
 
-  for (let seed = 1; seed <= SEEDS; seed++)
+  for (let seed = FROM; seed < FROM + SEEDS; seed++)
     it(`keeps every acknowledged commit, and any other whole or not at all, seed ${seed}`, async function () {
       this.timeout(60_000);
       const prng = Prng.fromSeed(String(seed));
