@@ -8,17 +8,11 @@ import type { Progress } from '../../model/reading.ts';
 import { type DownloadedSnapshot, warnIfUnconfirmed } from '../../operations/snapshot/save.ts';
 import { readCatalog } from './catalog.ts';
 import { encryptTo } from './encryption.ts';
+import { type Admitted, findKnownRecord, judgeSnapshot } from './history/admission.ts';
 import { describeUnplaced } from './history/findings.ts';
-import {
-  isStranger,
-  mayBeRefused,
-  type Observed,
-  type Placement,
-  placeSnapshot,
-  seemsEmptied,
-} from './history/placement.ts';
+import { mayBeRefused, type Observed, type Placement } from './history/placement.ts';
 import { describePoint } from './history/target.ts';
-import type { Catalog } from './history/types.ts';
+import type { Catalog, Timeline } from './history/types.ts';
 import { findOlderShipper, isShipping } from './lease.ts';
 import type { Chunks, ObjectStore } from './object-store.ts';
 import {
@@ -56,7 +50,11 @@ export interface SavedSnapshot {
   readonly findings: readonly Finding[];
 }
 
-/** Takes a snapshot, decides where it belongs, and stores it. @throws {RefusedError} `other-cluster`. */
+/**
+ * Takes a snapshot, decides where it belongs, and stores it. Nothing is uploaded before the snapshot is admitted, its
+ * record is written only after the upload, and a refusal is lifted only after the record.
+ * @throws {RefusedError} `other-cluster`.
+ */
 export async function saveToRepository(
   store: ObjectStore,
   source: BackedUpCluster,
@@ -64,31 +62,20 @@ export async function saveToRepository(
 ): Promise<SavedSnapshot> {
   // The catalog comes first, so a cluster that continues it cannot seem to be behind it.
   const catalog = await readCatalog(store);
-  const known = findKnownRecord(catalog);
   const recipients = chooseRecipients(catalog, options.recipients);
   const encrypt = await encryptTo(recipients);
   const isGuarded = !options.overrides.includes('other-cluster');
+  const isShipper = options.compareWithMember !== undefined;
   const askAll = () => Promise.all(source.endpoints.map((endpoint) => source.ask(endpoint, STATUS_MS)));
   const [addresses, earlier] = await Promise.all([source.readAddresses(), askAll()]);
   if (isGuarded) upholdRefusal(catalog, earlier);
 
   const askedAt = new Date(Date.now()).toISOString();
   return source.withSnapshot(async (taken, read) => {
-    const isShipper = options.compareWithMember !== undefined;
     if ((isShipper || options.mustBeConfirmed === true) && !taken.isCurrent)
       throw new UnreachableError(`no majority has confirmed the snapshot of ${taken.memberName}`, SEE_MEMBERS);
     const states = await askAll();
-    const { index, term, state, confState } = taken.report;
-    const facts = {
-      product: source.kind,
-      clusterId: findClusterId([...states, ...earlier], taken),
-      members: [...(confState?.voters ?? []), ...(confState?.learners ?? [])],
-      addresses: [...new Set([...addresses, ...(taken.origin.addresses ?? [])])],
-      index: index ?? 0,
-      term,
-      revision: state?.revision ?? null,
-    };
-    if (isGuarded && known !== undefined && isStranger(facts, known)) throw refuseStranger(store, known);
+    const facts = describeCluster(source, taken, [...states, ...earlier], addresses);
     const observed: Observed = {
       ...facts,
       isCurrent: taken.isCurrent,
@@ -98,17 +85,16 @@ export async function saveToRepository(
       isShipping: !isShipper && (await isShipping(store)),
     };
     // An empty cluster is refused for that reason, also if the shipper's own member is not part of it.
-    if (isGuarded) await refuseEmptySuccessor(store, catalog, observed);
-    const compared = { ...observed, hasDiverged: (await options.compareWithMember?.(taken, catalog)) ?? false };
-    if (isGuarded && compared.hasDiverged) await refuseEmptySuccessor(store, catalog, compared);
-    const { relation, ...place } = placeSnapshot(catalog, compared);
+    await admit(store, catalog, observed, isGuarded);
+    const hasDiverged = (await options.compareWithMember?.(taken, catalog)) ?? false;
+    const admitted = await admit(store, catalog, { ...observed, hasDiverged }, isGuarded);
+    const { clusterId, placement } = admitted;
+    const { relation, ...place } = placement;
 
     const name = nameByTime(taken.takenAtMs);
-    const object = `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
-    const clusterId = facts.clusterId ?? (relation === 'continues' ? (known?.clusterId ?? null) : null);
+    const object = nameObject(name, recipients);
     const older = isShipper ? null : await findOlderShipper(store, catalog.contents.records);
-    // Format 1 cannot say that a snapshot does not continue the others.
-    const keepsFormat = older !== null && (relation === 'first' || relation === 'continues');
+    const keepsFormat = older !== null && admitted.fitsFormat1;
     const record: SnapshotRecord = {
       format: keepsFormat ? 1 : FORMAT,
       object,
@@ -127,7 +113,7 @@ export async function saveToRepository(
       ...(isShipper && catalog.contents.shipped !== null && { previous: catalog.contents.shipped }),
     };
     await writeJson(store, recordName(record), record);
-    if (catalog.refusal !== null && relation !== 'unplaced') await unlessFailed(store.remove([REFUSAL.name]));
+    if (admitted.liftsRefusal) await unlessFailed(store.remove([REFUSAL.name]));
     return {
       record,
       taken,
@@ -141,9 +127,35 @@ export async function saveToRepository(
   });
 }
 
-/** The newest record that describes the cluster. */
-export function findKnownRecord({ backups }: Catalog): SnapshotRecord | undefined {
-  return backups.find(({ defect }) => defect !== 'no-record')?.record;
+/** @throws {RefusedError} `other-cluster`. */
+async function admit(store: ObjectStore, catalog: Catalog, observed: Observed, isGuarded: boolean): Promise<Admitted> {
+  const judged = judgeSnapshot(catalog, observed, isGuarded);
+  if (judged.verdict === 'stranger') throw refuseStranger(store, judged.known);
+  if (judged.verdict === 'emptied') throw describeRefusal(await storeRefusal(store, judged.newest, observed));
+  return judged;
+}
+
+/** Says which cluster a snapshot is of, and how far that had come. */
+function describeCluster(
+  source: BackedUpCluster,
+  taken: DownloadedSnapshot,
+  states: readonly EndpointState[],
+  addresses: readonly string[],
+) {
+  const { index, term, state, confState } = taken.report;
+  return {
+    product: source.kind,
+    clusterId: findClusterId(states, taken),
+    members: [...(confState?.voters ?? []), ...(confState?.learners ?? [])],
+    addresses: [...new Set([...addresses, ...(taken.origin.addresses ?? [])])],
+    index: index ?? 0,
+    term,
+    revision: state?.revision ?? null,
+  };
+}
+
+function nameObject(name: string, recipients: readonly string[]): string {
+  return `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
 }
 
 /** @throws {UsageError} If the repository is encrypted, and the record that names the keys is lost. */
@@ -212,10 +224,7 @@ function refuseStranger({ location }: ObjectStore, known: SnapshotRecord): Refus
 }
 
 /** The refusal is stored, because the empty cluster would pass this check as soon as it has taken enough writes. */
-async function refuseEmptySuccessor(store: ObjectStore, catalog: Catalog, observed: Observed): Promise<void> {
-  const [newest] = catalog.timelines;
-  if (newest === undefined || placeSnapshot(catalog, observed).relation !== 'replaces') return;
-  if (!seemsEmptied(catalog, newest, observed)) return;
+async function storeRefusal(store: ObjectStore, newest: Timeline, observed: Observed): Promise<Refusal> {
   const refusal: Refusal = {
     refusedAt: new Date(Date.now()).toISOString(),
     clusterId: observed.clusterId,
@@ -224,7 +233,7 @@ async function refuseEmptySuccessor(store: ObjectStore, catalog: Catalog, observ
     index: newest.end.index,
   };
   await writeJson(store, REFUSAL.name, refusal);
-  throw describeRefusal(refusal);
+  return refusal;
 }
 
 /** This needs no snapshot, so a shipper that is refused does not burden the cluster. */

@@ -6,12 +6,13 @@ import { counted, showDuration, showSize } from '../../../model/measure-words.ts
 import { productNamed } from '../../../products/index.ts';
 import { sleep } from '../../../system/wait.ts';
 import { readCatalog } from '../catalog.ts';
+import { findKnownRecord } from '../history/admission.ts';
 import type { Retention } from '../history/retention.ts';
 import type { Catalog } from '../history/types.ts';
 import type { PinnedStore } from '../pinned-store.ts';
 import { prune } from '../prune.ts';
 import { SNAPSHOTS } from '../record.ts';
-import { chooseRecipients, findKnownRecord, saveToRepository } from '../save.ts';
+import { chooseRecipients, saveToRepository } from '../save.ts';
 import type { ClusterLink } from '../shipping/cluster-link.ts';
 import { Follower, type FollowEvent, type FollowOptions, isMistake } from '../shipping/follow.ts';
 import type { MemberChoice } from '../shipping/member.ts';
