@@ -68,30 +68,62 @@ function findOldMember({ server, brokenLinks, course }: HostFindings, list: Memb
   };
 }
 
+/**
+ * The first rule that applies decides. A server that the leader calls healthy is never blamed for a failed check or for
+ * its pod, because it works in spite of them.
+ */
 function findOwnFault(findings: HostFindings, list: MemberList | null, all: readonly HostFindings[]): Fault | null {
-  const { server, member, checks } = findings;
-  const hasLeader = list?.leader != null;
-  if (hasLeader && member?.healthy === true) return server && withLog(whileServing(findings, server, list), findings);
-  const areAllWell = hasLeader && list.members.every(({ healthy }) => healthy);
-  const ofPod = areAllWell && server === null ? null : findPodFault(findings.pod);
+  const { server, member } = findings;
+  const serving = list?.leader == null ? null : list;
+  const isHealthy = serving !== null && member?.healthy === true;
+  if (server === null) return isHealthy ? null : withoutServer(findings, serving);
+  if (isHealthy) return withLog(whileServing(findings, server, serving), findings);
+  const ofPod = findPodFault(findings.pod);
   if (ofPod !== null) return ofPod;
-  if (server === null) return areAllWell ? null : fromObstacle(findings);
-  const serving = hasLeader ? list : null;
+  if (seemsToServe(findings, server, serving)) return withLog(whileServing(findings, server, serving), findings);
+  const fault = whileFailing(findings, server, serving, all);
+  if (fault?.isUnexplained === true) return withLog(findInPeerLogs(findings, all) ?? fault, findings);
+  return withLog(fault, findings);
+}
+
+/** A host whose server could not be examined does not matter while all members are healthy. */
+function withoutServer(findings: HostFindings, list: MemberList | null): Fault | null {
+  if (list?.members.every(({ healthy }) => healthy) === true) return null;
+  return findPodFault(findings.pod) ?? fromObstacle(findings);
+}
+
+/** Whether the server says that it serves, and neither a leader nor a full disk contradicts that. */
+function seemsToServe({ member, checks }: HostFindings, server: ServerFacts, list: MemberList | null): boolean {
   // A follower of Consul or Nomad that cannot write its log keeps running, and still names its leader.
   const isFull = checks.some(({ name, ok }) => ok === false && CAUSE_OF_CHECK[name] === causes.DISK_FULL);
-  if (server.state?.state === 'serving' && !isFull && (member === undefined || !hasLeader))
-    return withLog(whileServing(findings, server, serving), findings);
-  const checked = fromChecks(checks, server) ?? fromCluster(findings, serving);
+  return server.state?.state === 'serving' && !isFull && (member === undefined || list === null);
+}
+
+/**
+ * The sources count in this order: the checks, a conflict with other servers, the log, and the state of the server.
+ * A failed check gives way only to a fault that explains it.
+ * @param list Null unless the cluster was seen to have a leader.
+ */
+function whileFailing(
+  findings: HostFindings,
+  server: ServerFacts,
+  list: MemberList | null,
+  all: readonly HostFindings[],
+): Fault | null {
+  const checked = fromChecks(findings.checks, server) ?? fromCluster(findings, list);
   const suggested = findAuditFault(findings) ?? fromLog(findings, server);
   const conflict = findConflict(findings, all);
-  // The name that a certificate needs is derived from the name of the cluster.
-  const isMisnamed = conflict?.cause === causes.SETTINGS_DIFFER && checked?.cause === causes.CERTIFICATE_WRONG;
-  const fault =
-    (isMisnamed ? conflict : isConsequence(checked, suggested) ? suggested : checked) ??
-    conflict ??
-    suggested ??
-    fromState(findings, server, serving);
-  return withLog(fault?.isUnexplained === true ? (findInPeerLogs(findings, all) ?? fault) : fault, findings);
+  if (isMisnamed(checked, conflict)) return conflict;
+  if (isConsequence(checked, suggested)) return suggested;
+  if (checked !== null) return checked;
+  if (conflict !== null) return conflict;
+  if (suggested !== null) return suggested;
+  return fromState(findings, server, list);
+}
+
+/** The name that a certificate needs is derived from the name of the cluster, which may be the wrong setting. */
+function isMisnamed(checked: Fault | null, conflict: Fault | null): boolean {
+  return checked?.cause === causes.CERTIFICATE_WRONG && conflict?.cause === causes.SETTINGS_DIFFER;
 }
 
 /** Adds what the server has logged about the fault, and what an earlier recovery has left. */
@@ -282,6 +314,15 @@ function fromState(findings: HostFindings, { isRunning, state }: ServerFacts, li
   if (told !== undefined) return { cause: told, evidence };
   // Without a leader, this server may only be waiting for the others.
   if (list === null || state === null || state.state === 'denied') return null;
+  return fromUnhealthyMember(member, state, evidence);
+}
+
+/** The cluster has a leader, and nothing shows why this running server does not follow it. */
+function fromUnhealthyMember(
+  member: HostFindings['member'],
+  state: NonNullable<ServerFacts['state']>,
+  evidence: string[],
+): Fault {
   // A member that gave no index when it was asked, and has answered since, may well be in contact with its peers.
   const wasAskedItself = member !== undefined && (member.isLeader || member.clientUrls !== undefined);
   const hasMissedRequest = wasAskedItself && member.matchIndex === null && state.state === 'serving';
