@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { finding, type Finding } from '../../model/finding.ts';
+import { showDuration } from '../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { commandText } from '../../model/command.ts';
 
@@ -83,12 +84,11 @@ export function judgeAge(
   }
   // A snapshot is at least as old as its file, so the time of a file does prove that it is too old.
   const newest = Number.isFinite(leastMs) ? usable[ages.indexOf(leastMs)] : undefined;
-  const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
   const message =
     newest === undefined
       ? `${target}: no usable snapshot to measure`
       : `${target}: the newest usable snapshot is ${recordedAge(newest, nowMs) === null ? 'at least ' : ''}` +
-        `${seconds(leastMs)} old, limit ${seconds(maxAgeMs)}`;
+        `${showDuration(leastMs)} old, which is over the limit of ${showDuration(maxAgeMs)}`;
   const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
   return { findings: [finding(TOO_OLD, 'warn', message, { fix }), ...ageFindings(reports, nowMs)], isTooOld: true };
 }

@@ -38,6 +38,16 @@ describe('the age of an etcd snapshot', () => {
     return verdict === 'verified' && findings.some(({ rule }) => rule === 'snapshot-age-unknown') ? 'warned' : verdict;
   }
 
+  it('is shown in days and hours if it is over the limit', async () => {
+    const file = path.join(root, 'copy.snap');
+    fs.writeFileSync(file, await stamped(plain, 50 * HOUR_MS));
+    const { findings } = await verifyAll([file], { maxAgeMs: 26 * HOUR_MS });
+    assert.equal(
+      findings.find(({ rule }) => rule === 'snapshot-too-old')?.message,
+      `${file}: the newest usable snapshot is 2 d 2 h old, which is over the limit of 1 d 2 h`,
+    );
+  });
+
   it('is the time that was recorded in it, however new the file is', async () => {
     for (const chunkBytes of [31, 4096, plain.length])
       assert.equal(await judge(await stamped(plain, 0, chunkBytes)), 'verified');
