@@ -13,6 +13,7 @@ const store: Store = {
     hasEntriesInFileOrder: true,
     hasHexIds: false,
     lowersUuidsIn: [],
+    hasRandomIdsIn: [],
     appliesMembershipOnAppend: true,
     hasExactSnapshotMembers: true,
     canChangeAddresses: false,

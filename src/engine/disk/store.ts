@@ -40,6 +40,8 @@ export interface StoreTraits {
   readonly hasHexIds: boolean;
   /** The programs, by `software.name`, that convert a UUID to lower case when they use it as their id. */
   readonly lowersUuidsIn: readonly string[];
+  /** The programs, by `software.name`, whose servers draw their ids at random, so that no two clusters share one. */
+  readonly hasRandomIdsIn: readonly string[];
   /** A membership change takes effect as soon as it is in the log, before it is committed. */
   readonly appliesMembershipOnAppend: boolean;
   /** A snapshot lists exactly the members at its index, and none that were removed before. */

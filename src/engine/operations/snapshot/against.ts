@@ -66,23 +66,34 @@ export function compareOrigin(
   const other = (why: string) => ({ sameness: 'other', why }) as const;
   const stranger = otherProgram(snapshot, member) ?? otherCluster(snapshot, origin, reading);
   if (stranger !== null) return other(stranger);
-  if (known !== null && term !== null && known !== term)
-    return other(`index ${index} has term ${known} in ${label}, term ${term} in the snapshot: another history`);
+  const ofTerms = otherTerm(index, term, known, label);
+  if (ofTerms !== null) return other(ofTerms);
   const hasState = !isStateDamaged(reading);
   const sameness =
     (known === null ? null : compareChain(origin, index, reading)) ??
-    (hasState ? origin.compareWithMember?.(directory) : null) ??
-    null;
+    (hasState ? compareState(origin, directory) : null);
   if (sameness === 'other')
     return other(`the content of the snapshot shows that it is not of the cluster and history of ${label}`);
   const difference =
     (known === null ? null : otherMembers(snapshot, index, reading)) ??
     (hasState ? otherRevision(snapshot, member) : null);
   if (difference !== null) return other(difference);
-  // Where servers draw their ids at random, a shared server with the same term at the same index is proof.
-  const hasRandomIds = storeNamed(member.store).traits.lowersUuidsIn.includes(member.software?.name ?? '');
-  const isMatch = hasRandomIds && snapshot.confState !== null && termAt(member, index) === term;
-  return { sameness: sameness ?? (isMatch ? 'same' : null) };
+  return { sameness: sameness ?? (isProvenByIds(snapshot, index, member) ? 'same' : null) };
+}
+
+function otherTerm(index: LogIndex, term: Term | null, known: Term | null, label: string): string | null {
+  if (known === null || term === null || known === term) return null;
+  return `index ${index} has term ${known} in ${label}, term ${term} in the snapshot: another history`;
+}
+
+function compareState(origin: SnapshotOrigin, directory: string): Sameness {
+  return origin.compareWithMember?.(directory) ?? null;
+}
+
+/** Where servers draw their ids at random, a shared server with the same term at the same index is proof. */
+function isProvenByIds({ confState, term }: SnapshotFileReport, index: LogIndex, member: MemberReport): boolean {
+  const hasRandomIds = storeNamed(member.store).traits.hasRandomIdsIn.includes(member.software?.name ?? '');
+  return hasRandomIds && confState !== null && termAt(member, index) === term;
 }
 
 /** One entry raises the revision by at most one. A restore or a raised revision breaks that rule. */

@@ -15,6 +15,7 @@ const store: Store = {
     hasEntriesInFileOrder: false,
     hasHexIds: false,
     lowersUuidsIn: [],
+    hasRandomIdsIn: [],
     appliesMembershipOnAppend: false,
     hasExactSnapshotMembers: true,
     canChangeAddresses: false,

@@ -17,6 +17,7 @@ const store: Store = {
     hasEntriesInFileOrder: true,
     hasHexIds: true,
     lowersUuidsIn: [],
+    hasRandomIdsIn: [],
     appliesMembershipOnAppend: false,
     hasExactSnapshotMembers: false,
     canChangeAddresses: false,

@@ -9,6 +9,7 @@ export const traits: StoreTraits = {
   hasEntriesInFileOrder: true,
   hasHexIds: false,
   lowersUuidsIn: ['consul', 'nomad'], // `setupNodeID` in their agents
+  hasRandomIdsIn: ['consul', 'nomad'],
   appliesMembershipOnAppend: true,
   hasExactSnapshotMembers: true,
   canChangeAddresses: true,
