@@ -161,9 +161,7 @@ async function takeSecondSample(
     await Promise.all([
       first.leader === null ? null : answerOrError(timeoutMs, (call) => cluster.stateHashes?.(null, call)),
       readSpace(cluster, timeoutMs, first.leader !== null),
-      first.leader === null || first.alarms === undefined
-        ? null
-        : answerOrError(timeoutMs, (call) => cluster.maintenance?.().alarms(call)),
+      readAlarms(cluster, first, timeoutMs),
       access.endpoints.length < 2 ? [] : askOthers(),
       first.leader === null ? null : answersReads(cluster, timeoutMs),
       health.parseVitals === null ? [] : readVitals(first, others, health.parseVitals, tls, probeMs, route),
@@ -208,6 +206,12 @@ function askEachAgain(endpoints: readonly string[], { only }: ClusterAccess, tim
     return isMissed && hasLeader && !hasTimeLimit() ? askEachEndpoint([endpoint], only, PATIENCE * timeoutMs) : replies;
   };
   return Promise.all(endpoints.map(ask)).then((replies) => replies.flat());
+}
+
+/** Returns null without a leader, or if the product has no alarms. */
+function readAlarms(cluster: LiveCluster, { leader, alarms }: MemberList, timeoutMs: number) {
+  if (leader === null || alarms === undefined) return null;
+  return answerOrError(timeoutMs, (call) => cluster.maintenance?.().alarms(call));
 }
 
 /** No step can be planned without the sizes, so they are asked for again. */

@@ -1,5 +1,6 @@
 // A server that cannot write its audit log refuses every request, and still calls itself active.
 import { commandOn } from '../../../sites/transports.ts';
+import type { EndpointState } from '../../../live/endpoint-state.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { AUDIT_BLOCKED } from '../../../model/causes.ts';
 import { shellCommand } from '../../../model/command.ts';
@@ -51,7 +52,7 @@ export async function examineAuditFile(
 export function findAuditFault({ server, auditFile, failsRequests }: HostFindings): Fault | null {
   const [seen] = server?.isRunning === true ? auditSightings(server) : [];
   const state = server?.state?.state;
-  if (seen === undefined || (state === 'serving' ? failsRequests !== true : state !== 'no-leader')) return null;
+  if (seen === undefined || !failsClients(state, failsRequests)) return null;
   const { path = 'its audit device', volume = null, reopen = null } = auditFile ?? {};
   const isFull = volume !== null && volume.freeBytes < FULL_BYTES;
   if (volume !== null && !isFull && seen.line.includes('no space left on device')) return null;
@@ -69,6 +70,13 @@ export function findAuditFault({ server, auditFile, failsRequests }: HostFinding
     command: reopen,
     ...(!(isFull && state === 'serving') && { unconfirmed: ['Only the log shows this cause.'] }),
   };
+}
+
+function failsClients(
+  state: EndpointState['state'] | undefined,
+  failsRequests: HostFindings['failsRequests'],
+): boolean {
+  return state === 'serving' ? failsRequests === true : state === 'no-leader';
 }
 
 function describeFile({ path, volume }: AuditFile): string {

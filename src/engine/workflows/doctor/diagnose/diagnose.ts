@@ -235,10 +235,14 @@ function ofCluster(facts: DiagnosisFacts): Verdict {
   const ownRepair =
     fault.repair ?? (hostFindings.length < countVoters(facts) || hostFindings.length === 0 ? plain.repair : undefined);
   const diagnosis = fault.isUnexplained === true ? admitUnknown(plain, hostFindings, ownRepair) : plain;
-  const isForRecovery =
-    hostFindings.length > 0 &&
-    (fault.cause.returns === 'recover' || list?.unequalStates !== undefined || (isDiverged && next.length === 0));
-  return { diagnosis, next: isForRecovery ? [recover] : next };
+  return { diagnosis, next: isForRecovery(fault, facts) ? [recover] : next };
+}
+
+/** Whether `recover run` is the next step for a fault of the whole cluster. It needs hosts. */
+function isForRecovery({ cause }: Fault, { list, hostFindings, cluster }: DiagnosisFacts): boolean {
+  if (hostFindings.length === 0) return false;
+  if (cause.returns === 'recover' || list?.unequalStates !== undefined) return true;
+  return cause === causes.DIVERGED && cluster.next.length === 0;
 }
 
 /**

@@ -20,7 +20,7 @@ import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts
 import { checkWorkload } from '../cluster/workload-checks.ts';
 import type { RemoteHostReport } from '../host/examine-host.ts';
 import { faultInChecks, faultInError } from './cluster-fault.ts';
-import { diagnose, type Verdict } from './diagnose.ts';
+import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
 import { planRescue } from './lost-files.ts';
@@ -57,26 +57,10 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
   const recover = recoverAll(list, hostFindings, subject);
-  const cluster =
-    found instanceof NoListError
-      ? {
-          fault: faultInError(found.error, found.rows),
-          next: nextWithoutList(found.rows, { connection, hasHosts: hosts !== null }),
-        }
-      : { fault: faultInChecks(found), next: nextInCluster(found, hostFindings, recover, subject) };
-  // With hosts, their examination is done, and the recovery has to name all of them.
-  const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
-  const decided = diagnose({
-    list,
-    cluster: isOutage ? { ...cluster, next: [recover] } : cluster,
-    hostFindings,
-    situation,
-    recover,
-    ofWorkload,
-  });
+  const cluster = judgeCluster(found, list, hostFindings, recover, subject);
+  const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
   const verdict = rescue?.verdict ?? allowForStarts(decided, hostFindings);
-  const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
   const judged = hostFindings.map((each) => ({
@@ -87,8 +71,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     ...verdict,
     hostFindings: judged,
     recover,
-    joinsByItself,
-    learnsNewAddresses,
+    ...findMembershipRules(hosts),
     hasLeader: list?.leader != null,
     recordedVoters: list === null ? voters.length : 0,
   };
@@ -100,6 +83,33 @@ export async function investigate(found: Examination | NoListError, subject: Sub
         ? []
         : reconcileClusterChecks([...(rescue?.checks ?? []), ...found.checks, ...ofWorkload], diagnosed),
   };
+}
+
+/** What the answers of the servers alone show, and the commands for that. */
+function judgeCluster(
+  found: Examination | NoListError,
+  list: MemberList | null,
+  hostFindings: readonly HostFindings[],
+  recover: ToolCommand<'recover run'>,
+  subject: Subject,
+): DiagnosisFacts['cluster'] {
+  const { hosts, connection } = subject;
+  const cluster =
+    found instanceof NoListError
+      ? {
+          fault: faultInError(found.error, found.rows),
+          next: nextWithoutList(found.rows, { connection, hasHosts: hosts !== null }),
+        }
+      : { fault: faultInChecks(found), next: nextInCluster(found, hostFindings, recover, subject) };
+  // With hosts, their examination is done, and the recovery has to name all of them.
+  const isOutage = hosts !== null && list?.leader == null && cluster.next.length > 0;
+  return isOutage ? { ...cluster, next: [recover] } : cluster;
+}
+
+/** What the servers on the hosts do without an operator. Nothing is assumed if no server was found. */
+function findMembershipRules(hosts: HostExamination | null) {
+  const { joinsByItself = false, learnsNewAddresses = false } = hosts?.servers[0]?.product.membership ?? {};
+  return { joinsByItself, learnsNewAddresses };
 }
 
 /** The endpoints that fail requests, for another reason than the operator's credentials or a mix of clusters. */

@@ -109,7 +109,10 @@ async function examineContainer(found: HostServer, options: RemoteOptions): Prom
   return { report: { ...report, fork, host: host.name, place, fault: null }, facts };
 }
 
-/** Makes the command of a fix one that can be typed on this machine. Those of two checks are such already. */
+/**
+ * Rewrites the command of a fix so that it can be typed on this machine. The commands of the unit and lost-files checks
+ * already name their host.
+ */
 function fixOn(host: Host, check: DoctorCheck): DoctorCheck {
   const { name, fix = '', fixCommand } = check;
   if (fixCommand === undefined || !('line' in fixCommand) || ['unit', LOST_FILES_CHECK].includes(name)) return check;

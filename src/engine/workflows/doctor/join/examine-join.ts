@@ -414,10 +414,8 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
     const address = asPeerAddress(kind, request.address, list);
     const facts = await addressFacts(address, limit);
     const { host, isHere } = facts;
-    // A host that was reinstalled keeps its name, unless that is the id, which is never used twice.
     const former = list.members.find((member) => member.hasStarted !== false && member.addresses.includes(address));
-    const name =
-      request.name ?? (productNamed(kind).membership.assignsIds ? former?.name : null) ?? nextName(list, host);
+    const name = request.name ?? keptName(kind, former) ?? nextName(list, host);
     const canDial = facts.resolved.length > 0 && !isHere;
     const [majorityAnswers, dialled, version, aheadMs] = await Promise.all([
       list.leader === null ? null : answersReads(cluster, timeoutMs),
@@ -435,10 +433,7 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
       ...(health.versionQuery === null ? [] : [judgeVersion(kind, version, list)]),
       judgeExistingData(request.dataDir, contents, list),
       ...checkOwnCertificate(request.certificate, health.certificateNamesHost ? [host] : [], isSecure(list, address)),
-      ...(isHere ? [judgeClock(aheadMs)] : []),
-      ...(isHere && access.route === undefined
-        ? [newMemberRoundTrip(await measureRoundTrips(access.endpoints, limit))]
-        : []),
+      ...(isHere ? await checkThisHost(access, aheadMs, limit) : []),
     ];
     // A member that still has its data must be started, and not replaced.
     const hasOwnData = !isUp && former !== undefined && contents?.member?.id === former.id;
@@ -453,6 +448,18 @@ export async function examineJoin(access: ClusterAccess, request: JoinRequest): 
   } finally {
     await cluster.close();
   }
+}
+
+/** A host that was reinstalled keeps its name, unless that is the id, which is never used twice. */
+function keptName(kind: ClusterKind, former: LiveMember | undefined): string | undefined {
+  return productNamed(kind).membership.assignsIds ? former?.name : undefined;
+}
+
+/** The checks that can be made only on the host of the new member. */
+async function checkThisHost(access: ClusterAccess, aheadMs: number | null, timeoutMs: number): Promise<DoctorCheck[]> {
+  const clock = judgeClock(aheadMs);
+  if (access.route !== undefined) return [clock];
+  return [clock, newMemberRoundTrip(await measureRoundTrips(access.endpoints, timeoutMs))];
 }
 
 async function listenersAt({ resolved, port }: AddressFacts): Promise<Listener[] | null> {

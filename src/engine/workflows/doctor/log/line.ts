@@ -110,15 +110,19 @@ function openEnvelope(pasted: string, clock: Clock): Envelope {
   if (bare !== null) return { text: text.slice(bare[0].length), source, program: bare[1] ?? null, outerTime: null };
   const syslog = SYSLOG.exec(text);
   // A logger's own time and level look like a time and a host.
-  if (syslog !== null && (syslog[4] === undefined || !LEVEL.test(`${syslog[5]} ${syslog[6]}`))) {
-    const [prefix, month = '', day = '', time = '', full, host = null, program = null] = syslog;
-    const outerTime = full === undefined ? clock.parseYearless(month, day, time) : clock.parseFull(full);
-    // rsyslog writes a tab as #011.
-    return { text: text.slice(prefix.length).replace(/^#011/, '\t'), source: source ?? host, program, outerTime };
-  }
+  if (syslog !== null && (syslog[4] === undefined || !LEVEL.test(`${syslog[5]} ${syslog[6]}`)))
+    return openSyslog(syslog, text, source, clock);
   const stamped = STAMPED.exec(text);
   if (stamped === null) return { text, source, program: null, outerTime: null };
   return { text: text.slice(stamped[0].length), source, program: null, outerTime: clock.parseFull(stamped[1] ?? '') };
+}
+
+/** Takes a line out of the prefix that `SYSLOG` has matched. */
+function openSyslog(syslog: RegExpExecArray, text: string, source: string | null, clock: Clock): Envelope {
+  const [prefix, month = '', day = '', time = '', full, host = null, program = null] = syslog;
+  const outerTime = full === undefined ? clock.parseYearless(month, day, time) : clock.parseFull(full);
+  // rsyslog writes a tab as #011.
+  return { text: text.slice(prefix.length).replace(/^#011/, '\t'), source: source ?? host, program, outerTime };
 }
 
 /** Takes a line out of the JSON of journald or Docker. */

@@ -104,6 +104,7 @@ function mayBeOfClient({ series }: Condition, { hasNoLeader, failedCalls }: Cont
   return caller === undefined || !failedCalls.some((text) => text.includes(caller));
 }
 
+// oxlint-disable-next-line complexity -- a flat list of rules, of which the first match decides
 function rankSymptom({ message, member }: Condition, { failedCalls }: Context): Rank {
   const { topic, causes } = message;
   const isGeneral = message.precedence === 'general';

@@ -96,8 +96,7 @@ export class Vocabulary {
     // The record that ends an alarm also names it.
     if (events.includes('disarmed')) best = undefined;
     const message = best?.message ?? (isFatal ? UNEXPLAINED_END : null);
-    const namesPeer = message === null || message.topic === 'peer' || message.topic === 'link';
-    const peer = namesPeer ? findPeer(text, (aboutPeer ?? best)?.rules ?? null) : null;
+    const peer = findPeer(text, message, aboutPeer ?? best);
     return { message, events, clues, peer, isFatal, isOfClient };
   }
 }
@@ -113,8 +112,10 @@ function listEvents(events: LogRules['events'], rules: LogRules | null): Entry[]
   );
 }
 
-function findPeer(text: string, rules: LogRules | null): string | null {
-  const groups = rules?.peer.exec(text);
+/** @param entry The match whose product says how a peer is written. */
+function findPeer(text: string, message: KnownMessage | null, entry: Entry | undefined): string | null {
+  if (message !== null && message.topic !== 'peer' && message.topic !== 'link') return null;
+  const groups = entry?.rules?.peer.exec(text);
   return groups?.find((group, at) => at > 0 && group !== undefined)?.slice(0, MAX_PEER_LENGTH) ?? null;
 }
 
