@@ -131,8 +131,6 @@ export function summariseChecks(
   decoded: boolean,
 ): Check[] {
   const { report } = reading;
-  const bad = (pattern: RegExp): Finding | undefined =>
-    findings.find((finding) => finding.severity === 'error' && pattern.test(finding.rule));
   const range = report.log.entries > 0 ? `${report.log.firstIndex}-${report.log.lastIndex}` : 'empty log';
   const { votedFor, currentTerm, commitIndex } = report.hardState;
   const voter = votedFor === null || voterNames(reading).includes(votedFor);
@@ -140,7 +138,7 @@ export function summariseChecks(
   const name =
     members.find((member) => member.id === votedFor || member.addresses.includes(votedFor ?? ''))?.name ?? votedFor;
   const badSnapshots = report.snapshots.filter((snapshot) => snapshot.status === 'bad').length;
-  const fit = bad(/^(?:term-behind|commit-beyond)/);
+  const fit = findError(findings, /^(?:term-behind|commit-beyond)/);
   return [
     {
       name: 'indexes',
@@ -168,25 +166,28 @@ export function summariseChecks(
       ok: badSnapshots === 0,
       detail: badSnapshots > 0 ? `${badSnapshots} bad` : `${report.snapshots.length} sound`,
     },
-    {
-      name: 'state',
-      ok:
-        bad(/^(?:applied-beyond|db-)/) || isStateDamaged(reading)
-          ? false
-          : report.state === null && report.appliedIndex === null
-            ? null
-            : report.health === 'damaged' && report.damage.length === 0 && !bad(/^server-does-not-start$/)
-              ? false
-              : true,
-      detail:
-        report.appliedIndex !== null
-          ? `applied ${report.appliedIndex}`
-          : isStateDamaged(reading)
-            ? 'cannot be read'
-            : 'stores no applied index',
-    },
+    { name: 'state', ok: isStateSound(reading, findings), detail: describeState(reading) },
     { name: 'content', ...contentResult(report, watch, decoded) },
   ];
+}
+
+function findError(findings: readonly Finding[], rule: RegExp): Finding | undefined {
+  return findings.find((finding) => finding.severity === 'error' && rule.test(finding.rule));
+}
+
+/** Returns null if the member stores no state. */
+function isStateSound(reading: MemberReading, findings: readonly Finding[]): boolean | null {
+  const { state, appliedIndex, health, damage } = reading.report;
+  if (findError(findings, /^(?:applied-beyond|db-)/) !== undefined || isStateDamaged(reading)) return false;
+  if (state === null && appliedIndex === null) return null;
+  // Damage counts against the state unless the log or a failing start explains it.
+  return health !== 'damaged' || damage.length > 0 || findError(findings, /^server-does-not-start$/) !== undefined;
+}
+
+function describeState(reading: MemberReading): string {
+  const { appliedIndex } = reading.report;
+  if (appliedIndex !== null) return `applied ${appliedIndex}`;
+  return isStateDamaged(reading) ? 'cannot be read' : 'stores no applied index';
 }
 
 function checksumResult({ checked }: MemberReport, { damaged, entries }: LogChecker): Omit<Check, 'name'> {

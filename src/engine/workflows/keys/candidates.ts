@@ -88,26 +88,32 @@ function chooseVersions({ changes }: History, rules: KeyRules, until: LogIndex |
   const candidates = new Map<Key, Candidate>();
   let moment = 0;
   for (const [at, change] of changes.entries()) {
-    const { key, content, outcome, position } = change;
+    const { outcome, position } = change;
     if (!isSameMoment(change, changes[at - 1])) moment++;
     if (outcome === 'no-effect' || change.end !== undefined || position > (until ?? Infinity)) continue;
-    const earlier = candidates.get(key);
-    const living = earlier?.deletedAt === null ? earlier : undefined;
-    const object = (content?.value && rules.objects?.describe(key, content.value.read())) ?? null;
-    if (content === null && earlier !== undefined) earlier.deletedAt = moment;
-    // An object is marked before it is deleted, and with that mark it would be deleted again.
-    else if (object?.deletedAt != null && living !== undefined) living.doomedAt ??= moment;
-    else if (content !== null)
-      candidates.set(key, {
-        change,
-        object,
-        isRecreated: living?.isRecreated ?? earlier !== undefined,
-        createdAt: living?.createdAt ?? moment,
-        doomedAt: null,
-        deletedAt: null,
-      });
+    noteChange(candidates, change, moment, rules);
   }
   return candidates;
+}
+
+/** A delete ends the candidate of its key, and a write replaces it. */
+function noteChange(candidates: Map<Key, Candidate>, change: KeyChange, moment: number, rules: KeyRules): void {
+  const { key, content } = change;
+  const earlier = candidates.get(key);
+  const living = earlier?.deletedAt === null ? earlier : undefined;
+  const object = (content?.value && rules.objects?.describe(key, content.value.read())) ?? null;
+  if (content === null && earlier !== undefined) earlier.deletedAt = moment;
+  // An object is marked before it is deleted, and with that mark it would be deleted again.
+  else if (object?.deletedAt != null && living !== undefined) living.doomedAt ??= moment;
+  else if (content !== null)
+    candidates.set(key, {
+      change,
+      object,
+      isRecreated: living?.isRecreated ?? earlier !== undefined,
+      createdAt: living?.createdAt ?? moment,
+      doomedAt: null,
+      deletedAt: null,
+    });
 }
 
 function isSameMoment(change: KeyChange, other: KeyChange | undefined): boolean {

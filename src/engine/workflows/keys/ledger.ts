@@ -2,7 +2,7 @@ import type { Key, KeyCondition, KeyRules } from '../../disk/keys.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { type Content, type Operation, type Request, touches, type Version } from './facts.ts';
 import type { Selection } from './key-sources.ts';
-import { digestValue, type ValueStore } from './values.ts';
+import { digestValue, type KeptValue, type ValueStore } from './values.ts';
 
 /**
  * - `stored`: a snapshot or a member's state holds the result.
@@ -80,14 +80,12 @@ export class Ledger {
    */
   addRequest(request: Request, source: string, stored: readonly Version[], isAllStored: boolean): void {
     const { index, user, conditions, operations, mayFail, seenRevision } = request;
-    const results = conditions.map((condition) => this.evaluate(condition));
-    const holds = results.includes(false) ? false : results.includes(null) ? null : true;
+    const holds = allHold(conditions.map((condition) => this.evaluate(condition)));
     const storedKeys = new Set(stored.map(({ key }) => key));
     const [only = null] = conditions.length === 1 && !mayFail ? conditions : [];
     const facts = { index, position: index, source, user, revision: this.rules.isRevisionIndex ? index : null };
     for (const operation of operations) {
-      const hasFailed = isAllStored || holds === !operation.isOnSuccess;
-      const outcome = hasFailed ? 'no-effect' : holds === null || mayFail ? 'unproven' : 'applied';
+      const outcome = isAllStored ? 'no-effect' : predictOutcome(operation, holds, mayFail);
       const keys = this.findKeys(operation);
       if (keys.length + stored.length === 0 && operation.kind === 'delete' && operation.end !== undefined)
         this.changes.push({
@@ -136,22 +134,24 @@ export class Ledger {
     const known = this.knownContent(change.key);
     if (operation.kind === 'delete' || operation.kind === 'end-lease')
       return known === null ? { ...change, outcome: 'no-effect' } : change;
-    if (operation.kind === 'append') {
-      const [head, tail] = [known === null ? Buffer.alloc(0) : known?.value?.read(), operation.value?.read()];
-      const value = head && tail ? this.values.keep(Buffer.concat([head, tail])) : null;
-      return { ...change, content: { value, lease: null } };
-    }
+    if (operation.kind === 'append') return { ...change, content: this.append(known, operation.value) };
     const earlierLease = this.held.get(change.key)?.change.content?.lease ?? null;
     const { value = known?.value ?? null, lease = earlierLease, flags } = operation;
-    const isEqual =
-      known != null && known.value?.digest === value?.digest && known.lease === lease && known.flags === flags;
+    const content = { value, lease, flags };
+    const isEqual = known != null && isSameContent(known, content);
     const { skipsEqualWrites } = this.rules;
     return {
       ...change,
-      content: { value, lease, flags },
+      content,
       ...(skipsEqualWrites && isEqual && { outcome: 'no-effect' }),
       ...(skipsEqualWrites && known === undefined && { revision: null }),
     };
+  }
+
+  /** The value is known only if both of its parts are. */
+  private append(known: Content | null | undefined, added: KeptValue | undefined): Content {
+    const [head, tail] = [known === null ? Buffer.alloc(0) : known?.value?.read(), added?.read()];
+    return { value: head && tail ? this.values.keep(Buffer.concat([head, tail])) : null, lease: null };
   }
 
   /** Returns null if the outcome is not known. */
@@ -166,12 +166,34 @@ export class Ledger {
         held.change.outcome = 'applied';
     }
     const known = this.knownContent(condition.key);
-    if (known === undefined) return null;
-    if ('exists' in condition) return known !== null;
-    if ('value' in condition)
-      return known !== null && known.value && known.value.digest === digestValue(condition.value);
-    if (known === null || condition.revision === 0) return known === null && condition.revision === 0;
-    const revision = held?.change.revision ?? null;
-    return revision === null ? null : revision === condition.revision;
+    return known === undefined ? null : holdsFor(condition, known, held?.change.revision ?? null);
   }
+}
+
+/** @param known The content of the key, or null if it does not exist. */
+function holdsFor(
+  condition: NonNullable<KeyCondition>,
+  known: Content | null,
+  revision: number | null,
+): boolean | null {
+  if ('exists' in condition) return known !== null;
+  if ('value' in condition) return known !== null && known.value && known.value.digest === digestValue(condition.value);
+  if (known === null || condition.revision === 0) return known === null && condition.revision === 0;
+  return revision === null ? null : revision === condition.revision;
+}
+
+/** Null stands for a result that is not known. One condition that fails decides in spite of it. */
+function allHold(results: readonly (boolean | null)[]): boolean | null {
+  if (results.includes(false)) return false;
+  return results.includes(null) ? null : true;
+}
+
+/** @param holds Whether the conditions of the request hold, or null if that is not known. */
+function predictOutcome({ isOnSuccess }: Operation, holds: boolean | null, mayFail: boolean): Outcome {
+  if (holds === !isOnSuccess) return 'no-effect';
+  return holds === null || mayFail ? 'unproven' : 'applied';
+}
+
+function isSameContent(a: Content, b: Content): boolean {
+  return a.value?.digest === b.value?.digest && a.lease === b.lease && a.flags === b.flags;
 }

@@ -82,12 +82,7 @@ export class Lease {
     const isOwn = found?.id === this.id;
     const isUnchanged = this.isLastWritten(found);
     const isHeld = found !== null && this.isHeld(found);
-    if (found !== null && !isOwn && isHeld && !(found.isYielding === true && (await canProve?.())))
-      throw new RefusedError(
-        'shipper-running',
-        `process ${found.pid} on ${found.host} is shipping to ${this.store.location}`,
-        `Stop it, or add --standby to take over when it fails. If it is gone, its claim ends within ${LEASE_MS / 1000} s`,
-      );
+    if (found !== null && !isOwn && isHeld) await this.refuseUnlessYielded(found, canProve);
     const lease: LeaseRecord = {
       id: this.id,
       host: os.hostname(),
@@ -108,6 +103,16 @@ export class Lease {
   /** False if another shipper has taken over, or the repository is gone or was replaced by an older copy of itself. */
   async isUnchanged(): Promise<boolean> {
     return this.isLastWritten(await readLease(this.store));
+  }
+
+  /** The lease of another shipper may be taken only if that one yields, and this one can prove what it cannot. */
+  private async refuseUnlessYielded(found: LeaseRecord, canProve: LeaseOptions['canProve']): Promise<void> {
+    if (found.isYielding === true && (await canProve?.())) return;
+    throw new RefusedError(
+      'shipper-running',
+      `process ${found.pid} on ${found.host} is shipping to ${this.store.location}`,
+      `Stop it, or add --standby to take over when it fails. If it is gone, its claim ends within ${LEASE_MS / 1000} s`,
+    );
   }
 
   private isLastWritten(found: LeaseRecord | null): boolean {

@@ -63,6 +63,7 @@ export interface Rejection {
 }
 
 /** Judges an error that the server reported, either by its status or inside an answer with the status 200. */
+// oxlint-disable-next-line complexity -- a flat list of error codes, of which the first match decides
 export function judgeRejection({ status, headers, body, isEncrypted }: Rejection, settings: Settings): Failure {
   const code = readElement(body, 'Code').slice(0, 64);
   const said =

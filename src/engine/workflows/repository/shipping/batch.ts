@@ -74,17 +74,20 @@ async function readOnce(
       if (rules.isUndecodable(entry)) undecodable = entry.index;
     }
   }
-  if (isProven && isDiverged) return 'diverged';
+  if (!isProven) return 'waiting';
+  return isDiverged ? 'diverged' : toBatch(encoded, needsSnapshot, undecodable);
+}
+
+function toBatch(encoded: readonly Buffer[], needsSnapshot: boolean, undecodable: LogIndex | null): Batch | 'waiting' {
   const [last] = decodeEntries(encoded.at(-1) ?? Buffer.alloc(0));
-  return isProven && last !== undefined
-    ? {
-        content: Buffer.concat(encoded),
-        tip: toTip(last),
-        needsSnapshot,
-        undecodable,
-        appendedAtMs: readAppendTime(last),
-      }
-    : 'waiting';
+  if (last === undefined) return 'waiting';
+  return {
+    content: Buffer.concat(encoded),
+    tip: toTip(last),
+    needsSnapshot,
+    undecodable,
+    appendedAtMs: readAppendTime(last),
+  };
 }
 
 export function isAtCursor(entry: ReplicatedEntry, { term, digest }: Cursor): boolean {

@@ -96,13 +96,8 @@ export function transition(state: ShipperState, input: ShipperInput): ShipperSta
       return { name: 'needs-snapshot', reason: input.reason, history: null };
     case 'resumed':
       return { name: 'shipping', history: input.history, openProofs: [] };
-    case 'snapshot-stored': {
-      const wasProbe = state.name === 'needs-snapshot' && state.isProbe === true && input.continues;
-      const before = state.name === 'resuming' ? null : state.history;
-      const coveredAt = before?.undecodable === undefined ? before?.coveredAt : input.at;
-      const history = { ...input.history, probedAt: wasProbe ? input.at : null, coveredAt };
-      return { name: 'shipping', history, openProofs: [] };
-    }
+    case 'snapshot-stored':
+      return afterSnapshot(state, input);
     case 'asked':
       return isFollowing(state) ? afterAsking(state, input.index, input.at) : state;
     case 'read':
@@ -122,6 +117,14 @@ export function isFollowing(state: ShipperState): state is Following {
 
 export function mayProbe({ probedAt }: OpenHistory, at: number): boolean {
   return probedAt === null || at - probedAt > BEHIND_AGAIN_MS;
+}
+
+function afterSnapshot(state: ShipperState, input: Extract<ShipperInput, { type: 'snapshot-stored' }>): ShipperState {
+  const wasProbe = state.name === 'needs-snapshot' && state.isProbe === true && input.continues;
+  const before = state.name === 'resuming' ? null : state.history;
+  const coveredAt = before?.undecodable === undefined ? before?.coveredAt : input.at;
+  const history = { ...input.history, probedAt: wasProbe ? input.at : null, coveredAt };
+  return { name: 'shipping', history, openProofs: [] };
 }
 
 function afterAsking(state: Following, index: LogIndex, at: number): ShipperState {
