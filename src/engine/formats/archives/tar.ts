@@ -123,16 +123,8 @@ class TarParser {
     const { pax } = this;
     this.pax = new Map();
     const storedBytes = pax.has('size') ? this.decimal(pax.get('size')) : this.numberAt(124);
-    const name = pax.get('GNU.sparse.name') ?? pax.get('path') ?? this.name();
-    const seconds = Number(pax.get('mtime') ?? Number.parseInt(text(this.header.subarray(136, 148)), 8));
-    const entry: ArchiveEntry = {
-      name,
-      // Early versions of tar mark a directory only by its trailing slash.
-      kind: KINDS[type] === 'file' && name.endsWith('/') ? 'directory' : (KINDS[type] ?? 'special'),
-      size: storedBytes,
-      modifiedMs: seconds > 0 && seconds < 2 ** 40 ? seconds * 1000 : null,
-      link: pax.get('linkpath') ?? text(this.header.subarray(157, 257)),
-    };
+    const entry = this.describeEntry(type, pax, storedBytes);
+    const { name } = entry;
     const sparseSize = pax.get('GNU.sparse.realsize') ?? pax.get('GNU.sparse.size');
     const isSparse = type === 'S' || sparseSize !== undefined;
     if (this.accepts === 'plain-files' && (entry.kind !== 'file' || isSparse))
@@ -147,6 +139,20 @@ class TarParser {
     if (map === undefined) file.expectMapInContent();
     else for (const number of map.split(',')) file.addToMap(this.decimal(number));
     this.beginContent(file, storedBytes);
+  }
+
+  /** A pax record takes precedence over the same field of the header. */
+  private describeEntry(type: string, pax: ReadonlyMap<string, string>, storedBytes: number): ArchiveEntry {
+    const name = pax.get('GNU.sparse.name') ?? pax.get('path') ?? this.name();
+    const seconds = Number(pax.get('mtime') ?? Number.parseInt(text(this.header.subarray(136, 148)), 8));
+    return {
+      name,
+      // Early versions of tar mark a directory only by its trailing slash.
+      kind: KINDS[type] === 'file' && name.endsWith('/') ? 'directory' : (KINDS[type] ?? 'special'),
+      size: storedBytes,
+      modifiedMs: seconds > 0 && seconds < 2 ** 40 ? seconds * 1000 : null,
+      link: pax.get('linkpath') ?? text(this.header.subarray(157, 257)),
+    };
   }
 
   /** In GNU's own format a block lists `count` regions as offset and length, then a flag that another block follows. */

@@ -173,6 +173,12 @@ async function checkDownload(aside: string, file: string, offered: SnapshotOffer
       'Try again, or from another member with --endpoint',
     );
   }
+  checkPosition(report, offered, file);
+  return { report, origin: origins?.get(report.path) ?? {} };
+}
+
+/** @throws {CorruptDataError} If the member announced a position, and the snapshot ends at another. */
+function checkPosition(report: SnapshotFileReport, offered: SnapshotOffer, file: string): void {
   if (offered.index !== null && (report.index !== offered.index || report.term !== offered.term)) {
     throw new CorruptDataError(
       file,
@@ -182,5 +188,4 @@ async function checkDownload(aside: string, file: string, offered: SnapshotOffer
       'Try again',
     );
   }
-  return { report, origin: origins?.get(report.path) ?? {} };
 }

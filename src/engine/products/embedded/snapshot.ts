@@ -20,6 +20,12 @@ import { commandText } from '../../model/command.ts';
 
 type Part = Verified['report']['parts'][number];
 
+interface KeyCount {
+  readonly keys: number;
+  readonly revision: number;
+  readonly parts: Part[];
+}
+
 /** The most kinds of rows that are counted separately. No state machine has this many. */
 const MAX_PARTS = 32;
 const FIX_KEY = 'Give the key with --encryption-key-file or --encryption-key-command';
@@ -78,23 +84,7 @@ export async function verifyNativeSnapshot(
     list.fail(check, problem, byteOffset, check === 'base' ? { fix: FIX_BASE } : {});
   if (manifest === null) return concluded(blank, list);
   if (problems.length === 0) {
-    list.pass(
-      'manifest',
-      `cluster ${manifest.clusterId}, generation ${manifest.generation}, machine ${manifest.machine}`,
-    );
-    if (manifest.base !== null)
-      list.pass(
-        'base',
-        `an increment on ${manifest.base.id}${SNAPSHOT_SUFFIX}: keep the files of this directory together`,
-      );
-    list.pass('chunks', `the checksums of ${manifest.chunks} chunks hold`);
-    if (lockedBy === null) list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
-    else
-      list.unknown(
-        ENCRYPTED_CHECK,
-        `is encrypted with key ${lockedBy}: its checksums hold, its content was not read`,
-        FIX_KEY,
-      );
+    notePassedChecks(list, manifest, lockedBy);
     checkName(list, path.basename(file), manifest);
   }
   const isReadable = problems.length === 0 && lockedBy === null;
@@ -106,9 +96,37 @@ export async function verifyNativeSnapshot(
       `the state machine ${manifest.machine} is not known to this tool`,
       `Let that machine restore it: ${commandText('snapshot rehearse', [file])} with --machine-module`,
     );
+  const report = { ...blank, ...describeSnapshot(manifest, keys) };
+  const { clusterId, machine, chainHash } = manifest;
+  const addresses = manifest.configuration.configuration.members.map(({ address }) => address);
+  return { ...concluded(report, list), origin: { clusterId, machine, chainHash, addresses } };
+}
+
+/** @param lockedBy The id of the key that was not given, or null if the content could be read. */
+function notePassedChecks(list: CheckList, manifest: SnapshotManifest, lockedBy: string | null): void {
+  list.pass(
+    'manifest',
+    `cluster ${manifest.clusterId}, generation ${manifest.generation}, machine ${manifest.machine}`,
+  );
+  if (manifest.base !== null)
+    list.pass(
+      'base',
+      `an increment on ${manifest.base.id}${SNAPSHOT_SUFFIX}: keep the files of this directory together`,
+    );
+  list.pass('chunks', `the checksums of ${manifest.chunks} chunks hold`);
+  if (lockedBy === null) list.pass('sha256', 'the SHA-256 of the content is that of the manifest');
+  else
+    list.unknown(
+      ENCRYPTED_CHECK,
+      `is encrypted with key ${lockedBy}: its checksums hold, its content was not read`,
+      FIX_KEY,
+    );
+}
+
+/** @param keys Null if the content was not counted. */
+function describeSnapshot(manifest: SnapshotManifest, keys: KeyCount | null) {
   const { configuration } = manifest.configuration;
-  const report = {
-    ...blank,
+  return {
     term: manifest.term,
     index: manifest.index,
     confState: { voters: votersOf(configuration), learners: learnersOf(configuration) },
@@ -117,9 +135,6 @@ export async function verifyNativeSnapshot(
     formatVersion: manifest.version,
     takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
   };
-  const { clusterId, machine, chainHash } = manifest;
-  const addresses = configuration.members.map(({ address }) => address);
-  return { ...concluded(report, list), origin: { clusterId, machine, chainHash, addresses } };
 }
 
 /** A member finds a snapshot by its id, which is the file's name. A copy may have any other name. */
@@ -133,7 +148,7 @@ async function countKeys(
   manifest: SnapshotManifest,
   list: CheckList,
   { depth, records, keys: keyring }: VerifyOptions,
-): Promise<{ keys: number; revision: number; parts: Part[] } | null> {
+): Promise<KeyCount | null> {
   const hash = KvStateHash.empty();
   const parts = new Map<string, Part>();
   const isTrial = depth === 'restore';

@@ -113,19 +113,36 @@ function rancherCertificates({ settings, locate }: ConfiguredServer): Configured
 }
 
 async function compare(server: ConfiguredServer, data: StoredMember): Promise<Comparison> {
-  const { settings, program = 'etcd' } = server;
-  // Other programs embed etcd, and have neither its settings nor its version.
-  const isConfigured = settings.size > 0 && program === 'etcd';
-  const forced = (report: MemberReport | null): DoctorCheck[] => (isConfigured ? [judgeForced(settings, report)] : []);
-  if (data === 'unread') return { checks: forced(null), explained: [] };
+  if (data === 'unread') return { checks: checkForced(server, null), explained: [] };
   const hasNotJoined = data !== 'empty' && data.findings.some(({ rule }) => rule === 'joined-without-data');
   if (data === 'empty' || hasNotJoined || isLeftByFailedStart(data.report)) {
-    const joins = isConfigured && settings.get('initial-cluster-state') === 'existing';
-    const start = joins ? [await judgeJoining(server)] : isConfigured ? await judgeFounding(server) : [];
-    const checks = [...start, ...forced(null)];
+    const checks = [...(await judgeFirstStart(server)), ...checkForced(server, null)];
     return { checks, explained: data === 'empty' ? [] : data.findings };
   }
-  const { report, findings } = data;
+  return compareWithData(server, data);
+}
+
+/** Other programs embed etcd, and have neither its settings nor its version. */
+function hasEtcdSettings({ settings, program = 'etcd' }: ConfiguredServer): boolean {
+  return settings.size > 0 && program === 'etcd';
+}
+
+function checkForced(server: ConfiguredServer, report: MemberReport | null): DoctorCheck[] {
+  return hasEtcdSettings(server) ? [judgeForced(server.settings, report)] : [];
+}
+
+async function judgeFirstStart(server: ConfiguredServer): Promise<DoctorCheck[]> {
+  if (!hasEtcdSettings(server)) return [];
+  const joins = server.settings.get('initial-cluster-state') === 'existing';
+  return joins ? [await judgeJoining(server)] : judgeFounding(server);
+}
+
+async function compareWithData(
+  server: ConfiguredServer,
+  { report, findings }: Exclude<StoredMember, string>,
+): Promise<Comparison> {
+  const { settings } = server;
+  const isConfigured = hasEtcdSettings(server);
   const members = report.confState?.members ?? [];
   const own = members.find(({ id }) => id === report.memberId);
   const isRemoved = own === undefined && report.memberId !== null && members.length > 0;
@@ -135,7 +152,7 @@ async function compare(server: ConfiguredServer, data: StoredMember): Promise<Co
     ...(isConfigured && own !== undefined
       ? [judgeIdentity(settings, own, members), ...judgeInitialCluster(settings, members)]
       : []),
-    ...forced(report),
+    ...checkForced(server, report),
     ...(server.isRunning
       ? []
       : findings

@@ -34,20 +34,7 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
   const clusterId =
     decision.newClusterId === 'new' ? `${old.clusterId.slice(0, 50)}-${decision.randomHex(8)}` : old.clusterId;
   const memberId = recoveredId(old.memberId, generation, used);
-  const own = decision.members.find((member) => member.id === old.memberId);
-  const address =
-    decision.selfAddress ??
-    own?.addresses[0] ??
-    report.confState?.members.find((member) => member.id === old.memberId)?.addresses[0] ??
-    null;
-  if (address === null)
-    throw new RefusedError(
-      'no-address',
-      `no configuration of the log says where ${old.memberId} is reached`,
-      'Name it: --self-address <host:port>',
-    );
-  const problem = memberFieldsProblem({ address });
-  if (problem !== null) throw new RefusedError('no-address', problem, 'Name a valid one: --self-address <host:port>');
+  const address = chooseAddress(old.memberId, report, decision);
   const term =
     Math.max(decision.highestTerm, report.hardState.currentTerm, (salvage ?? report).lastEntry.term) + TERM_STEP;
   const parameters: NativeParameters = {
@@ -113,11 +100,28 @@ export function draftNative({ dataDir, reading }: SourceDirectory, decision: Dec
     newClusterId: clusterId === old.clusterId ? null : clusterId,
     fences: planFences(decision.members, old, generation),
     joins: planJoins(decision, recovered, old.memberId, used),
-    notes: salvage
-      ? [...salvageNotes(report, salvage), ...lineageNotes(parameters, null)]
-      : lineageNotes(parameters, report.inDoubt?.to ?? null),
+    notes: listNotes(report, parameters),
     startHints: planStartHints(recovered),
   };
+}
+
+/** @throws {RefusedError} `no-address`. */
+function chooseAddress(memberId: MemberId, report: MemberReport, decision: Decision): string {
+  const own = decision.members.find((member) => member.id === memberId);
+  const address =
+    decision.selfAddress ??
+    own?.addresses[0] ??
+    report.confState?.members.find((member) => member.id === memberId)?.addresses[0] ??
+    null;
+  if (address === null)
+    throw new RefusedError(
+      'no-address',
+      `no configuration of the log says where ${memberId} is reached`,
+      'Name it: --self-address <host:port>',
+    );
+  const problem = memberFieldsProblem({ address });
+  if (problem !== null) throw new RefusedError('no-address', problem, 'Name a valid one: --self-address <host:port>');
+  return address;
 }
 
 /** This comes after the log store is swapped, because the old store needs the write-ahead file. */
@@ -272,6 +276,12 @@ function planStartHints({ clusterId, generation, memberId, address, keys, machin
     ...(isBuiltIn ? [] : [byService(machine, 'startMember')]),
     ...(keys.length === 0 ? [] : [`keep encryption: in its configuration: it needs key ${keys.join(', ')}`]),
   ];
+}
+
+function listNotes(report: MemberReport, parameters: NativeParameters): string[] {
+  const { salvage, inDoubt } = report;
+  if (salvage) return [...salvageNotes(report, salvage), ...lineageNotes(parameters, null)];
+  return lineageNotes(parameters, inDoubt?.to ?? null);
 }
 
 function lineageNotes({ from, to, keepTo }: NativeParameters, doubtfulTo: LogIndex | null): string[] {

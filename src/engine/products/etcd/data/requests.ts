@@ -41,8 +41,7 @@ export function decodeRequests(mayReject: boolean | null): (entry: ReplicatedEnt
         if (field.field === REQUEST.put) request.onSuccess.push(decodePut(field.message, request));
         else if (field.field === REQUEST.delete) request.onSuccess.push(decodeDelete(field.message));
         else if (field.field === REQUEST.txn) decodeTxn(field.message, request, null, 0);
-        else if (field.field === REQUEST.revoke)
-          request.onSuccess.push({ kind: 'end-lease', lease: findField(field.message, 1)?.hex ?? '0' });
+        else if (field.field === REQUEST.revoke) request.onSuccess.push(decodeRevoke(field.message));
         else if (field.field === REQUEST.header) decodeHeader(field.message, request);
         else if (field.field === REQUEST.authEnable) isGuarded = true;
         else if (field.field === REQUEST.alarm && findField(field.message, 1)?.number === 1) isGuarded = true;
@@ -92,6 +91,10 @@ function decodeDelete(message: ProtobufReader): KeyOperation {
     else if (message.field === 2) end = toKey(message.bytes);
   }
   return { kind: 'delete', key, ...(end !== '' && { end: end === '\0' ? AFTER_ALL_KEYS : end }) };
+}
+
+function decodeRevoke(message: ProtobufReader): KeyOperation {
+  return { kind: 'end-lease', lease: findField(message, 1)?.hex ?? '0' };
 }
 
 /** @param outer For a nested transaction, the branch that takes the operations of both of its own. */

@@ -21,23 +21,33 @@ export const askEtcdEndpoint: AskEndpoint = async (connection, timeoutMs, learn)
     learn({ name: list?.members.map(toEtcdMember).find(({ id }) => id === status.memberId)?.name || null });
   } catch (error) {
     if (!(error instanceof EtcdCallError)) throw error;
-    if (error.trouble?.isMismatch === true) return learn({ state: 'denied', problem: `it ${error.trouble.says}` });
-    if (!error.wasSent) return learn({ problem: `it ${error.trouble?.says}` });
-    if (error.isUnknownCall) return learn({ state: 'denied', problem: 'it does not answer like etcd' });
-    const metrics = await readMetrics(connection, endpoint, leftMs());
-    const shown = metrics?.facts ?? null;
-    const cause = denialCause(error);
-    // A learner takes no login, and the newer releases give their status only to a user.
-    const isUnchecked = connection.user != null && metrics?.isLearner === true;
-    const isDenied = (cause === 'login' && !isUnchecked) || (shown === null && cause === 'rights');
-    if (cause === 'no-leader') learn({ ...shown, ...NO_LEADER });
-    else if (isDenied && shown?.state !== 'no-leader')
-      learn({ ...shown, state: 'denied', problem: `it does not accept the user (${error.message})` });
-    else learn(shown ?? {});
+    learn(await explainFailedCall(error, connection, endpoint, leftMs()));
   } finally {
     client.close();
   }
 };
+
+/** What the error shows about the endpoint. If the call has reached etcd, its metrics may show more. */
+async function explainFailedCall(
+  error: EtcdCallError,
+  connection: Connection,
+  endpoint: string,
+  timeoutMs: number,
+): Promise<EndpointFacts> {
+  if (error.trouble?.isMismatch === true) return { state: 'denied', problem: `it ${error.trouble.says}` };
+  if (!error.wasSent) return { problem: `it ${error.trouble?.says}` };
+  if (error.isUnknownCall) return { state: 'denied', problem: 'it does not answer like etcd' };
+  const metrics = await readMetrics(connection, endpoint, timeoutMs);
+  const shown = metrics?.facts ?? null;
+  const cause = denialCause(error);
+  // A learner takes no login, and the newer releases give their status only to a user.
+  const isUnchecked = connection.user != null && metrics?.isLearner === true;
+  const isDenied = (cause === 'login' && !isUnchecked) || (shown === null && cause === 'rights');
+  if (cause === 'no-leader') return { ...shown, ...NO_LEADER };
+  if (isDenied && shown?.state !== 'no-leader')
+    return { ...shown, state: 'denied', problem: `it does not accept the user (${error.message})` };
+  return shown ?? {};
+}
 
 export async function readStatus(client: EtcdClient, endpoint: string, timeoutMs: number): Promise<EndpointFacts> {
   const status = toEtcdStatus(await client.call(endpoint, METHODS.status, {}, timeoutMs), endpoint);

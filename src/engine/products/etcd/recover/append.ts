@@ -232,21 +232,40 @@ function stopBeforeOwnRemoval(
   return removal.index - 1;
 }
 
-function logObstacle({ directory, log, usable, backend }: MemberParts, keepTo: LogIndex): string | null {
-  const { survey } = log;
-  const { run } = survey;
+function logObstacle(parts: MemberParts, keepTo: LogIndex): string | null {
+  const start = parts.usable[0]?.position.index ?? 0;
+  const applied = parts.backend.db?.consistentIndex ?? 0;
+  return fileObstacle(parts) ?? startObstacle(parts, start, applied) ?? entryObstacle(parts, start, applied, keepTo);
+}
+
+/** Why the log or the db cannot be read. */
+function fileObstacle({ directory, log: { survey }, backend }: MemberParts): string | null {
   const damage = survey.damages.find(({ kind }) => kind !== 'torn');
   if (directory.segments.length === 0) return 'there is no write-ahead log';
   if (damage) return `${damage.segment.name} is damaged at byte ${damage.byteOffset}`;
   if (survey.metadataConflict) return 'its segments name different members or clusters';
   if (backend.name !== null && !backend.db) return backend.problem ?? 'its db cannot be read';
-  const start = usable[0]?.position.index ?? 0;
-  const last = Math.max(run.last, start);
-  const applied = backend.db?.consistentIndex ?? 0;
+  return null;
+}
+
+/** Why the db or the log does not continue from the snapshot at `start`. */
+function startObstacle({ directory, log }: MemberParts, start: LogIndex, applied: LogIndex): string | null {
+  const { run } = log.survey;
   if (start > applied) return `its snapshot covers entry ${start}, its db only ${applied}`;
   if ((directory.segments[0]?.firstIndex ?? 0) > start) return 'there is no snapshot from which the log could be read';
   if (!run.isEmpty && run.first > start + 1)
     return `entries ${start + 1}-${run.first - 1} are missing between snapshot and log`;
+  return null;
+}
+
+/** Why the entries after the snapshot at `start` cannot be applied, or cannot end at `keepTo`. */
+function entryObstacle(
+  { log: { survey } }: MemberParts,
+  start: LogIndex,
+  applied: LogIndex,
+  keepTo: LogIndex,
+): string | null {
+  const last = Math.max(survey.run.last, start);
   if (survey.termFall) return `the term falls at entry ${survey.termFall.index}`;
   if (applied > last) return `its db has applied entry ${applied}, the log ends at ${last}`;
   if ((survey.hardState?.commit ?? 0) > last)

@@ -130,6 +130,17 @@ export function predictTailEffect(
   to: LogIndex,
 ): TailEffect {
   const { state } = reading.report;
+  const { puts, unclear } = countWrites(reading, from, to);
+  const revision = state?.revision ?? null;
+  const mayFail = db !== null && (db.authEnabled === true || db.alarms.length > 0);
+  return {
+    revision: revision === null || unclear > 0 || (mayFail && puts > 0) ? null : revision + puts,
+    stateHash: puts + unclear === 0 ? (state?.hash ?? null) : null,
+  };
+}
+
+/** Counts the plain puts, and the entries whose effect on the keys is not known. */
+function countWrites(reading: MemberReading, from: LogIndex, to: LogIndex): { puts: number; unclear: number } {
   let [puts, unclear] = [0, 0];
   if (from <= to) {
     for (const record of reading.records({ from, to })) {
@@ -139,12 +150,7 @@ export function predictTailEffect(
       else if (op === 'put' || undecodable === true || UNCLEAR.has(op)) unclear++;
     }
   }
-  const revision = state?.revision ?? null;
-  const mayFail = db !== null && (db.authEnabled === true || db.alarms.length > 0);
-  return {
-    revision: revision === null || unclear > 0 || (mayFail && puts > 0) ? null : revision + puts,
-    stateHash: puts + unclear === 0 ? (state?.hash ?? null) : null,
-  };
+  return { puts, unclear };
 }
 
 /** The parts of a draft that are the same for both etcd targets. `self` is the member that stays. */

@@ -258,12 +258,19 @@ function withV2Keys(
   const isUnread = run.isEmpty || run.first > from + 1;
   const isBlind = isUnread && index > from && (snap === undefined || minor <= LAST_MINOR_WITH_V2_AS_USUAL);
   if (!hasKeys && write === null) return { index, store, notes: isBlind ? [V2_UNKNOWN] : [] };
-  let loss = '';
+  return { index, store, notes: [`Keys of the v2 API are taken over${describeV2Loss(from, index, write, isUnread)}.`] };
+}
+
+/**
+ * Says what is lost with the entries between the old snapshot at `from` and the new one at `index`.
+ * @param write The first entry after `from` that writes a v2 key.
+ */
+function describeV2Loss(from: LogIndex, index: LogIndex, write: LogIndex | null, isUnread: boolean): string {
   if (write !== null && index >= write)
-    loss = ` as of entry ${from}: what was written to them up to entry ${index} is lost`;
-  else if (isUnread && index > from)
-    loss = ` as of entry ${from}: entries up to ${index} cannot be read, and what they wrote to them is lost`;
-  return { index, store, notes: [`Keys of the v2 API are taken over${loss}.`] };
+    return ` as of entry ${from}: what was written to them up to entry ${index} is lost`;
+  if (isUnread && index > from)
+    return ` as of entry ${from}: entries up to ${index} cannot be read, and what they wrote to them is lost`;
+  return '';
 }
 
 /** True if one of the members is known here, or if either side lists no members to compare. */

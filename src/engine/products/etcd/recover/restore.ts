@@ -9,6 +9,7 @@ import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import { varintField } from '../../../formats/protobuf-writer.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
+import type { MemberReading } from '../../../model/reading.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition, MemberId } from '../../../model/raft.ts';
@@ -59,12 +60,7 @@ export function etcdRecipe(
   from: string,
 ): Recipe<RestoredEtcd> {
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
-  for (const peerUrl of peerUrls)
-    if (!/^https?:\/\/[^/\s]+:\d+$/.test(peerUrl) || !URL.canParse(peerUrl))
-      throw new UsageError(
-        `${peerUrl} is not a peer URL`,
-        'Give scheme, host and port: --address https://10.0.0.11:2380',
-      );
+  for (const peerUrl of peerUrls) checkPeerUrl(peerUrl);
   const { members, alarms, isKubernetes } = readImage(from);
   const bumpBy = bumpRevision ?? (isKubernetes ? DEFAULT_BUMP : 0);
   const revision = bumpBy === 0 ? null : raisedRevision(snapshot.state?.revision ?? null, bumpBy);
@@ -98,6 +94,11 @@ export function etcdRecipe(
       buildEtcd(from, snapshot, identity, directory, newLogin === undefined ? [] : passwordEdits(from, newLogin)),
     check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
+}
+
+function checkPeerUrl(peerUrl: string): void {
+  if (/^https?:\/\/[^/\s]+:\d+$/.test(peerUrl) && URL.canParse(peerUrl)) return;
+  throw new UsageError(`${peerUrl} is not a peer URL`, 'Give scheme, host and port: --address https://10.0.0.11:2380');
 }
 
 export function readImage(file: string) {
@@ -222,11 +223,8 @@ function checkRestored(
   restored: RestoredEtcd,
   bumpedTo: number | null,
 ): CheckLine[] {
-  const { report: member, findings } = etcdReader.read(directory, { depth: 'log' });
-  // An alarm is part of the state, and stays raised until it is disarmed.
-  const alarm = findings.find(({ rule }) => rule === 'alarm-corrupt');
-  const wrong = findings.filter((finding) => finding.severity === 'error' && finding.rule !== alarm?.rule);
-  const isSound = (member.health === 'ok' || alarm !== undefined) && wrong.length === 0;
+  const reading = etcdReader.read(directory, { depth: 'log' });
+  const member = reading.report;
   const { memberId, clusterId, lastEntry, state } = member;
   const voters = member.confState?.voters;
   const hasNewIds = memberId === restored.member.id && clusterId === restored.clusterId;
@@ -235,9 +233,8 @@ function checkRestored(
   const hasSameKeys = holdsKeysOf(image, path.join(directory, 'member', 'snap', 'db'), bumpedTo !== null);
   const hasSameState = hasSameKeys && state?.revision === report.state?.revision;
   const revision = `revision ${state?.revision ?? 'unknown'}`;
-  const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
   return [
-    checkLine('health', isSound && member.serverStarts !== false, health),
+    checkHealth(reading),
     checkLine('member', hasNewIds, `member ${memberId} of cluster ${clusterId}`),
     checkLine('voters', isAlone, `voters: ${voters?.join(', ') ?? 'none'}`),
     checkLine('position', isAtSnapshot, `at entry ${lastEntry.term}/${lastEntry.index}`),
@@ -253,6 +250,15 @@ function checkRestored(
           `${revision}, raised from ${report.state?.revision}`,
         ),
   ];
+}
+
+function checkHealth({ report: member, findings }: MemberReading): CheckLine {
+  // An alarm is part of the state, and stays raised until it is disarmed.
+  const alarm = findings.find(({ rule }) => rule === 'alarm-corrupt');
+  const wrong = findings.filter((finding) => finding.severity === 'error' && finding.rule !== alarm?.rule);
+  const isSound = (member.health === 'ok' || alarm !== undefined) && wrong.length === 0;
+  const health = (wrong[0] ?? alarm)?.message ?? `reads back: ${member.health}`;
+  return checkLine('health', isSound && member.serverStarts !== false, health);
 }
 
 /**

@@ -162,10 +162,26 @@ export function findSpans(chunks: Iterable<Uint8Array>, paths: readonly string[]
   let [depth, offset] = [0, 0];
   let [inText, isEscaped, isKey] = [false, false, false];
   let text: number[] = [];
+  const begin = (at: number): void => {
+    const path = keys.slice(1, depth + 1).join('/');
+    if (!wanted.has(path) || !isObject.slice(1, depth + 1).every(Boolean)) return;
+    open[depth] = path;
+    found.set(path, { from: at, to: -1 });
+  };
   const close = (at: number): void => {
     const path = open[depth];
     if (path != null) found.set(path, { from: (found.get(path) as Span).from, to: at });
     open[depth] = null;
+  };
+  const descend = (bracket: number): void => {
+    depth++;
+    if (depth > MAX_DEPTH) return;
+    isObject[depth] = bracket === OPEN_OBJECT;
+    open[depth] = null;
+  };
+  const ascend = (at: number): void => {
+    if (depth <= MAX_DEPTH) close(at);
+    depth--;
   };
   for (const chunk of chunks) {
     for (let i = 0; i < chunk.length; i++) {
@@ -184,22 +200,11 @@ export function findSpans(chunks: Iterable<Uint8Array>, paths: readonly string[]
         // Any string in an object may be a key until a colon is seen. A string value ends at the next comma or brace.
         isKey = depth <= MAX_DEPTH && isObject[depth] === true;
         if (isKey) text = [];
-      } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
-        depth++;
-        if (depth > MAX_DEPTH) continue;
-        isObject[depth] = byte === OPEN_OBJECT;
-        open[depth] = null;
-      } else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) {
-        if (depth <= MAX_DEPTH) close(offset + i);
-        depth--;
-      } else if (depth > MAX_DEPTH) continue;
+      } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) descend(byte);
+      else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) ascend(offset + i);
+      else if (depth > MAX_DEPTH) continue;
       else if (byte === COMMA) close(offset + i);
-      else if (byte === COLON) {
-        const path = keys.slice(1, depth + 1).join('/');
-        if (!wanted.has(path) || !isObject.slice(1, depth + 1).every(Boolean)) continue;
-        open[depth] = path;
-        found.set(path, { from: offset + i + 1, to: -1 });
-      }
+      else if (byte === COLON) begin(offset + i + 1);
     }
     offset += chunk.length;
   }

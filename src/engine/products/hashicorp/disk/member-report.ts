@@ -54,10 +54,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
   const { directory, style } = layout.snapshots;
   const snapshots = readFileSnapshots(path.join(layout.root, directory), directory, style, findings, options.progress);
   if (vault?.snapshot) snapshots.unshift(vault.snapshot);
-  const scan = scanLog(parts.log?.records({}, false) ?? [], {
-    snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
-    newestFile: parts.log?.newestFile ?? '',
-  });
+  const scan = scanStoredLog(parts, snapshots);
   const fit = fitTogether(layout, snapshots, scan);
   const { usable, configuration, lastEntry } = fit;
   downgradeSpareSnapshots(findings, fit.spare);
@@ -68,13 +65,7 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
   const facts = { ...fit, layout, parts, scan, snapshots, hardState, vault };
   const owner = readIdentity(facts, findings);
   const report = assemble(facts, owner.memberId);
-  const isSearched = layout.store === 'raft-boltdb' && ['consul', 'nomad', 'vault'].includes(layout.program);
-  const isLogDamaged = isSearched && (parts.damaged || scan.damagedPlaces > 0);
-  const covered = { term: usable?.term ?? 0, index: fit.base };
-  const isStateDamaged = isSearched && vault?.whyNotStartable != null;
-  const entries = openRemainingEntries(layout, covered);
-  const remaining =
-    configuration === null ? findRemainingConfiguration(layout, isLogDamaged || isStateDamaged ? entries : null) : null;
+  const { remaining, entries } = searchRemains(facts);
   if (remaining !== null) report.confState = toConfState(toStored(remaining), report.commitFloor);
   const start = serverStart({ ...facts, ...owner });
   if (report.running === null) [report.serverStarts, report.serverSays] = [start.starts, start.says];
@@ -88,10 +79,32 @@ function readMember({ layout, parts, findings, options }: StoreRead): MemberRead
     findings,
     configurations: toChanges((remaining === null ? fit.history : [remaining]).map(toStored)),
     records,
-    ...(isLogDamaged && { remainingEntries: entries }),
+    ...(entries !== null && { remainingEntries: entries }),
     storeDigest: () => digestOfStore(layout),
     ...readKeyring(layout),
   };
+}
+
+function scanStoredLog(parts: StoreRead['parts'], snapshots: Facts['snapshots']): ScannedLog {
+  return scanLog(parts.log?.records({}, false) ?? [], {
+    snapshotIndex: snapshots.find(isUsable)?.index ?? 0,
+    newestFile: parts.log?.newestFile ?? '',
+  });
+}
+
+/**
+ * Looks into what is left of damaged files. `remaining` is the configuration there if no intact file has one, and
+ * `entries` is null unless the log is damaged.
+ */
+function searchRemains({ layout, parts, scan, vault, usable, base, configuration }: Facts) {
+  const isSearched = layout.store === 'raft-boltdb' && ['consul', 'nomad', 'vault'].includes(layout.program);
+  const isLogDamaged = isSearched && (parts.damaged || scan.damagedPlaces > 0);
+  const covered = { term: usable?.term ?? 0, index: base };
+  const isStateDamaged = isSearched && vault?.whyNotStartable != null;
+  const entries = openRemainingEntries(layout, covered);
+  const remaining =
+    configuration === null ? findRemainingConfiguration(layout, isLogDamaged || isStateDamaged ? entries : null) : null;
+  return { remaining, entries: isLogDamaged ? entries : null };
 }
 
 function storedLogFindings(

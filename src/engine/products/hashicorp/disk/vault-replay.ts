@@ -135,8 +135,7 @@ export function replayVaultLog(records: Iterable<LogRecord>, applied: LogIndex =
     if (outcome === 'unknown') replay.whyIncomplete ??= `the transaction in entry ${index} may have been rejected`;
     for (const write of listWrites(command)) {
       if (outcome === 'applied') keyBytes += noteWrite(replay, record, write, keyBytes);
-      else if (outcome === 'unknown') replay.writes.delete(write.key);
-      else if (replay.writes.has(write.key)) replay.disputed.add(write.key);
+      else noteUnapplied(replay, write, outcome);
     }
   }
   if (replay.last === null) replay.whyIncomplete ??= 'the log is empty';
@@ -165,6 +164,12 @@ function noteWrite(
   }
   replay.writes.set(key, { index, crc: value && zlib.crc32(value), bytes: value?.length ?? 0 });
   return isNew ? key.length : 0;
+}
+
+/** After a write that may have been applied, the value is not known. A rejected one only disputes it. */
+function noteUnapplied(replay: VaultReplay, { key }: VaultWrite, outcome: 'rejected' | 'unknown'): void {
+  if (outcome === 'unknown') replay.writes.delete(key);
+  else if (replay.writes.has(key)) replay.disputed.add(key);
 }
 
 function countBehind(behind: VaultReplay['behind'], entry: LogEntry): void {

@@ -66,6 +66,8 @@ const SELF = z.object({
   }),
 });
 
+type Self = z.output<typeof SELF>;
+
 const PEERS = z
   .array(z.string())
   .nullable()
@@ -77,33 +79,39 @@ export async function askAgent(kind: HashicorpKind, get: Get, learn: Learn): Pro
     ['/v1/status/leader?stale', '/v1/status/peers?stale', '/v1/agent/self'].map(get),
   );
   const self = parseAs(SELF, own ?? null);
-  const raft = self?.stats.raft;
-  if (self !== null && raft !== undefined) {
-    const { name = null, tags } = self.member;
-    const peerAddress = raftAddressOf(self.member);
-    learn({
-      ...(peerAddress !== null && { peerAddress }),
-      memberId: tags.id ?? null,
-      name,
-      clusterId: tags.region ?? tags.dc ?? null,
-      version: tags.build?.split(':')[0] ?? null,
-      isLeader: raft.state === 'Leader',
-      term: raft.term ?? null,
-      index: raft.appliedindex ?? null,
-    });
-  }
+  if (self?.stats.raft !== undefined) learn(describeServer(self.member, self.stats.raft));
   if (leader == null) return;
   const address = parseAs(z.string(), leader);
   if (address === null && leader.status < 500 && !isLeaderless(leader)) return learn(unexpected(kind, leader));
   if (address !== null && address !== '') return learn({ state: 'serving', problem: null });
-  const servers = peers?.status === 200 ? parseAs(PEERS, peers) : null;
+  learn(explainNoLeader(self, peers?.status === 200 ? parseAs(PEERS, peers) : null));
+}
+
+function describeServer(member: Self['member'], raft: NonNullable<Self['stats']['raft']>): EndpointFacts {
+  const { name = null, tags } = member;
+  const peerAddress = raftAddressOf(member);
+  return {
+    ...(peerAddress !== null && { peerAddress }),
+    memberId: tags.id ?? null,
+    name,
+    clusterId: tags.region ?? tags.dc ?? null,
+    version: tags.build?.split(':')[0] ?? null,
+    isLeader: raft.state === 'Leader',
+    term: raft.term ?? null,
+    index: raft.appliedindex ?? null,
+  };
+}
+
+/** Each argument is null if the agent did not give that answer. */
+function explainNoLeader(self: Self | null, servers: readonly string[] | null): EndpointFacts {
+  const raft = self?.stats.raft;
   const id = self?.member.tags.id;
   // An answer that is missing shows nothing, so at least one of the two has to say that there is no cluster.
   const isEmpty = servers === null ? raft?.term === 0 : servers.length === 0 && (raft?.term ?? 0) === 0;
-  if (isEmpty) learn({ state: 'empty', problem: 'it has not joined a cluster' });
-  else if (id !== undefined && raft?.latestconfiguration?.includes(id) === false && servers?.length)
-    learn({ state: 'removed', problem: 'it is not among the servers of its own configuration' });
-  else learn(NO_LEADER);
+  if (isEmpty) return { state: 'empty', problem: 'it has not joined a cluster' };
+  if (id !== undefined && raft?.latestconfiguration?.includes(id) === false && servers?.length)
+    return { state: 'removed', problem: 'it is not among the servers of its own configuration' };
+  return NO_LEADER;
 }
 
 const VAULT_HEALTH = z.object({
@@ -131,30 +139,46 @@ export async function askVault(get: Get, learn: Learn, getAnonymously?: Get): Pr
   learn({ version: health.version ?? null, clusterId: health.clusterid ?? null });
   if (health.removedfromcluster === true)
     return learn({ state: 'removed', problem: 'it was removed from its cluster' });
-  if (health.sealed) {
-    if (health.initialized) learn(SEALED);
-    const seal = parseAs(VAULT_SEAL, await get('/v1/sys/seal-status'));
-    // A node that has asked to join has no data yet, but its seal status shows that it takes keys.
-    if (!health.initialized && seal?.initialized !== true)
-      return learn({ state: 'empty', problem: 'it is not initialised' });
-    // A migration between seals takes keys, whichever seal is the new one.
-    return learn(seal?.recoveryseal === true && seal.migration !== true ? { ...SEALED, unsealsItself: true } : SEALED);
-  }
+  if (health.sealed) return askSealedVault(get, learn, health.initialized);
   learn(health.standby ? NO_LEADER : { state: 'serving', isLeader: true });
   // A standby keeps naming the last active node for ever. Only a request that it passes on shows that there is one.
   const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
   learn({ index: parseAs(VAULT_LEADER, leader)?.raftappliedindex ?? null });
   const servers = parseAs(CONFIGURATION, passedOn)?.servers ?? [];
-  let hasActive = passedOn?.status === 200 || passedOn?.status === 403;
-  // A standby of OpenBao answers a known token itself, and names its Raft leader. It passes on a request without one.
-  if (hasActive && health.standby && isOpenBao(parseAnswer(answer.body)))
-    hasActive =
-      passedOn?.status === 200
-        ? servers.some((server) => server.leader)
-        : getAnonymously === undefined || (await getAnonymously(APIS.vault.configuration))?.status === 403;
-  if (hasActive) learn({ state: 'serving', problem: null });
+  const isOpenBaoStandby = health.standby && isOpenBao(parseAnswer(answer.body));
+  if (await showsActiveNode(passedOn, servers, isOpenBaoStandby, getAnonymously))
+    learn({ state: 'serving', problem: null });
   const active = health.standby ? undefined : servers.find((server) => server.leader);
   if (active !== undefined) learn({ memberId: active.id, name: active.name });
-  if (servers.length > 1 && hasLostMajority(servers, parseAs(HEALTH, await get(APIS.vault.health))?.servers ?? []))
-    learn({ ...NO_LEADER, isLeader: false });
+  if (await lacksMajority(get, servers)) learn({ ...NO_LEADER, isLeader: false });
+}
+
+async function askSealedVault(get: Get, learn: Learn, isInitialized: boolean): Promise<void> {
+  if (isInitialized) learn(SEALED);
+  const seal = parseAs(VAULT_SEAL, await get('/v1/sys/seal-status'));
+  // A node that has asked to join has no data yet, but its seal status shows that it takes keys.
+  if (!isInitialized && seal?.initialized !== true) return learn({ state: 'empty', problem: 'it is not initialised' });
+  // A migration between seals takes keys, whichever seal is the new one.
+  learn(seal?.recoveryseal === true && seal.migration !== true ? { ...SEALED, unsealsItself: true } : SEALED);
+}
+
+type Servers = NonNullable<z.output<typeof CONFIGURATION>['servers']>;
+
+/** @param passedOn The answer to a request that a standby passes on to the active node. It lists `servers`. */
+async function showsActiveNode(
+  passedOn: HttpAnswer | null,
+  servers: Servers,
+  isOpenBaoStandby: boolean,
+  getAnonymously: Get | undefined,
+): Promise<boolean> {
+  const status = passedOn?.status;
+  if (status !== 200 && status !== 403) return false;
+  if (!isOpenBaoStandby) return true;
+  // A standby of OpenBao answers a known token itself, and names its Raft leader. It passes on a request without one.
+  if (status === 200) return servers.some((server) => server.leader);
+  return getAnonymously === undefined || (await getAnonymously(APIS.vault.configuration))?.status === 403;
+}
+
+async function lacksMajority(get: Get, servers: Servers): Promise<boolean> {
+  return servers.length > 1 && hasLostMajority(servers, parseAs(HEALTH, await get(APIS.vault.health))?.servers ?? []);
 }

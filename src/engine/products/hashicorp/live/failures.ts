@@ -29,6 +29,7 @@ const NOT_FORWARDED = /^rpc error.*(?:failed to get conn|EOF$)/i;
  * leader may still commit its entry.
  * @param call The call that failed, which decides the right that a refusal names.
  */
+// oxlint-disable-next-line complexity -- a flat list of answers, of which the first match decides
 export function toHttpFailure(
   answer: HttpAnswer,
   what: string,

@@ -127,11 +127,9 @@ export class HashicorpCluster implements LiveCluster {
       const health = healths.get(server.id);
       const silentMs = health === undefined ? null : this.contacts.silentMs(health);
       const matchIndex = health?.lastIndex ?? null;
-      const lag = last?.lastIndex == null || matchIndex === null ? null : Math.max(0, last.lastIndex - matchIndex);
-      const own = agents.filter(({ id }) => id === server.id);
-      const alive = own.find(({ isAlive }) => isAlive);
+      const lag = countLag(last, matchIndex);
+      const { hasFailed, movedTo } = judgeByGossip(server, agents);
       const isAwaited = this.kind === 'vault' && server.voter && last !== undefined && isUnreported(health, last);
-      const hasFailed = own.length > 0 && alive === undefined;
       return {
         id: server.id,
         name: server.name,
@@ -146,7 +144,7 @@ export class HashicorpCluster implements LiveCluster {
         problem: hasFailed ? SILENT_SERVER : describeProblem(health, lag, leader !== null, silentMs),
         ...(leader === null && !hasFailed && { isUnknown: true }),
         ...(isAwaited && { isUnknown: true, problem: 'it has not reported to the new leader yet' }),
-        ...(alive?.address != null && alive.address !== server.address && { movedTo: alive.address }),
+        ...(movedTo !== null && { movedTo }),
       };
     });
     const { quorum, failuresTolerated } = toleranceOf(members);
@@ -522,6 +520,18 @@ export class HashicorpCluster implements LiveCluster {
 function startTimeout(timeoutMs: number): () => CallOptions {
   const endsAt = performance.now() + timeoutMs;
   return () => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+}
+
+function countLag(leader: ServerHealth | undefined, matchIndex: number | null): number | null {
+  return leader?.lastIndex == null || matchIndex === null ? null : Math.max(0, leader.lastIndex - matchIndex);
+}
+
+/** A server has failed if gossip knows it, and none of its agents is alive. */
+function judgeByGossip(server: { id: string; address: string }, agents: z.output<typeof GOSSIP>) {
+  const own = agents.filter(({ id }) => id === server.id);
+  const alive = own.find(({ isAlive }) => isAlive);
+  const address = alive?.address ?? null;
+  return { hasFailed: own.length > 0 && alive === undefined, movedTo: address === server.address ? null : address };
 }
 
 function describeProblem(

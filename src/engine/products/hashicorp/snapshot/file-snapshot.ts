@@ -29,18 +29,28 @@ export function verifyFileSnapshot(directory: string, name: string, options: Ver
       file: `${name}/state.bin`,
       byteOffset: state.content.problem?.byteOffset ?? 0,
     });
-  const [, term, index] = /^(\d{1,15})-(\d{1,15})-\d+$/.exec(id) ?? [];
   const report = {
     ...blankReport(directory, 'file-snapshot', state?.bytes ?? 0),
-    term: term === undefined ? null : Number(term),
-    index: index === undefined ? null : Number(index),
+    ...positionInName(id),
     ...(meta && metaFields(meta)),
-    parts: state?.content.parts ?? [],
-    ...(state?.content.needs?.length ? { needs: state.content.needs } : {}),
-    formatVersion: contentVersion(state?.content ?? null, meta),
+    ...contentFields(state?.content ?? null, meta),
     takenAt: timeInName(meta?.ID ?? id) ?? timeInName(id),
   };
   return concluded(report, list);
+}
+
+/** A directory is named `<term>-<index>-<time>`. */
+function positionInName(id: string): { term: number | null; index: number | null } {
+  const [, term, index] = /^(\d{1,15})-(\d{1,15})-\d+$/.exec(id) ?? [];
+  return { term: term === undefined ? null : Number(term), index: index === undefined ? null : Number(index) };
+}
+
+function contentFields(content: StateContent | null, meta: SnapshotMeta | null) {
+  return {
+    parts: content?.parts ?? [],
+    ...(content?.needs?.length ? { needs: content.needs } : {}),
+    formatVersion: contentVersion(content, meta),
+  };
 }
 
 interface State {
