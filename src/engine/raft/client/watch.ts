@@ -64,14 +64,19 @@ export async function* watchFrom(options: WatchOptions, pace: Timing, source: Wa
     } catch (error) {
       if (options.signal.aborted) return;
       if (!(error instanceof CallError)) throw error;
-      const isElsewhere = error.rule === 'compacted' && (compacted += 1) < MOST_COMPACTED;
-      if (!isElsewhere && !mayRetry(error, 'read')) throw error;
+      if (error.rule === 'compacted') compacted += 1;
+      if (!mayResume(error, compacted)) throw error;
       if (link !== null) source.turn(link);
       options.onResume?.(error.message);
       await pace.sleep(failures === 0 ? 0 : backoffMs(failures, pace));
       failures += 1;
     }
   }
+}
+
+/** @param compacted How many members in a row have answered `compacted`. */
+function mayResume(error: CallError, compacted: number): boolean {
+  return (error.rule === 'compacted' && compacted < MOST_COMPACTED) || mayRetry(error, 'read');
 }
 
 /** When a watch is silent for this long, the client checks that the member can still deliver events. */

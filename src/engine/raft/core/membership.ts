@@ -22,6 +22,7 @@ import { bestTarget, startTransfer } from './transfer.ts';
 import type { MemberId, Refusal } from '../../model/raft.ts';
 
 type ChangeInput = Extract<Input, { kind: 'change' }>;
+type Refuse = (rule: Refusal['rule'], message: string) => Refusal;
 
 /**
  * One change at a time (Ongaro thesis 4.1, with the rule of 2015 that the leader has committed in its own term first).
@@ -143,7 +144,7 @@ function refuseByKind(
   state: RaftState,
   change: ConfigurationChange,
   configuration: Configuration,
-  no: (rule: Refusal['rule'], message: string) => Refusal,
+  no: Refuse,
 ): Refusal | null {
   if (change.kind === 'raise-features') {
     const level = configuration.featureLevel ?? 0;
@@ -155,13 +156,8 @@ function refuseByKind(
     if (configuration.tombstones.includes(change.id))
       return no('id-reused', `${change.id} was removed before, and an id is never used again`);
   } else if (member === undefined) return no('unknown-member', `${change.id} is not a member`);
-  if (change.kind === 'add-learner' || change.kind === 'change-address') {
-    // The id of an existing member is not checked, so that it can always be moved or removed.
-    const problem = memberFieldsProblem(change.kind === 'add-learner' ? change : { address: change.address });
-    if (problem !== null) return no('bad-change', problem);
-    const user = configuration.members.find((member) => member.address === change.address && member.id !== change.id);
-    if (user !== undefined) return no('address-in-use', `${user.id} has the address ${change.address}`);
-  }
+  if (change.kind === 'add-learner' || change.kind === 'change-address')
+    return refuseAddress(change, configuration, no);
   if (change.kind === 'promote') {
     if (member?.role === 'voter') return no('already-voter', `${change.id} is a voter already`);
     const lag = lagOf(state, change.id);
@@ -169,6 +165,19 @@ function refuseByKind(
   }
   if (change.kind === 'remove' && member?.role === 'voter' && votersOf(configuration).length === 1)
     return no('last-voter', `${change.id} is the last voter`);
+  return null;
+}
+
+function refuseAddress(
+  change: Extract<ConfigurationChange, { address: string }>,
+  configuration: Configuration,
+  no: Refuse,
+): Refusal | null {
+  // The id of an existing member is not checked, so that it can always be moved or removed.
+  const problem = memberFieldsProblem(change.kind === 'add-learner' ? change : { address: change.address });
+  if (problem !== null) return no('bad-change', problem);
+  const user = configuration.members.find((member) => member.address === change.address && member.id !== change.id);
+  if (user !== undefined) return no('address-in-use', `${user.id} has the address ${change.address}`);
   return null;
 }
 

@@ -162,6 +162,7 @@ export const nodeConfigSchema = z
     /** Marks a member of a practice cluster: it lives and dies with its supervisor, and can be made to misbehave. */
     lab: z.strictObject({}).optional(),
   })
+  // oxlint-disable-next-line complexity -- a flat list of independent rules
   .superRefine((config, context) => {
     const { http, tls, insecureLoopback, initialMembers } = config;
     const refuse = (path: string[], message: string): void => context.addIssue({ code: 'custom', path, message });

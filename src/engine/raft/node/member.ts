@@ -137,10 +137,7 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   closers.push(() => raft.close());
   const identity = checkIdentity(raft, config);
   const keys = await openKeys(raft, config);
-  if (keepBallast(dataDir, config.ballastBytes) === 'no-room')
-    log.write('warn', 'the disk is too full to reserve space for an emergency: free some soon', {
-      bytes: config.ballastBytes,
-    });
+  reserveSpace(config, log);
   const state = await openEnvironment(path.join(dataDir, STATE_DIRECTORY));
   closers.push(() => state.close());
   const certificate = config.tls && new OwnCertificate(config, config.tls, log);
@@ -225,6 +222,13 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
     () => stopWatching?.(),
   );
   return node;
+}
+
+function reserveSpace({ dataDir, ballastBytes }: NodeConfig, log: Log): void {
+  if (keepBallast(dataDir, ballastBytes) === 'no-room')
+    log.write('warn', 'the disk is too full to reserve space for an emergency: free some soon', {
+      bytes: ballastBytes,
+    });
 }
 
 /** Logs errors that a client can provoke, at most one in ten seconds, so that they cannot fill the disk. */

@@ -68,9 +68,7 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
       listen: config.listen,
     });
     if (config.isLab) lab = await options.attachLab?.(() => endOrphan(log));
-    const own = options.machineModule === undefined ? null : await loadMachine(options.machineModule);
-    const clash = own && describeNameClash(own.name);
-    if (clash !== null) log.write('warn', clash);
+    const own = options.machineModule === undefined ? null : await loadOwnMachine(options.machineModule, log);
     const member = await Member.start(own === null ? config : configureMachine(config, own), {
       ...(own !== null && { machine: () => new MemoryMachine(own) }),
       version: options.version,
@@ -110,6 +108,13 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
     if (options.readyFile !== undefined) fs.rmSync(options.readyFile, { force: true });
     lab?.detach();
   }
+}
+
+async function loadOwnMachine(module: string, log: LineLog): ReturnType<typeof loadMachine> {
+  const own = await loadMachine(module);
+  const clash = describeNameClash(own.name);
+  if (clash !== null) log.write('warn', clash);
+  return own;
 }
 
 /**
