@@ -76,6 +76,7 @@ export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): 
 }
 
 /** Flags take precedence over the environment, and the environment over the profile. */
+// oxlint-disable-next-line complexity -- one object of defaults, with a line for each flag
 export function withProfile(flags: LiveFlagValues, profile: Profile | null, env: NodeJS.ProcessEnv): LiveFlagValues {
   if (profile === null) return flags;
   const kind = flags['cluster-kind'] ?? profile['cluster-kind'];

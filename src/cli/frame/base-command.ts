@@ -390,12 +390,16 @@ async function print<T>(
       for (const line of answer.markdown?.() ?? markdown(answer, run, options)) output.write(`${line}\n`);
       break;
     default:
-      if (answer.bytes !== undefined && !isTerminal(1)) {
-        writeAll(1, answer.bytes);
-        for (const { message } of answer.findings ?? []) showWarning(message);
-      } else for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
+      printScreen(answer, options, output);
   }
   return failure;
+}
+
+function printScreen(answer: Answer<unknown>, options: OutputOptions, output: Output): void {
+  if (answer.bytes !== undefined && !isTerminal(1)) {
+    writeAll(1, answer.bytes);
+    for (const { message } of answer.findings ?? []) showWarning(message);
+  } else for (const line of answer.screen(options.style)) output.write(`${escapeLine(line, options.colour)}\n`);
 }
 
 /** Writes each row or frame immediately, because someone is waiting for it. An error becomes the last row. */

@@ -46,10 +46,7 @@ export async function askingWorld(plan: RecoveryPlan, { dataDir, given }: Asking
   const client = kind === undefined ? null : clientEnvironment(kind, process.env);
   const known = (await labFiles(dataDir ?? plan.dataDir)) ?? plan.connection;
   const tls = readTls(given, known, client);
-  const typed = splitCommas(given.endpoint ?? []);
-  for (const endpoint of typed) checkEndpoint(endpoint, kind);
-  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])];
-  const endpoints = [...new Set([...typed, ...others.map(withoutCredentials)])];
+  const endpoints = listEndpoints(given, plan, kind, client);
   const hasTls = Object.values(tls).some((found) => found !== null);
   const mayBePlain = hasTls && (given.cacert ?? given.cert ?? known?.cacert) == null;
   const tokenFile = given['token-file'];
@@ -67,6 +64,19 @@ export async function askingWorld(plan: RecoveryPlan, { dataDir, given }: Asking
 }
 
 type Client = ReturnType<typeof clientEnvironment> | null;
+
+/** @throws {UsageError} If an endpoint that was typed is not valid. */
+function listEndpoints(
+  given: Asking['given'],
+  plan: RecoveryPlan,
+  kind: ClusterKind | undefined,
+  client: Client,
+): string[] {
+  const typed = splitCommas(given.endpoint ?? []);
+  for (const endpoint of typed) checkEndpoint(endpoint, kind);
+  const others = [...(plan.connection?.endpoints ?? []), ...splitCommas([client?.endpoints ?? ''])];
+  return [...new Set([...typed, ...others.map(withoutCredentials)])];
+}
 
 function readTls(
   given: Values<typeof othersFlags>,

@@ -32,13 +32,11 @@ export function runLines(report: RunReport, style: Style, decision?: string): Li
 }
 
 function* previewLines(report: RunReport, style: Style, decision: string | undefined): Lines {
-  const { situation, summary, hosts, source, fork: product = report.product, clusterId, obstacles = [] } = report;
+  const { situation, summary, hosts, source, obstacles = [] } = report;
   const isLeftToOperator = (report.installer?.steps.length ?? 0) > 0;
   const isIdle = hosts.every(({ action }) => action === 'keep' || action === 'missing');
-  const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
   const isRebuild = situation === 'recover' || situation === 'restore';
-  const subject = verdict === 'preview' ? `${situation} ` : '';
-  yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
+  yield* previewHead(report, isIdle, style);
   yield* hang(style, '  ', summary);
   yield '';
   yield* table(style, hosts, [
@@ -65,6 +63,13 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
   ];
   if (lines.length > 0) yield* ['', ...lines];
   yield* installerLines(report, style);
+}
+
+function* previewHead(report: RunReport, isIdle: boolean, style: Style): Lines {
+  const { situation, fork: product = report.product, clusterId } = report;
+  const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
+  const subject = verdict === 'preview' ? `${situation} ` : '';
+  yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
 }
 
 function* installerLines({ installer }: RunReport, style: Style): Lines {

@@ -183,17 +183,7 @@ and 9 if there is no data to recover from.`;
     const severe = whySevere(preview);
     const again = withFlags(shown, executeFlags(preview.confirm, true));
     this.keepIn(preview.caseDir);
-    if (conflict !== null) {
-      const rule = 'rule' in conflict && typeof conflict.rule === 'string' ? conflict.rule : 'no-source';
-      return {
-        data: preview,
-        findings: [finding(rule, 'error', preview.summary, { fix: conflict.hint })],
-        findingsDecide: false,
-        exits: [conflict.exitCode],
-        next: [...(preview.offersSalvage ? [withFlags(shown, { salvage: true })] : []), ...conflict.next],
-        screen: (style) => runLines(preview, style, conflict.hint),
-      };
-    }
+    if (conflict !== null) return answerConflict(conflict, preview, shown);
     if (flags.execute !== true && (preview.installer?.steps.length ?? 0) > 0)
       return { data: preview, screen: (style) => runLines(preview, style) };
     if (prepared.obstacles.length > 0) throw this.refuse({ ...prepared, preview }, shown);
@@ -270,6 +260,22 @@ and 9 if there is no data to recover from.`;
       'unseal-command': hiddenCommand(flags['unseal-command']),
     });
   }
+}
+
+function answerConflict(
+  conflict: NonNullable<PreparedRun['conflict']>,
+  preview: RunReport,
+  shown: ToolCommand<'recover run'>,
+): Answer<RunReport> {
+  const rule = 'rule' in conflict && typeof conflict.rule === 'string' ? conflict.rule : 'no-source';
+  return {
+    data: preview,
+    findings: [finding(rule, 'error', preview.summary, { fix: conflict.hint })],
+    findingsDecide: false,
+    exits: [conflict.exitCode],
+    next: [...(preview.offersSalvage ? [withFlags(shown, { salvage: true })] : []), ...conflict.next],
+    screen: (style) => runLines(preview, style, conflict.hint),
+  };
 }
 
 /** The preview of the removal, through the hosts that answer. */

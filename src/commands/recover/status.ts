@@ -65,16 +65,7 @@ what the case directory has recorded.`;
   protected async about([opened]: [OpenedPlan], dataDir: string | undefined): Promise<Answer<RecoveryStatus>> {
     const { plan, file, caseDir, name } = opened;
     const { here, elsewhere } = locateDisks(opened, 'status', dataDir !== undefined);
-    // A mistyped name must not look like an untouched directory. One that was moved away leaves its journal.
-    if (
-      dataDir !== undefined &&
-      !isOnHost(dataDir) &&
-      ![dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text))
-    )
-      throw new UsageError(
-        `${dataDir} does not exist, and there is no journal beside it`,
-        'Name the directory as it was given to recover apply',
-      );
+    if (dataDir !== undefined) checkExists(dataDir);
     const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
     if (lost !== null) throw journalLost(plan, lost);
     const verified = readResult(caseDir, VERIFICATION_FILE, plan);
@@ -131,6 +122,15 @@ what the case directory has recorded.`;
       },
     };
   }
+}
+
+/** A mistyped name must not look like an untouched directory. One that was moved away leaves its journal. */
+function checkExists(dataDir: string): void {
+  if (isOnHost(dataDir) || [dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text))) return;
+  throw new UsageError(
+    `${dataDir} does not exist, and there is no journal beside it`,
+    'Name the directory as it was given to recover apply',
+  );
 }
 
 function describeUnfinished({ isUndoing, caseDir }: RunJournal): string {

@@ -9,7 +9,7 @@ import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
-import { joinPreflights } from '../../engine/live/upgrade-rules.ts';
+import { joinPreflights, type Preflight } from '../../engine/live/upgrade-rules.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import {
   withOtherEndpoints,
@@ -89,11 +89,7 @@ read, the plan is written without it and the command exits 11.`;
         await compareData(cluster, list, timeoutMs),
       );
       const looked = { ...found, checks: [...found.checks, ...unreadChecks(list)] };
-      const obstacle = looked.obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
-      if (obstacle !== undefined) {
-        const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
-        throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
-      }
+      refuseObstacles(looked, overrides);
       const saved =
         flags.snapshot === undefined
           ? null
@@ -137,4 +133,12 @@ read, the plan is written without it and the command exits 11.`;
       };
     });
   }
+}
+
+/** @throws {RefusedError} For the first obstacle that is not overridden. */
+function refuseObstacles({ obstacles }: Preflight, overrides: readonly string[]): void {
+  const obstacle = obstacles.find(({ rule, canLift }) => !canLift || !overrides.includes(rule));
+  if (obstacle === undefined) return;
+  const lift = obstacle.canLift ? `. To do it anyway: --override ${obstacle.rule}` : '';
+  throw new RefusedError(obstacle.rule, obstacle.message, `${obstacle.hint}${lift}`);
 }
