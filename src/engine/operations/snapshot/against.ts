@@ -78,7 +78,7 @@ export function compareOrigin(
     (known === null ? null : otherMembers(snapshot, index, reading)) ??
     (hasState ? otherRevision(snapshot, member) : null);
   if (difference !== null) return other(difference);
-  return { sameness: sameness ?? (isProvenByIds(snapshot, index, member) ? 'same' : null) };
+  return { sameness: sameness ?? (isProvenByIds(snapshot, index, reading) ? 'same' : null) };
 }
 
 function otherTerm(index: LogIndex, term: Term | null, known: Term | null, label: string): string | null {
@@ -91,9 +91,16 @@ function compareState(origin: SnapshotOrigin, directory: string): Sameness {
 }
 
 /** Where servers draw their ids at random, a shared server with the same term at the same index is proof. */
-function isProvenByIds({ confState, term }: SnapshotFileReport, index: LogIndex, member: MemberReport): boolean {
+function isProvenByIds({ confState, term }: SnapshotFileReport, index: LogIndex, reading: MemberReading): boolean {
+  const member = reading.report;
   const hasRandomIds = storeNamed(member.store).traits.hasRandomIdsIn.includes(member.software?.name ?? '');
-  return hasRandomIds && confState !== null && termAt(member, index) === term;
+  return hasRandomIds && sharesServer(confState, reading) && term !== null && termAt(member, index) === term;
+}
+
+function sharesServer(own: SnapshotFileReport['confState'], { report, configurations }: MemberReading): boolean {
+  const listed = [report.confState ?? [], configurations].flat();
+  const known = new Set(listed.flatMap(({ voters, learners }) => [...voters, ...learners]));
+  return own !== null && [...own.voters, ...own.learners].some((id) => known.has(id));
 }
 
 /** One entry raises the revision by at most one. A restore or a raised revision breaks that rule. */
@@ -146,13 +153,13 @@ function otherMembers(
 function otherCluster(
   snapshot: SnapshotFileReport,
   { clusterId }: SnapshotOrigin,
-  { report: member, configurations }: MemberReading,
+  reading: MemberReading,
 ): string | null {
+  const member = reading.report;
   if (clusterId !== undefined && member.clusterId !== null && clusterId !== member.clusterId)
     return `the snapshot is of cluster ${clusterId}, and ${member.label} is of ${member.clusterId}: they belong to different clusters`;
   const [own, other] = [snapshot.confState, member.confState];
   if (own === null || other === null || own.voters.length === 0 || other.voters.length === 0) return null;
-  const known = new Set([other, ...configurations].flatMap(({ voters, learners }) => [...voters, ...learners]));
-  if ([...own.voters, ...own.learners].some((id) => known.has(id))) return null;
+  if (sharesServer(own, reading)) return null;
   return `the snapshot and ${member.label} share no server: they belong to different clusters`;
 }

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
+import { termInRuns } from '../../../../src/engine/model/member-report.ts';
 import { openPlaces } from '../../../../src/engine/sites/paths/open.ts';
-import { checkAgainst, type ComparedMember } from '../../../../src/engine/operations/snapshot/against.ts';
+import {
+  checkAgainst,
+  compareOrigin,
+  type ComparedMember,
+} from '../../../../src/engine/operations/snapshot/against.ts';
 import { verifySnapshotPath } from '../../../../src/engine/operations/snapshot/index.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { unpackMember } from '../../../helpers/corpus.ts';
@@ -36,6 +41,25 @@ describe('a snapshot against a member', () => {
     const { report } = await newestSnapshot(native('n1'));
     const { ok, detail } = checkAgainst({ ...report, format: 'consul-archive' }, {}, await open(native('n2')));
     assert.deepEqual([ok, detail.split(',')[0]], [false, 'it is a snapshot of consul']);
+  });
+
+  it('Consul: is of its history only with a shared server and an equal term', async () => {
+    const { reading, directory } = await open(unpackMember('consul/quorum-loss-187', 'consul-2'));
+    const { commitFloor: index, confState, log } = reading.report;
+    const { report } = await newestSnapshot(native('n1'));
+    const snapshot = {
+      ...report,
+      format: 'consul-archive',
+      index,
+      term: termInRuns(log.termRuns, index),
+      confState,
+    } as const;
+    assert.equal(compareOrigin(snapshot, {}, { reading, directory }).sameness, 'same');
+
+    const withoutServers = { ...reading, report: { ...reading.report, confState: null }, configurations: [] };
+    assert.equal(compareOrigin(snapshot, {}, { reading: withoutServers, directory }).sameness, null);
+    const withoutTerm = { ...snapshot, index: index + 1000, term: null };
+    assert.equal(compareOrigin(withoutTerm, {}, { reading, directory }).sameness, null);
   });
 
   it('hashicorp/raft: has to list the members that the log had at its index', async () => {
