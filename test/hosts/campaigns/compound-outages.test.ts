@@ -190,6 +190,7 @@ for (const [product, story] of [
   ['consul', '3/off:3,cut:1,force:1,busy'],
   ['nomad', '3/off:3,wipe:2,start:2,cut:1,nolog:1'],
   ['etcd', '3/remove:2,wipe:1,wipe:3'],
+  ['vault', '3/remove:2,wipe:1,wipe:3'],
   ['nomad', '3/crash:1,write,lag:2,cut:3,force:1'],
   ['vault', '3/lag:3,force:3'],
   ['vault', '3/baddb:1,baddb:2,wipe:3'],

@@ -46,6 +46,12 @@ export function noteMoves(notes: Deliberation, placements: readonly Placement[],
   }
 }
 
+/** A server that its own configuration does not list has no recorded address, so it gets the one in its settings. */
+export function noteUnlistedAddress(notes: Deliberation, host: HostFacts): void {
+  const [present] = presentAddress(host)?.split(',') ?? [];
+  if (present !== undefined && !isLoopback(hostOf(present))) notes.moves.set(host, { from: present, to: present });
+}
+
 /** Returns those of the members whose recorded address belongs to none of the hosts. */
 export function withoutHost<Member extends Pick<Placement, 'addresses'>>(
   notes: Deliberation,

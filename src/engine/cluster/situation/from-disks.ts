@@ -5,7 +5,7 @@ import type { Salvage } from '../../model/salvage.ts';
 import { serversOf } from '../../model/snapshot-file.ts';
 import { describeCut, worstLoss } from '../verdicts.ts';
 import { type HostFacts, mayHaveFiles, provenCluster } from '../view.ts';
-import { noteMoves } from './addresses.ts';
+import { noteMoves, noteUnlistedAddress } from './addresses.ts';
 import { type Draft, names, NO_CHANGE } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import type { BackupFacts } from './facts.ts';
@@ -218,6 +218,7 @@ function fromNonVoter(notes: Deliberation, { disks, outcome }: Ranking): Draft |
     const conflict = notes.conflict(new NoSourceError(`no voter has usable data, and ${doubt}`, hint));
     return { ...conflict, dispute: { about: 'loss', hosts: [name] } };
   }
+  if (recordedMember(source) === undefined) noteUnlistedAddress(notes, source.host);
   const draft = recover(notes, ranking, source, `No voter has usable data, and ${name} holds the last copy.`);
   const risk: RunReport['loss'] = { verdict: 'possible', lines: [`${doubt}.`] };
   return {
