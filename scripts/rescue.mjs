@@ -33,17 +33,29 @@ const LOADER = `{
 }
 `;
 
-/** Packages with native code find it inside the executable. */
-const addons = {
-  name: 'addons',
+/** Packages with native code find it inside the executable, and the user's modules are imported in another way. */
+const standIns = {
+  name: 'stand-ins',
   setup({ onResolve }) {
     const stand = { path: path.join(root, 'src/rescue/addons.ts') };
     onResolve({ filter: /^node-gyp-build-optional-packages$/ }, () => stand);
     onResolve({ filter: /^node:module$/ }, ({ importer }) => (importer.endsWith('crc32c.ts') ? stand : undefined));
+    onResolve({ filter: /\/system\/import-file\.ts$/ }, () => ({ path: path.join(root, 'src/rescue/import-file.ts') }));
   },
 };
 
-async function bundle(outfile) {
+/** A module that loads each command from the source of the file that the manifest names for it. */
+function commandLoader() {
+  const { commands } = JSON.parse(fs.readFileSync(path.join(root, 'oclif.manifest.json'), 'utf8'));
+  const entries = Object.values(commands).map(({ id, relativePath: [_dist, ...inside] }) => {
+    const source = path.join(root, 'src', ...inside).replace(/\.js$/, '.ts');
+    return `${JSON.stringify(id)}: () => import(${JSON.stringify(source)})`;
+  });
+  return `const commands = { ${entries.join(', ')} };
+export const __RAFT_INSPECTOR_LOAD_COMMAND__ = (id) => commands[id]();`;
+}
+
+async function bundle(outfile, commandsFile) {
   const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
   await build({
     absWorkingDir: root,
@@ -53,6 +65,8 @@ async function bundle(outfile) {
     format: 'cjs',
     platform: 'node',
     target: 'node20.19',
+    // A script from a code cache cannot use import(), with which some packages load Node's own modules.
+    supported: { 'dynamic-import': false },
     keepNames: true,
     minifyWhitespace: true,
     legalComments: 'none',
@@ -63,8 +77,11 @@ async function bundle(outfile) {
       ...inlineShellScripts(root),
       __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
       'import.meta.url': '__url',
+      // Only code that runs without a build uses it.
+      'import.meta.dirname': 'undefined',
     },
-    plugins: [addons],
+    inject: [commandsFile],
+    plugins: [standIns],
     banner: { js: '(function (require, __filename) { const module = { exports: {} }, __url = "file://" + __filename;' },
     footer: { js: '})' },
   });
@@ -83,10 +100,21 @@ function runNode(...words) {
   if (status !== 0) throw new Error(`${words.join(' ')} failed\n${stdout}${stderr}`);
 }
 
+// The tool is injected into a copy of the program, so the program has to contain all of Node.
+if (!fs.readFileSync(process.execPath).includes(FUSE)) {
+  process.stderr.write(
+    `${process.execPath} cannot be made into a single executable. It loads Node from a shared library, or was built ` +
+      'without support for single executables.\nRun this again with a Node from nodejs.org, or with the one in the ' +
+      'npm registry: npx --package node@22 -- npm run rescue\n',
+  );
+  process.exit(2);
+}
+
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-rescue-'));
 try {
   const inside = (name) => path.join(directory, name);
-  await bundle(inside('tool.js'));
+  fs.writeFileSync(inside('commands.js'), commandLoader());
+  await bundle(inside('tool.js'), inside('commands.js'));
   fs.writeFileSync(inside('loader.js'), LOADER);
   fs.writeFileSync(inside('tool.cache'), new vm.Script(fs.readFileSync(inside('tool.js'), 'utf8')).createCachedData());
   const assets = {

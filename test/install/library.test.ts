@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { ensureBuilt, ROOT, runModule, runNode } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { assertLoadsEveryCommand } from './every-command.ts';
 
 const CONSUMER = `
 import { CallError, initMember, KvClient, RaftClient, startMember, type Machine, type StreamMachine } from 'raft-inspector';
@@ -83,6 +84,20 @@ describe('the library, installed from the package', function () {
     fs.cpSync(path.join(ROOT, 'examples/bookings'), path.join(root, 'bookings'), { recursive: true });
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  it('comes with a tool that loads every command', () => {
+    const installed = path.join(root, 'node_modules/raft-inspector');
+    // One process runs all command lines. Its host would give `main` the checkout as the root of the package.
+    const program = path.join(installed, 'host.js');
+    const start = "export const main = (words) => own(words, new URL('./', import.meta.url));";
+    fs.writeFileSync(program, `import { main as own } from './dist/cli/main.js';\n${start}\n`);
+    assertLoadsEveryCommand((words) => runModule(program, words, { cwd: root }));
+
+    // A command that only reads is started in a thread, from a script of its own.
+    const member = path.join(ROOT, 'fixtures/native/v1-healthy/n1');
+    const { code, stderr } = runNode([path.join(installed, 'bin/run.js'), 'inspect', 'member', member], { cwd: root });
+    assert.equal(code, 0, stderr);
+  });
 
   it("runs a stranger's state machine through the conformance suite and on three members", () => {
     const ran = spawnSync(process.execPath, ['--test', '--test-reporter', 'tap', 'bookings/'], {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
@@ -10,6 +11,11 @@ import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { WITHOUT_AWS } from '../helpers/without-aws.ts';
 import { isolationMissing, withoutNetwork } from '../helpers/without-network.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { CALL, EmbeddedMembers } from '../helpers/embedded-members.ts';
+import { localHttp } from '../helpers/local-http.ts';
+import { until } from '../helpers/until.ts';
+import { assertLoadsEveryCommand } from './every-command.ts';
+import { RUNBOOK_FORMAT } from '../../src/engine/workflows/runbook/runbook-file.ts';
 
 /** A data directory that a recovery changes, and the first part of its cluster's id. */
 const MEMBERS = [
@@ -29,6 +35,7 @@ describe('the executable for hosts without Node', function () {
     const executable = path.join(directory, 'bin/raft-inspector');
     const built = spawnSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', executable]);
     assert.equal(built.status, 0, built.stderr.toString());
+    assert.doesNotMatch(built.stderr.toString(), /warning/i);
     rescue = ['-i', 'PATH=/nonexistent', ...Object.entries(WITHOUT_AWS).map((pair) => pair.join('=')), executable];
   });
   after(() => directory === undefined || fs.rmSync(directory, { recursive: true, force: true }));
@@ -72,6 +79,51 @@ describe('the executable for hosts without Node', function () {
   ])
     it(`answers ${words.join(' ')} as the installed tool does`, () =>
       assert.deepEqual(run(rescue, words), run(BUILT_PROGRAM, words)));
+
+  it('loads every command', () => assertLoadsEveryCommand((words) => run(rescue, words)));
+
+  it('finds a fault in a log', () => {
+    fs.writeFileSync(path.join(directory, 'etcd.log'), 'walpb: crc mismatch\n');
+    const { code, stdout, stderr } = run(rescue, ['doctor', '--log', 'etcd.log', '--json']);
+    assert.equal(code, 3, stdout + stderr);
+    assert.match(stdout, /data-damaged/);
+  });
+
+  it("runs a member with a service's own module, and exports its traces", async () => {
+    const spans: string[] = [];
+    const collector = await localHttp((body) => (spans.push(body), '{}'));
+    const members = await EmbeddedMembers.create();
+    const config = await members.founder({ tracing: { otlp: `${collector.url}/v1/traces` } });
+    const [file, ready] = [members.path('n1.json'), members.path('ready')];
+    fs.writeFileSync(file, JSON.stringify(config));
+    assert.equal(run(rescue, ['node', 'init', '--config', file, '--service-machine', 'bookings']).code, 0);
+    const module = path.join(ROOT, 'examples/bookings/machine.mjs');
+    const words = ['node', 'start', '--config', file, '--machine-module', module, '--ready-file', ready];
+    const member = spawn('/usr/bin/env', [...rescue, ...words], { stdio: ['ignore', 'ignore', 'pipe'] });
+    const log = readText(member.stderr);
+    try {
+      await until('the member is ready', () => fs.existsSync(ready) || member.exitCode !== null);
+      if (member.exitCode !== null) assert.fail(await log);
+      const client = await members.client('operator', [config]);
+      const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+      await client.propose(Buffer.from('{"op":"book","seat":"A1","guest":"ada"}'), { ...CALL, traceparent });
+      await until('a span has arrived', () => spans.join().includes('raft.apply'));
+    } finally {
+      member.kill('SIGKILL');
+      collector.close();
+      await members.end();
+    }
+  });
+
+  it('is what the steps of a runbook call by the name of the tool', () => {
+    const steps = [{ id: 'call', title: 'Call the tool', run: 'raft-inspector --version >called' }];
+    const runbook = { format: RUNBOOK_FORMAT, title: 'A call', steps };
+    fs.writeFileSync(path.join(directory, 'runbook.yaml'), JSON.stringify(runbook));
+    const program = ['-i', 'PATH=/usr/bin:/bin', ...rescue.slice(2)];
+    const { code, stdout, stderr } = run(program, ['runbook', 'run', 'runbook.yaml', '--execute']);
+    assert.equal(code, 0, stdout + stderr);
+    assert.equal(fs.readFileSync(path.join(directory, 'called'), 'utf8'), run(rescue, ['--version']).stdout);
+  });
 
   it('looks at members, picks among them and verifies snapshots with the same answers', () => {
     const disks = ['n1', 'n2', 'n3'].map((name) => unpackMember('etcd/double-trap-3516', name));

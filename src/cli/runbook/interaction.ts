@@ -80,7 +80,6 @@ export async function askOperator(question: string): Promise<string | null> {
  */
 export function pathWith([node, script]: readonly [string, string], directory: string): string {
   const before = process.env['PATH'] ?? '/usr/bin:/bin';
-  if (!fs.existsSync(script)) return before;
   const bin = path.join(directory, 'bin');
   fs.mkdirSync(bin, { recursive: true });
   const program = path.join(bin, PROGRAM);

@@ -1,10 +1,9 @@
-import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { UsageError } from '../../errors.ts';
 import { MAX_ID_BYTES } from '../../model/raft.ts';
 import type { AnyMachine } from '../machines/memory/machine.ts';
 import type { NodeConfig } from './config.ts';
 import { isBuiltIn } from '../../model/machine-names.ts';
+import { importFile } from '../../system/import-file.ts';
 
 const SHAPE =
   'A state machine is an object with name, apply and query, and with either snapshot and restore, or snapshotStream ' +
@@ -40,7 +39,7 @@ export function describeNameClash(name: string): string | null {
 /** Runs a module whose default export creates a machine. @throws {UsageError} */
 export async function loadMachine(file: string): Promise<AnyMachine> {
   try {
-    const { default: create } = (await import(pathToFileURL(path.resolve(file)).href)) as { default?: () => unknown };
+    const { default: create } = (await importFile(file)) as { default?: () => unknown };
     if (typeof create !== 'function') throw new TypeError('its default export is not a function');
     const machine = await create();
     checkMachine(machine);
