@@ -7,6 +7,7 @@ import { globalFlags } from './flags/common.ts';
 import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
 import { helpCommand, PROGRAM } from '../engine/model/command.ts';
+import { noteCommandLine } from './frame/typed-command.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
 export interface BundledCommands {
@@ -19,6 +20,7 @@ export interface BundledCommands {
  */
 export async function main(words: string[], root: URL, carried?: BundledCommands): Promise<void> {
   settings.enableAutoTranspile = false;
+  noteCommandLine(words, root);
   let run: Run = { command: '', version: 'unknown', startedAt: new Date() };
   try {
     const config = await Config.load({ root: fileURLToPath(root), userPlugins: false, devPlugins: false, ...carried });

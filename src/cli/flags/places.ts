@@ -24,7 +24,7 @@ import { encryptionFlags, keysFrom } from './encryption.ts';
 import { textFlag, walDirFlag, type Values } from './common.ts';
 import { isNotData } from '../../engine/system/not-data.ts';
 import { isBackupFile } from '../../engine/operations/snapshot/backups.ts';
-import { command, type Command } from '../../engine/model/command.ts';
+import { type Command, command } from '../../engine/model/command.ts';
 import { loadReaders, type Readers } from '../../engine/products/index.ts';
 
 const MAX_ENTRIES = 1000;
@@ -152,6 +152,11 @@ export function refuseUnpermitted(opened: readonly OpenedMember[]): void {
   const answered = hostErrors(opened).find((error) => !error.mayBeLost);
   if (answered !== undefined) throw answered;
   if (nothingRead(opened) !== null) refuseUnreached(opened);
+}
+
+/** The command with sudo, if this user may not read one of the places. */
+export function withRights(opened: readonly OpenedMember[]): Command[] {
+  return placeErrors(opened).flatMap((error) => (error instanceof PermissionError ? error.next : []));
 }
 
 /** Why places could not be read. */

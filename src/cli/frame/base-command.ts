@@ -35,6 +35,7 @@ import type { Style } from '../render/style.ts';
 import { type Command, PROGRAM } from '../../engine/model/command.ts';
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
+import { withoutSecrets } from './hide-secrets.ts';
 
 /** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
 export interface Answer<T> {
@@ -218,7 +219,6 @@ export abstract class BaseCommand<T> extends OclifCommand {
     }
     if (flags['log-file'] !== undefined) {
       this.runLog = openRunLog(flags['log-file']);
-      const { withoutSecrets } = await import('./hide-secrets.ts');
       const values = flags.redact === 'none' ? [] : [parsed.args['value'], parsed.flags['value-is']];
       this.runLog('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
     }
@@ -235,10 +235,15 @@ export abstract class BaseCommand<T> extends OclifCommand {
     await this.fail(error);
   }
 
+  /** The error to report for one that was thrown. */
+  protected errorToReport(error: unknown): unknown {
+    return error;
+  }
+
   private async fail(error: unknown): Promise<void> {
     const run = this.thisRun;
     this.display?.clear();
-    const failure = toFailure(error, run.command);
+    const failure = toFailure(this.errorToReport(error), run.command);
     this.runLog('error', 'failed', { ...failure.body, stack: failure.stack });
     this.end(await presentFailure(failure, run, manner()), undefined, failure.body.message);
   }
@@ -348,7 +353,8 @@ async function present<T>(answer: Answer<T>, run: Run, options: OutputOptions): 
   const exit = failure ? strongestExit([failure.exit, exitCodeFor(answer)]) : exitCodeFor(answer);
   if (failure) showFailure(failure, options);
   const steps = options.format === 'table' ? answer.nextSteps : undefined;
-  if (!options.quiet) writeError(closing(steps ?? formatNext(answer.next), exit, options));
+  if (!options.quiet)
+    writeError(closing(steps ?? [...(failure?.next ?? []), ...formatNext(answer.next)], exit, options));
   return exit;
 }
 

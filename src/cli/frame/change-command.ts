@@ -1,11 +1,12 @@
 import { Flags } from '@oclif/core';
-import { EXIT, InspectorError, DeclinedError, RefusedError, UsageError } from '../../engine/errors.ts';
+import { DeclinedError, EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { BaseCommand, type EarlyEnd } from './base-command.ts';
 import { withPartialResult } from './failure.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { showOnStderr } from './output-options.ts';
 import { isTerminal } from './output.ts';
 import type { Style } from '../render/style.ts';
+import { findDenial } from '../../engine/system/denial.ts';
 
 /** Shortest part of a cluster id that confirms. */
 export const CONFIRM_CHARS = 8;
@@ -122,6 +123,8 @@ const TERMINAL: Prompter = {
   ask: (question) => askText(question, 'not confirmed; nothing was changed'),
 };
 
+const RUN_AGAIN = 'You can run it again: nothing is done twice';
+
 /** A run that was interrupted after its first change. */
 export class PartlyDoneError extends InspectorError {
   readonly code = 'PARTLY_DONE';
@@ -141,13 +144,22 @@ export abstract class ChangeCommand<T> extends BaseCommand<T> {
     if (soFar !== undefined) this.soFar = soFar;
   }
 
+  /** The exit code of a missing right must not hide that something may have changed. */
+  protected override errorToReport(error: unknown): unknown {
+    if (this.underWay === null || error instanceof InspectorError || findDenial(error) === null) return error;
+    return withPartialResult(
+      new PartlyDoneError('a missing right has stopped the change', RUN_AGAIN, { cause: error }),
+      { data: this.soFar(), next: [this.underWay] },
+    );
+  }
+
   protected override earlyError(reason: EarlyEnd): InspectorError {
     const error = super.earlyError(reason);
     if (this.underWay === null) return error;
     return withPartialResult(
       new PartlyDoneError(
         `${reason === 'interrupt' ? 'interrupted' : error.message}: the last change may still take effect`,
-        'You can run it again: nothing is done twice',
+        RUN_AGAIN,
       ),
       { data: this.soFar(), next: [this.underWay] },
     );

@@ -18,6 +18,7 @@ import { toJson, toYaml } from './serialize.ts';
 import { type OutputOptions } from './output-options.ts';
 import { ClosedPipe, writeAll, writeError } from './output.ts';
 import { wrapAfter } from '../render/style.ts';
+import { explainDenial, findDenial } from '../../engine/system/denial.ts';
 
 /** A thrown error, as the text to print and the exit code. */
 export interface Failure {
@@ -53,20 +54,12 @@ export function withMoreData(error: InspectorError, more: object): InspectorErro
 }
 
 /**
- * Classifies an error. Our own errors are used as they are, oclif's parse errors become usage errors, and anything else
- * is a bug.
+ * Classifies an error. Our own errors are used as they are, a missing right is explained, oclif's parse errors become
+ * usage errors, and anything else is a bug.
  */
 export function toFailure(thrown: unknown, command: string): Failure {
-  if (thrown instanceof InspectorError) {
-    const { data, next } = PARTIAL_RESULTS.get(thrown) ?? { data: null, next: thrown.next };
-    return {
-      exit: thrown.exitCode,
-      body: plainBody(errorBody(thrown)),
-      lines: thrown.lines,
-      data,
-      next: formatNext(next),
-    };
-  }
+  const explained = explainDenial(thrown);
+  if (explained instanceof InspectorError) return ownFailure(explained, PARTIAL_RESULTS.get(thrown as Error));
   if (isParseError(thrown)) {
     const usage = usageError(thrown, command);
     return { exit: usage.exitCode, body: errorBody(usage), next: formatNext(usage.next) };
@@ -78,6 +71,18 @@ export function toFailure(thrown: unknown, command: string): Failure {
     hint: 'This is a bug: run it again with --verbose and report the output',
   };
   return { exit: EXIT.bug, body, next: [], ...(error.stack === undefined ? {} : { stack: error.stack }) };
+}
+
+/** An error that was caused by a missing right keeps its exit code and its advice, and names that right too. */
+function ownFailure(error: InspectorError, partial: PartialResult | undefined): Failure {
+  const { data, next } = partial ?? { data: null, next: error.next };
+  const denial = findDenial(error);
+  const body = plainBody(errorBody(error));
+  if (denial !== null && denial !== error) {
+    const fact = denial.message === error.message ? '' : `${denial.message}. `;
+    body.hint = `${body.hint}\n${fact}${denial.hint}`.trimStart();
+  }
+  return { exit: error.exitCode, body, lines: error.lines, data, next: formatNext([...(denial?.next ?? []), ...next]) };
 }
 
 /**

@@ -31,6 +31,7 @@ import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { textFlag } from '../flags/common.ts';
 import { loadReaders, type Readers } from '../../engine/products/index.ts';
 import { unlessThrown } from '../../engine/system/or-else.ts';
+import { pathExists, readPermitted } from '../../engine/system/permission.ts';
 
 /** `--case`, of every command that belongs to a recovery. */
 export const caseFlags = {
@@ -82,7 +83,9 @@ export abstract class CaseCommand<T> extends ChangeCommand<T> {
    * does.
    */
   protected async openPlan(word: string | undefined, given: string | undefined, dataDir?: string): Promise<OpenedPlan> {
-    const file = word === undefined ? casePlan(findCase(given)) : isFile(word) ? word : planOfId(word, given);
+    const file = word === undefined ? casePlan(findCase(given)) : findPlanFile(word, given);
+    // A directory that may not be entered must not pass for one that is gone.
+    if (dataDir !== undefined) pathExists(dataDir);
     const home = path.dirname(file);
     // Before the plan is read: the transcript of its case records a refused plan too.
     if (given !== undefined || isCaseDirectory(home)) this.keepIn(given ?? home);
@@ -180,6 +183,13 @@ export function shortestPlanName(file: string, caseDir: string, given: string | 
   if (!isOnly) return { plan: file };
   const cases = caseDirectories().filter((caseDirectory) => planFiles(caseDirectory).length > 0);
   return given === undefined && cases.length === 1 ? {} : { case: caseDir };
+}
+
+function findPlanFile(word: string, given: string | undefined): string {
+  if (readPermitted(() => isFile(word))) return word;
+  // A case that may not be read matters only if no other one has the plan.
+  const findById = (): string => planOfId(word, given);
+  return unlessThrown(UsageError, findById, null) ?? readPermitted(findById);
 }
 
 /** The plan whose id begins with `word`, in the given case or in any case here. */

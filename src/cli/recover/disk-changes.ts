@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { EXIT, type ExitCode, InspectorError, PartialError } from '../../engine/errors.ts';
 import type { ApplyReport, UndoReport, FurtherDisks } from '../../engine/model/apply-report.ts';
@@ -15,6 +14,7 @@ import { plansPerMember } from '../../engine/operations/install/plan/copies.ts';
 import type { OpenedPlan } from './case-command.ts';
 import { paragraphs } from '../render/screen.ts';
 import { sourceOnHost } from '../../engine/operations/install/plan/source-place.ts';
+import { pathExists } from '../../engine/system/permission.ts';
 
 /** A disk of the plan: its own plan, its checks, and its result so far. */
 export interface Disk<Report> {
@@ -216,7 +216,7 @@ export function locateDisks(
 
 /** An interrupted run may have moved the directory away, but its journal is still there. */
 function isHere({ dataDir }: RecoveryPlan): boolean {
-  return dataDir !== null && [dataDir, findWorkArea(dataDir).journal].some((text) => fs.existsSync(text));
+  return dataDir !== null && [dataDir, findWorkArea(dataDir).journal].some((text) => pathExists(text));
 }
 
 /** One answer for all of them: that of the first disk, with the others in `further`. */

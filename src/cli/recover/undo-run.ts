@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../engine/errors.ts';
 import { type HostNames, openNamedHosts } from '../../engine/sites/named-hosts.ts';
@@ -18,6 +17,8 @@ import type { Answer } from '../frame/base-command.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
 import { showWarning } from '../frame/output-options.ts';
 import { runUndoLines } from '../render/run.ts';
+import { pathExists } from '../../engine/system/permission.ts';
+import { shellQuote } from '../../engine/model/shell-quote.ts';
 
 /**
  * The journal of the run in the given case, or of the only run below the working directory that has not been undone.
@@ -25,7 +26,7 @@ import { runUndoLines } from '../render/run.ts';
  */
 export function findRunToUndo(caseDir: string | undefined): RunJournal | null {
   if (caseDir !== undefined) {
-    const journal = fs.existsSync(path.join(caseDir, RUN_JOURNAL)) ? new RunJournal(caseDir) : null;
+    const journal = pathExists(path.join(caseDir, RUN_JOURNAL)) ? new RunJournal(caseDir) : null;
     return journal?.lines.length === 0 ? null : journal;
   }
   const runs = findRunCases();
@@ -37,7 +38,7 @@ export function findRunToUndo(caseDir: string | undefined): RunJournal | null {
   if (newest === undefined || older.length === 0) return newest ?? all[0] ?? null;
   throw new UsageError(
     `there are several runs here: ${[newest, ...older].map((journal) => journal.caseDir).join(', ')}`,
-    `Choose one. The newest is --case ${newest.caseDir}`,
+    `Choose one. The newest is --case ${shellQuote(newest.caseDir)}`,
   );
 }
 
@@ -51,7 +52,7 @@ async function fetchRunToUndo(given: HostNames, caseDir: string | undefined): Pr
     const record = await openRecord(named.hosts);
     const directory = record && (await adoptRecordedRun(record, named, caseDir, 'any'));
     if (directory !== null) return new RunJournal(directory);
-    if (caseDir !== undefined && fs.existsSync(path.join(caseDir, RUN_JOURNAL))) return new RunJournal(caseDir);
+    if (caseDir !== undefined && pathExists(path.join(caseDir, RUN_JOURNAL))) return new RunJournal(caseDir);
     throw new UsageError(
       `no run is recorded for ${named.names.statefulset}`,
       'Name the directory of the run with --case',

@@ -142,6 +142,7 @@ export function* listScreen(
   members: number,
   warnings: readonly string[],
   style: Style,
+  hasUnreadMembers = false,
 ): Lines {
   const where = members === 0 ? '' : ` on ${counted(members, 'member')}`;
   const fileOf = (row: SnapshotRow): string => path.basename(row.file);
@@ -150,7 +151,8 @@ export function* listScreen(
     { header: members === 0 ? 'BACKUP' : 'MEMBER', cell: (row: SnapshotRow) => row.member ?? fileOf(row) },
     { header: 'SNAPSHOT', cell: fileOf, drop: 1, when: members > 0 },
   ];
-  if (rows.length === 0) yield* head(style, 'NONE', `no snapshot${where}`);
+  if (rows.length === 0 && hasUnreadMembers) yield* head(style, 'UNKNOWN', 'no snapshot in what could be read');
+  else if (rows.length === 0) yield* head(style, 'NONE', `no snapshot${where}`);
   else
     yield* judgedLines(style, rows, where, names, {
       header: 'INTERVAL',

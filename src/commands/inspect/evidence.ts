@@ -5,7 +5,7 @@ import { memberLines } from '../../cli/render/members.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { Evidence } from '../../engine/model/evidence.ts';
 import { openPlaces } from '../../engine/sites/paths/open.ts';
-import { placeErrors, placeFindings } from '../../cli/flags/places.ts';
+import { placeErrors, placeFindings, withRights } from '../../cli/flags/places.ts';
 import { command, commandText } from '../../engine/model/command.ts';
 
 export default class InspectEvidence extends BaseCommand<{ evidence: Evidence[] }> {
@@ -30,7 +30,10 @@ on another machine. This command reads only the files themselves.`;
     return {
       data: { evidence },
       findings,
-      next: evidence.length === 0 ? [] : [command('recover pick', argv as string[], { explain: true })],
+      next: [
+        ...withRights(opened),
+        ...(evidence.length === 0 ? [] : [command('recover pick', argv as string[], { explain: true })]),
+      ],
       exits: placeErrors(opened).map((error) => error.exitCode),
       *screen(style) {
         if (evidence.length === 0) yield `${style.bad('UNREADABLE')}  no evidence file could be read`;

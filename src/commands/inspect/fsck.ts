@@ -10,6 +10,7 @@ import {
   placeFindings,
   placeFlags,
   refuseUnreached,
+  withRights,
 } from '../../cli/flags/places.ts';
 import { fsckLines } from '../../cli/render/agreement.ts';
 import { describeCluster } from '../../cli/render/words.ts';
@@ -65,7 +66,7 @@ finding names its rule, file and byte offset. Exits 3 if there is an error, or a
     return {
       data: report,
       findings: all,
-      next: [command('inspect member', places, givenFlags(placeFlags, flags))],
+      next: [...withRights(opened), command('inspect member', places, givenFlags(placeFlags, flags))],
       exits: [
         ...incomplete,
         ...placeErrors(opened).map((error) => error.exitCode),

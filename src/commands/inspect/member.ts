@@ -9,6 +9,7 @@ import {
   placeFindings,
   placeFlags,
   type PlaceFlagValues,
+  withRights,
 } from '../../cli/flags/places.ts';
 import { isFaulty, memberLines, type ShownMember } from '../../cli/render/members.ts';
 import { fitFindings } from '../../engine/workflows/inspect/fsck-member.ts';
@@ -81,6 +82,7 @@ function nextAfter(
     return next.length === 0 && isUnknown ? [command('inspect stores')] : next;
   }
   return [
+    ...withRights(opened),
     opened.length > 1 || isDamaged
       ? command('recover pick', places, { ...flags, explain: true })
       : command('inspect log', [places[0]], { ...flags, tail: 20 }),

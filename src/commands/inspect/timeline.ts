@@ -8,6 +8,7 @@ import {
   placeFindings,
   placeFlags,
   refuseUnreached,
+  withRights,
 } from '../../cli/flags/places.ts';
 import { describeCluster } from '../../cli/render/words.ts';
 import { findingLines } from '../../cli/render/screen.ts';
@@ -42,6 +43,7 @@ logs diverge. Membership changes and damage are marked too.`;
       data,
       findings: [...placeFindings(opened), ...across],
       next: [
+        ...withRights(opened),
         places.length > 1
           ? command('recover pick', places, { ...givenFlags(placeFlags, flags), explain: true })
           : command('inspect member', places, givenFlags(placeFlags, flags)),

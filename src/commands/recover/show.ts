@@ -7,6 +7,8 @@ import { lintPlan } from '../../engine/operations/install/plan/lint.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { formatCommand, withFlags } from '../../engine/model/command.ts';
 import { sourcePlace } from '../../engine/operations/install/plan/source-place.ts';
+import { PermissionError } from '../../engine/errors.ts';
+import { unlessThrown } from '../../engine/system/or-else.ts';
 
 export default class RecoverShow extends PlanCommand<RecoveryPlan> {
   static override summary = 'Show what a plan changes, file by file';
@@ -22,7 +24,9 @@ reasons, the steps for adding members again, the evidence and the digests.`;
     // A plan that was made from an archive runs on the unpacked directory, which usually has the member's name.
     const data = sourcePlace(plan) === null ? plan.source : undefined;
     const into = sourcePlace(plan) === null ? `${plan.source}-recovered` : undefined;
-    const last = recordedEvents(plan, caseDir).findLast(({ event }) => event === 'applied' || event === 'undone');
+    // The plan itself is shown even to a user who may not read the journal.
+    const events = unlessThrown(PermissionError, () => recordedEvents(plan, caseDir), []);
+    const last = events.findLast(({ event }) => event === 'applied' || event === 'undone');
     // A plan for several members is applied to one after the other.
     const isApplied = last?.event === 'applied' && plan.copies === undefined;
     return {

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
-import { hostErrors } from '../../cli/flags/places.ts';
+import { hostErrors, withRights } from '../../cli/flags/places.ts';
 import { HostError } from '../../engine/sites/host.ts';
 import type { ReadOptions } from '../../engine/model/reading.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
@@ -51,7 +51,9 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
     const options = readOptions(flags, this.progress);
     const nowMs = Date.now();
     const { words, names, errors } = await copyRemote(argv as string[], flags['wal-dir'] !== undefined);
-    const { rows, findings, count, isUnreached } = await withNames(names, () => listPlaces(words, nowMs, options));
+    const { rows, findings, count, isUnreached, retry } = await withNames(names, () =>
+      listPlaces(words, nowMs, options),
+    );
     for (const error of errors)
       findings.push(
         finding(error instanceof HostError ? UNREACHED : 'member-unreadable', 'error', error.message, {
@@ -71,9 +73,18 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
       exits: isUnreached || errors.some((error) => error instanceof HostError) ? [EXIT.unreachable] : [],
       next:
         suspect === undefined
-          ? []
-          : [command('snapshot verify', [pathToVerify(suspect)], givenFlags(encryptionFlags, flags))],
-      screen: (style) => [...unreadLines(findings, style), ...listScreen(rows, count, warnings, style)],
+          ? retry
+          : [...retry, command('snapshot verify', [pathToVerify(suspect)], givenFlags(encryptionFlags, flags))],
+      screen: (style) => [
+        ...unreadLines(findings, style),
+        ...listScreen(
+          rows,
+          count,
+          warnings,
+          style,
+          findings.some(({ rule }) => rule === 'member-unreadable'),
+        ),
+      ],
     };
   }
 }
@@ -97,7 +108,7 @@ async function listPlaces(words: readonly string[], nowMs: number, options: Omit
   for (const word of backups) listed.push(await backupsAt(parsePlace(word).path));
   const rows = listed.flatMap((each) => each?.rows ?? []);
   const findings = listed.flatMap((each) => each?.findings ?? []);
-  return { rows, findings, count, isUnreached: hostErrors(members).length > 0 };
+  return { rows, findings, count, isUnreached: hostErrors(members).length > 0, retry: withRights(members) };
 }
 
 /**

@@ -32,6 +32,7 @@ import {
 import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
+import { explainDenial } from '../../engine/system/denial.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
 
@@ -120,7 +121,8 @@ hosts.`;
       // The operator can accept a snapshot without a checksum. Suggest a preview with that override.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
         throw withPartialResult(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
-      throw error;
+      // A restore that fails removes what it has built, so a missing right leaves nothing partly done.
+      throw explainDenial(error);
     });
     return {
       data: {

@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { PermissionError } from '../errors.ts';
-import { commandText, formatCommand, placeholder, PROGRAM, shellCommand } from '../model/command.ts';
 import { LOST_AND_FOUND } from './not-data.ts';
 import { orElse } from './or-else.ts';
+import { adviseSudo } from './sudo-advice.ts';
 
 /** The files to which access was denied, in order, while `readPermitted` runs. */
 let denied: Set<string> | null = null;
@@ -32,30 +32,52 @@ export function readPermitted<T>(read: () => T): T {
 
 /** Call this whenever opening, listing or examining a file fails. */
 export function noteDenied(file: string, cause: unknown): void {
+  if (isDenied(cause)) denied?.add(file);
+}
+
+/** Whether an error of the system says that this user lacks a right. */
+export function isDenied(cause: unknown): boolean {
   const { code } = cause as NodeJS.ErrnoException;
-  if (code === 'EACCES' || code === 'EPERM') denied?.add(file);
+  return code === 'EACCES' || code === 'EPERM';
+}
+
+/**
+ * Like `fs.existsSync`, which also answers "no" for a file in a directory that this user may not enter.
+ * @throws {PermissionError} In that case.
+ */
+export function pathExists(file: string): boolean {
+  try {
+    fs.accessSync(file);
+    return true;
+  } catch (cause) {
+    if (isDenied(cause)) throw permissionError(file, cause);
+    return false;
+  }
 }
 
 /** Builds the error for the first directory above `file` that this user may not enter, or else for the file itself. */
 export function permissionError(file: string, cause?: unknown): PermissionError {
   const blocker = findBlocker(file);
-  const { uid, mode } = orElse(() => fs.statSync(blocker), { uid: null, mode: null });
-  const owner = uid === null ? 'another user' : ownerName(uid);
-  const rights = mode === null ? '' : ` (mode ${(mode & 0o7777).toString(8).padStart(4, '0')})`;
-  const [hint, ...next] = adviseAccess(uid);
-  return new PermissionError(blocker, owner, `permission denied, it belongs to ${owner}${rights}`, hint, {
-    cause,
-    next: next.map((line) => ({ line })),
-  });
+  const { uid, owner, words } = describeOwner(blocker);
+  const { hint, next } = adviseSudo(uid);
+  return new PermissionError(blocker, owner, `permission denied, ${words}`, hint, { cause, next });
 }
 
+/** The owner of a file, and a clause that names the owner and the mode. */
+export function describeOwner(file: string): { uid: number | null; owner: string; words: string } {
+  const { uid, mode } = orElse(() => fs.statSync(file), { uid: null, mode: null });
+  const owner = uid === null ? 'another user' : ownerName(uid);
+  const rights = mode === null ? '' : ` (mode ${(mode & 0o7777).toString(8).padStart(4, '0')})`;
+  return { uid, owner, words: `it belongs to ${owner}${rights}` };
+}
+
+/** A file that does not exist yet is blocked by the directory in which it would be created. */
 function findBlocker(file: string): string {
-  const above: string[] = [];
-  for (let at = path.dirname(path.normalize(file)); ; at = path.dirname(at)) {
-    above.unshift(at);
-    if (at === path.dirname(at)) break;
-  }
-  return above.find((directory) => !mayAccess(directory, fs.constants.X_OK)) ?? path.normalize(file);
+  const way = [path.normalize(file)];
+  for (let at = way[0] as string; at !== path.dirname(at); at = path.dirname(at)) way.unshift(path.dirname(at));
+  const existing = way.filter((place) => orElse(() => fs.lstatSync(place), null) !== null);
+  const isClosed = (place: string): boolean => place !== way.at(-1) && !mayAccess(place, fs.constants.X_OK);
+  return existing.find(isClosed) ?? existing.at(-1) ?? (way[0] as string);
 }
 
 /** @param mode The rights that are needed, such as `fs.constants.X_OK`. */
@@ -67,25 +89,4 @@ export function mayAccess(file: string, mode: number): boolean {
 export function ownerName(uid: number): string {
   const lines = orElse(() => fs.readFileSync('/etc/passwd', 'utf8'), '').split('\n');
   return lines.find((line) => line.split(':')[2] === String(uid))?.split(':')[0] ?? `user ${uid}`;
-}
-
-/**
- * Returns a hint and the command to type. Even root can be denied access, by a network file system that maps it to
- * `nobody` or in a container that lacks the capability.
- */
-function adviseAccess(uid: number | null): [hint: string, ...next: string[]] {
-  const command = typedCommand();
-  if (process.geteuid?.() === 0 && uid !== null && uid !== 0)
-    return ['Even root may not read it here: run it as its owner', `sudo -u '#${uid}' ${command}`];
-  if (process.geteuid?.() === 0) return ['Even root may not read it here: run it on the host that has the data'];
-  return ['Run it with sudo', `sudo ${command}`];
-}
-
-/** Returns the current command line. When the tool runs as a library in another program, it returns an example. */
-function typedCommand(): string {
-  const [, program = '', ...words] = process.argv;
-  const isTool = /^(?:run|thread|raft-inspector)(?:\.[cm]?js)?$/.test(path.basename(program));
-  return isTool
-    ? formatCommand(shellCommand(PROGRAM, ...words))
-    : commandText('inspect member', [placeholder('place')]);
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { isUtf8 } from 'node:buffer';
 import { UnreachableError, UnreadableError } from '../errors.ts';
-import { permissionError } from './permission.ts';
+import { isDenied, permissionError } from './permission.ts';
 import { isTimeUp } from './time-limit.ts';
 import { waitUntilSync } from './wait.ts';
 
@@ -103,7 +103,7 @@ function readBounded(file: string, maxBytes: number, shown: string): Buffer {
     // Without O_NONBLOCK, opening a FIFO that has no writer would hang.
     fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
   } catch (cause) {
-    if (['EACCES', 'EPERM'].includes((cause as NodeJS.ErrnoException).code ?? '')) throw permissionError(file, cause);
+    if (isDenied(cause)) throw permissionError(file, cause);
     throw new UnreadableError(shown, openProblem(cause), undefined, { cause });
   }
   try {

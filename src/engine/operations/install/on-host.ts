@@ -1,7 +1,7 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { DriftError, UnreadableError } from '../../errors.ts';
+import { DriftError, PermissionError, UnreadableError } from '../../errors.ts';
 import { HalfSwappedError } from '../../system/start-blocker.ts';
 import { contentOf, finishChange, type HostData, journalsOf, keptIn } from '../../sites/data.ts';
 import { checkMayChange, findBlocker, keptPlace, stageChange, type StagedChange } from '../../sites/data/change.ts';
@@ -27,6 +27,7 @@ import { type OnStep, systemFailure, ChangeSteps, type StepEvent } from './run-s
 import { tryLink } from './staged.ts';
 import { recordedEvents } from './status.ts';
 import { createJob, REAL_WORLD, type RecoveryJob } from './world.ts';
+import { unlessThrown } from '../../system/or-else.ts';
 
 /** The directory in which a case keeps its copy of the data on a host. It does not depend on the user who logs in. */
 export function mirrorOf({ host, dataDir }: Pick<HostData, 'host' | 'dataDir'>, caseDir: string): string {
@@ -301,7 +302,9 @@ export class HostRun extends ChangeSteps {
 
   /** Adds the line that ends a change, if the run that made the change was cut off before it could. */
   noteOnce(event: JournalEvent): void {
-    if (recordedEvents(this.plan, this.caseDir).at(-1)?.event !== event.event) this.note(event);
+    const { plan, caseDir } = this;
+    if (unlessThrown(PermissionError, () => recordedEvents(plan, caseDir), []).at(-1)?.event !== event.event)
+      this.note(event);
   }
 
   /** @param work Returns what it has done, in a few words. */

@@ -6,7 +6,6 @@ import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { readSmallFile } from '../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../system/file-ops.ts';
-import { orElse } from '../../system/or-else.ts';
 import { digestOfFiles } from '../../system/tree.ts';
 import { CASE_JOURNAL, planFiles, planIn } from './case/case-files.ts';
 import type { SiteProgress } from './data-site.ts';
@@ -16,6 +15,7 @@ import { plansPerMember } from './plan/copies.ts';
 import { MAX_PLAN_BYTES, parsePlan } from './plan/plan-file.ts';
 import { isOnHost, sourcePlace } from './plan/source-place.ts';
 import { type ApplyOptions, findWorkArea } from './work-area.ts';
+import { throwIfDenied } from '../../system/denial.ts';
 
 /** The report of how far a plan has got, wherever its data is. */
 export function statusReport({ planId }: RecoveryPlan, progress: SiteProgress): RecoveryStatus {
@@ -157,10 +157,18 @@ function recordedDirectory(plan: RecoveryPlan, caseDir: string): string | null {
   return recordedEvents(plan, caseDir).at(-1)?.dataDir ?? null;
 }
 
+function readCaseJournal(caseDir: string): string {
+  try {
+    return readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES)?.toString('utf8') ?? '';
+  } catch (error) {
+    throwIfDenied(error);
+    return '';
+  }
+}
+
 /** The lines of a plan in the case's copy of the journal. The journal beside the data is authoritative. */
 export function recordedEvents({ planId }: RecoveryPlan, caseDir: string): (JournalLine & { dataDir: string })[] {
-  const bytes = orElse(() => readSmallFile(REAL_FILES, path.join(caseDir, CASE_JOURNAL), MAX_CASE_BYTES), null);
-  return (bytes?.toString('utf8') ?? '')
+  return readCaseJournal(caseDir)
     .split('\n')
     .map((line) => tryParseJson(line))
     .filter(

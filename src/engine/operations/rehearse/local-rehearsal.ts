@@ -1,9 +1,10 @@
-import { CheckFailedError } from '../../errors.ts';
+import { CheckFailedError, PermissionError } from '../../errors.ts';
 import { type Rehearsable, type RunningCopy, UnprovenError } from '../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { Isolation, SnapshotPhase } from '../../model/verify-report.ts';
 import { timeStep } from '../../system/time-step.ts';
 import type { Verdict } from './verdict.ts';
+import { explainDenial } from '../../system/denial.ts';
 
 /** The phases that every rehearsal has. */
 type ServerPhase = 'start' | 'unseal';
@@ -54,6 +55,8 @@ export class LocalRehearsal<Phase extends string> {
       const running = await this.serve(prepared);
       return await prepared.check(running);
     } catch (error) {
+      // A right that this user lacks says nothing about what is rehearsed.
+      if (explainDenial(error) instanceof PermissionError && !this.subject.isUnproven(error as Error)) throw error;
       const verdict = error instanceof Error ? this.subject.judge(error, this.describe(error)) : null;
       if (verdict === null) throw error;
       return verdict;

@@ -7,6 +7,7 @@ import { thisHost } from '../../system/this-host.ts';
 import { StepRecorder, type Unstamped } from './recorder.ts';
 import { type InUse, lockRunDirectory } from './run-lock.ts';
 import { unwritableError } from './unwritable.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const JOURNAL = 'journal.ndjson';
 
@@ -90,7 +91,7 @@ function notWritable(directory: string, cause: unknown): UsageError {
 /** The `place` that a run of this plan has, or will have. It creates nothing. */
 export function runPlace(planFile: string): string {
   const directory = runDirectory(planFile);
-  const real = fs.existsSync(directory)
+  const real = pathExists(directory)
     ? fs.realpathSync(directory)
     : path.join(fs.realpathSync(path.dirname(directory)), path.basename(directory));
   return `${thisHost.host}:${real}`;
@@ -100,7 +101,7 @@ export function runPlace(planFile: string): string {
 export function checkJournalPlace(planFile: string): void {
   const directory = runDirectory(planFile);
   try {
-    fs.accessSync(fs.existsSync(directory) ? directory : path.dirname(directory), fs.constants.W_OK);
+    fs.accessSync(pathExists(directory) ? directory : path.dirname(directory), fs.constants.W_OK);
   } catch (cause) {
     throw notWritable(directory, cause);
   }
@@ -108,7 +109,7 @@ export function checkJournalPlace(planFile: string): void {
 
 /** Returns the events of this plan, which are none if it was never run. */
 export function readPlanEvents<Event extends PlanEvent>(planFile: string, planId: string): Event[] {
-  return fs.existsSync(path.join(runDirectory(planFile), JOURNAL)) ? openRecorder<Event>(planFile, planId).lines : [];
+  return pathExists(path.join(runDirectory(planFile), JOURNAL)) ? openRecorder<Event>(planFile, planId).lines : [];
 }
 
 function openRecorder<Event extends PlanEvent>(planFile: string, planId: string): StepRecorder<Event> {

@@ -1,8 +1,10 @@
+import fs from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import type { Database, RangeOptions, RootDatabase, Transaction } from 'lmdb';
 import { asBuffer, pooledCopy } from '../../model/bytes.ts';
 import { StorageDamagedError, StorageFailedError } from '../ports/damage.ts';
 import type { KvOperation, KvRange, KvReader, KvStore, KvView } from '../ports/kv-store.ts';
+import { pathExists } from '../../system/permission.ts';
 
 type Table = Database<Uint8Array, Uint8Array>;
 
@@ -78,6 +80,7 @@ export class LmdbKvStore implements KvStore {
    */
   static async open(path: string): Promise<LmdbKvStore> {
     const { open } = await import('lmdb');
+    checkRights(path);
     try {
       return new LmdbKvStore(path, open<Buffer, Uint8Array>(path, { ...BINARY, ...ENVIRONMENT }));
     } catch (error) {
@@ -329,6 +332,15 @@ async function commitError(error: unknown): Promise<Error & { code?: unknown }> 
     }
   }
   return error instanceof Error ? error : new Error(String(error));
+}
+
+/** LMDB reports a missing right with a bare number and without the file, and that must not be taken for damage. */
+function checkRights(directory: string): void {
+  const check = (file: string, mode: number): void => void (pathExists(file) && fs.accessSync(file, mode));
+  const { R_OK, W_OK } = fs.constants;
+  const files = ['data.mdb', 'lock.mdb'].map((name) => `${directory}/${name}`);
+  for (const file of files) check(file, R_OK | W_OK);
+  if (!files.every(pathExists)) check(directory, W_OK);
 }
 
 function unreadable(path: string, error: unknown): StorageDamagedError {

@@ -18,7 +18,9 @@ export class ConfigError extends InspectorError {
 
 /** Explains why a port is unavailable, with the setting that names it. Other errors are passed on. */
 export function toListenError(error: unknown, file: string, key: string, address: string): unknown {
-  const { code } = error as NodeJS.ErrnoException;
+  const { code, path: subject } = error as NodeJS.ErrnoException;
+  // An error that names a file is not about the address.
+  if (subject !== undefined) return error;
   if (code === 'EADDRINUSE')
     return new RefusedError(
       'address-in-use',

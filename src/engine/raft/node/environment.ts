@@ -34,6 +34,7 @@ import { shellQuote } from '../../model/shell-quote.ts';
 import { type Keyring, NO_KEY, NO_KEYS } from '../../model/keyring.ts';
 import { readKeyring } from './key-source.ts';
 import { isBuiltIn } from '../../model/machine-names.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const DIGEST = /^[0-9a-f]{32}$/;
 
@@ -77,12 +78,12 @@ export function inLog<T>(dataDir: string, use: (store: KvStore) => Promise<T>): 
 
 /** @throws {RefusedError} `not-initialised` when no member was ever made in the data directory. */
 export function checkInitialised({ dataDir, file }: Pick<NodeConfig, 'dataDir' | 'file'>): void {
-  if (fs.existsSync(path.join(dataDir, RAFT_DIRECTORY))) return;
+  if (pathExists(path.join(dataDir, RAFT_DIRECTORY))) return;
   const lost = 'if it held a member before, its disk was lost: remove that member and join a new one under another id';
   throw new RefusedError(
     'not-initialised',
     `${dataDir} holds no member data`,
-    `Create it once: raft-inspector node init --config ${file}; ${lost}`,
+    `Create it once: raft-inspector node init --config ${shellQuote(file)}; ${lost}`,
   );
 }
 

@@ -12,6 +12,7 @@ import { initialise } from '../storage/bootstrap.ts';
 import { keepBallast, foundersDigest, inEnvironment, readConfiguredKeys } from './environment.ts';
 import { ConfigError } from './config-error.ts';
 import type { NodeConfig } from './config.ts';
+import { pathExists } from '../../system/permission.ts';
 
 export interface Initialised {
   readonly dataDir: string;
@@ -35,7 +36,7 @@ export async function initMember(config: NodeConfig): Promise<Initialised> {
   finishEarlier(target);
   refuseTaken(dataDir);
   const keys = readConfiguredKeys(config);
-  const isThere = fs.existsSync(dataDir);
+  const isThere = pathExists(dataDir);
   const home = isThere ? path.join(target, `${STAGING_PREFIX}${process.pid}`) : `${target}.new-${process.pid}`;
   const aside = isThere ? path.join(home, 'new') : home;
   try {

@@ -28,6 +28,7 @@ import {
 } from './environment.ts';
 import { decodeBatch, encodeBatch } from '../native/entry-record.ts';
 import { decodePosition } from '../native/position-records.ts';
+import { pathExists } from '../../system/permission.ts';
 
 export interface Rekeyed {
   readonly dataDir: string;
@@ -80,7 +81,7 @@ export async function rekeyMember(config: NodeConfig, wanted: 'encrypted' | 'cle
 async function rewrite(dataDir: string, keys: Keyring): Promise<string[]> {
   const written: string[] = [];
   const files = new SnapshotFileStore(new NodeDisk(dataDir), SNAPSHOT_DIRECTORY, keys);
-  const hasState = fs.existsSync(path.join(dataDir, STATE_DIRECTORY, DATA_FILE));
+  const hasState = pathExists(path.join(dataDir, STATE_DIRECTORY, DATA_FILE));
   const ids = await inLog(dataDir, async (raft) => {
     const named = readStore(raft, keys).snapshots.map(({ id }) => id);
     checkRoom(dataDir);
@@ -135,7 +136,7 @@ async function replaceEnvironment(
 function checkRoom(dataDir: string): void {
   for (const name of [RAFT_DIRECTORY, STATE_DIRECTORY, SNAPSHOT_DIRECTORY]) {
     const directory = path.join(dataDir, name);
-    if (!fs.existsSync(directory)) continue;
+    if (!pathExists(directory)) continue;
     const sizes = fs.readdirSync(directory).map((file) => fs.statSync(path.join(directory, file)).size);
     const neededBytes = 2 * Math.max(0, ...sizes);
     const { bavail, bsize } = fs.statfsSync(directory);

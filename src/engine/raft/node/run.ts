@@ -12,6 +12,7 @@ import { fenceForGood } from './environment.ts';
 import { LineLog } from './line-log.ts';
 import { Member } from './member.ts';
 import { configureMachine, describeNameClash, loadMachine } from './own-machine.ts';
+import { explainDenial } from '../../system/denial.ts';
 
 /** The hooks through which a practice cluster controls a member's process. A real member has none. */
 export interface LabHooks {
@@ -99,7 +100,7 @@ export async function runMember(config: NodeConfig, options: RunOptions): Promis
     return { memberId: config.member.id, reason, exit: EXIT.ok, error: null };
   } catch (thrown) {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-    log.last('fatal', error.message, describe(error, config));
+    log.last('fatal', explainDenial(error).message, describe(error, config));
     lab?.ended(error);
     return { memberId: config.member.id, reason: 'failed', exit: exitCodeFor(error), error };
   } finally {
@@ -123,7 +124,7 @@ async function loadOwnMachine(module: string, log: LineLog): ReturnType<typeof l
  */
 function endAtOnce(log: LineLog, lab: LabHooks | undefined, error: Error, config: NodeConfig): never {
   fenceForGood(config.dataDir, error);
-  log.last('fatal', error.message, describe(error, config));
+  log.last('fatal', explainDenial(error).message, describe(error, config));
   lab?.ended(error);
   process.exit(exitCodeFor(error));
 }
@@ -134,14 +135,16 @@ function endOrphan(log: LineLog): never {
 }
 
 function exitCodeFor(error: Error): ExitCode {
-  return error instanceof InspectorError ? error.exitCode : EXIT.bug;
+  const explained = explainDenial(error);
+  return explained instanceof InspectorError ? explained.exitCode : EXIT.bug;
 }
 
 function describe(error: Error, { dataDir }: Pick<NodeConfig, 'dataDir'>): Record<string, unknown> {
   const { rule, where, reason } = error as { rule?: unknown; where?: unknown; reason?: unknown };
+  const explained = explainDenial(error);
   const known =
-    error instanceof InspectorError
-      ? { code: error.code, exit: error.exitCode, hint: error.hint }
+    explained instanceof InspectorError
+      ? { code: explained.code, exit: explained.exitCode, hint: explained.hint }
       : { code: 'BUG', exit: EXIT.bug, stack: error.stack };
   const ballast = path.join(dataDir, BALLAST_FILE);
   const relief =

@@ -11,6 +11,7 @@ import type { StateMachine } from '../../raft/ports/state-machine.ts';
 import type { Transport, Envelope } from '../../raft/ports/transport.ts';
 import { type DiskFault, type MemberFaults, NO_MEMBER_FAULTS, type MessageFault } from './faults.ts';
 import { StorageFailedError } from '../../raft/ports/damage.ts';
+import { explainDenial } from '../../system/denial.ts';
 
 /**
  * A clock that runs too fast or too slow, and whose wall clock can be offset. It stays monotonic when its rate changes.
@@ -330,7 +331,8 @@ function toSelfReport(status: NodeStatus): MemberSelfReport {
   return { role: displayRole(status), term, leader, ...indexes, stateHash, eventLoopDelayMs };
 }
 
-function toMemberError(error: Error): MemberError {
+function toMemberError(thrown: Error): MemberError {
+  const error = explainDenial(thrown);
   if (!(error instanceof InspectorError))
     return { code: 'BUG', rule: null, message: error.message, hint: '', exit: EXIT.bug };
   const { code, message, hint, exitCode: exit } = error;

@@ -16,6 +16,7 @@ import { type CheckedOrder, type LabStatus, type Order, orderSchema, type Reply,
 import { hasProc, readProcFile } from '../../system/proc.ts';
 import { runSync } from '../../system/process.ts';
 import { waitUntil } from '../../system/wait.ts';
+import { explainDenial } from '../../system/denial.ts';
 
 const EXIT_TIMEOUT_MS = 15_000;
 
@@ -88,10 +89,10 @@ function request(socketPath: string, order: Order, timeoutMs: number): Promise<R
   return new Promise((resolve, reject) => {
     const socket = net.connect(socketPath);
     let text = '';
-    const fail = (problem: string): void => {
+    const fail = (problem: string, cause?: Error): void => {
       socket.destroy();
       const hint = "See its log: log/supervisor.log in the lab's directory";
-      reject(new UnreachableError(`the lab's supervisor ${problem}`, hint));
+      reject(new UnreachableError(`the lab's supervisor ${problem}`, hint, { cause }));
     };
     socket.setTimeout(timeoutMs, () => fail(`did not answer within ${timeoutMs} ms`));
     socket.setEncoding('utf8');
@@ -100,7 +101,9 @@ function request(socketPath: string, order: Order, timeoutMs: number): Promise<R
       text += piece;
       if (text.length > MAX_LINE_BYTES) fail('sent an answer that is too long');
     });
-    socket.on('error', (error: NodeJS.ErrnoException) => fail(`cannot be reached (${error.code ?? error.message})`));
+    socket.on('error', (error: NodeJS.ErrnoException) =>
+      fail(`cannot be reached (${error.code ?? error.message})`, error),
+    );
     socket.on('end', () => {
       try {
         resolve(JSON.parse(text) as Reply);
@@ -149,7 +152,7 @@ export class ControlServer {
     try {
       return { ok: true, status: await this.carryOut(orderSchema.parse(JSON.parse(line))) };
     } catch (error) {
-      return { ok: false, error: toReplyError(error) };
+      return { ok: false, error: toReplyError(explainDenial(error)) };
     }
   }
 }

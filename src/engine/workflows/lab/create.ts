@@ -22,6 +22,7 @@ import { freePorts } from '../../system/free-ports.ts';
 import { commandText } from '../../model/command.ts';
 import { configurationIn, identityIn } from '../../raft/node/environment.ts';
 import type { Identity } from '../../raft/ports/storage.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const LAB_BALLAST_BYTES = 1024 * 1024;
 
@@ -42,7 +43,7 @@ export interface LabPlan {
  */
 export async function createLab(dir: string, plan: LabPlan): Promise<LabFile> {
   fs.mkdirSync(path.dirname(path.resolve(dir)), { recursive: true });
-  const taken = fs.existsSync(dir) ? fs.readdirSync(dir) : [];
+  const taken = pathExists(dir) ? fs.readdirSync(dir) : [];
   if (taken.length > 0)
     throw new RefusedError(
       'not-empty',
@@ -204,7 +205,7 @@ export function findRecovered(dir: string, lab: LabFile, id: string): Recovered 
     if (isOther && (identity.memberId === id || member.id === id))
       return { identity, directory: member.directory ?? member.id, replaces: member };
   }
-  if (listed !== undefined || !fs.existsSync(labPaths.data(dir, id))) return null;
+  if (listed !== undefined || !pathExists(labPaths.data(dir, id))) return null;
   const identity = identityIn(labPaths.data(dir, id));
   if (identity?.clusterId === lab.clusterId && identity.memberId === id)
     return { identity, directory: id, replaces: null };

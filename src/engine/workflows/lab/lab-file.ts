@@ -6,6 +6,7 @@ import { thisHost } from '../../system/this-host.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import type { LabStatus } from './orders.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const LAB_FILE = 'lab.json';
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -108,7 +109,7 @@ export function labAddress(member: Pick<LabMember, 'port'>): string {
 
 /** Whether `dir` holds a practice cluster. */
 export function isLab(dir: string): boolean {
-  return fs.existsSync(labPaths.file(dir));
+  return pathExists(labPaths.file(dir));
 }
 
 /**

@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { z } from 'zod';
@@ -9,6 +8,7 @@ import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
 
@@ -52,7 +52,7 @@ export function configFile(env: NodeJS.ProcessEnv): string {
 export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
   const { load } = await import('js-yaml');
   const file = configFile(env);
-  if (!fs.existsSync(file))
+  if (!pathExists(file))
     throw new UsageError(
       `there is no profile ${name}: ${file} does not exist`,
       `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,

@@ -11,6 +11,7 @@ import { orElse } from '../../system/or-else.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { unwritableError } from '../../operations/steps/unwritable.ts';
 import { configFile, type Profile } from './profile.ts';
+import { pathExists } from '../../system/permission.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
 const VALUES = [
@@ -40,7 +41,7 @@ export function saveProfile(name: string, given: Profile, env: NodeJS.ProcessEnv
     ...VALUES.flatMap((key) => (given[key] === undefined ? [] : [[key, given[key]]])),
     ...LOCAL_FILES.flatMap((key) => (given[key] === undefined ? [] : [[key, path.resolve(given[key])]])),
   ]) as Profile;
-  const before = fs.existsSync(file) ? readTextFile(file, MAX_CONFIG_BYTES) : 'profiles:\n';
+  const before = pathExists(file) ? readTextFile(file, MAX_CONFIG_BYTES) : 'profiles:\n';
   const profiles = readProfiles(before);
   if (profiles !== null && Object.hasOwn(profiles, name))
     throw new UsageError(`${file} already has a profile ${name}`, 'Choose another name');

@@ -6,7 +6,7 @@ import { makeDirectories } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { syncDirectory } from '../../system/new-file.ts';
 import { orElse } from '../../system/or-else.ts';
-import { permissionError } from '../../system/permission.ts';
+import { findDenial } from '../../system/denial.ts';
 import type { Chunks, ListedObject, ObjectStore, Removal } from './object-store.ts';
 
 /** Objects are written in this folder, and then renamed. */
@@ -69,7 +69,7 @@ export class DirectoryStore implements ObjectStore {
   private failure(file: string, cause: unknown): unknown {
     const { code, syscall } = cause as NodeJS.ErrnoException;
     if (cause instanceof InspectorError || syscall === undefined) return cause;
-    if (code === 'EACCES') return permissionError(file, cause);
+    if (code === 'EACCES') return findDenial(cause);
     return code === 'ENOSPC' || code === 'EDQUOT'
       ? new UnreachableError(`the repository ${this.location} is full`, 'Make room, for example with snapshot prune', {
           cause,

@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import type { LiveMember } from '../../live/member-list.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
@@ -6,6 +5,7 @@ import { readCommandState } from '../../operations/steps/command-once.ts';
 import { readPlanEvents, type PlanEvent, PlanJournal } from '../../operations/steps/plan-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import { isTargetVersion } from './version-rules.ts';
+import { pathExists } from '../../system/permission.ts';
 
 export interface UpgradeEvent extends PlanEvent {
   /** `stopped`: the member's process was seen to be gone, so any that runs later is a new one. */
@@ -86,7 +86,7 @@ export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
   restartFile(member: string): string {
     const file = (name: string): string => path.join(this.directory, `restart-${this.planId.slice(0, 8)}-${name}`);
     const earlier = file(cutHexNameFor(member));
-    const isOwn = firstWithCutName(member, this.events) === member && fs.existsSync(earlier);
+    const isOwn = firstWithCutName(member, this.events) === member && pathExists(earlier);
     return isOwn ? earlier : file(hexNameFor(member));
   }
 }

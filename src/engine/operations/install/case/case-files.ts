@@ -10,6 +10,7 @@ import { directoryHolding } from '../work-area.ts';
 import { looksLikePlan, MAX_PLAN_BYTES, parsePlan } from '../plan/plan-file.ts';
 import type { Readers } from '../../../products/index.ts';
 import { freeName } from '../../../system/new-file.ts';
+import { shellQuote } from '../../../model/shell-quote.ts';
 
 /** Names inside a case directory. */
 export const CASE_EVIDENCE = 'evidence';
@@ -79,10 +80,10 @@ export function freeJsonFile(directory: string, name: string): string {
  */
 export function findCase(given: string | undefined, workingDirectory = '.'): string {
   if (given !== undefined) {
-    if (!isDirectory(given)) throw new UsageError(`${given} is not a case directory`, MAKE_ONE);
+    if (!readPermitted(() => isDirectory(given))) throw new UsageError(`${given} is not a case directory`, MAKE_ONE);
     return given;
   }
-  const cases = caseDirectories(workingDirectory).filter(
+  const cases = readPermitted(() => caseDirectories(workingDirectory)).filter(
     (caseDirectory) => readPermitted(() => planFiles(caseDirectory)).length > 0,
   );
   const [only] = cases;
@@ -97,7 +98,7 @@ export function refuseSeveralCases(cases: readonly string[]): void {
   const last = cases.toSorted((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs).at(-1);
   throw new UsageError(
     `there are several cases here: ${cases.join(', ')}`,
-    `Choose one, such as the most recent: --case ${last}`,
+    `Choose one, such as the most recent: --case ${shellQuote(last ?? '')}`,
   );
 }
 

@@ -9,6 +9,9 @@ import { findLossTimes, type LossTimes } from '../../../cluster/pick/loss-time.t
 import type { SurveyedDisk } from '../../../cluster/pick/open-survey.ts';
 import { mayKeepIn } from './case-files.ts';
 import type { Readers } from '../../../products/index.ts';
+import { throwIfDenied } from '../../../system/denial.ts';
+import { PermissionError } from '../../../errors.ts';
+import { unlessThrown } from '../../../system/or-else.ts';
 
 /** What `recover rehearse` and `recover verify` leave in the case directory. */
 export const REHEARSAL_FILE = 'rehearsal.json';
@@ -51,7 +54,7 @@ export function keepLossTimes(
 /** Saves which members of the recovered cluster are healthy voters, and since when. */
 export function keepMembers(readers: Readers, caseDir: string, plan: RecoveryPlan, list: MemberList): void {
   const at = new Date().toISOString();
-  const before = readResult(caseDir, MEMBERS_FILE, plan)?.report.members;
+  const before = unlessThrown(PermissionError, () => readResult(caseDir, MEMBERS_FILE, plan), null)?.report.members;
   const earlier = (id: string): string | null | undefined =>
     Array.isArray(before) ? (before as SeenMembers['members']).find((member) => member?.id === id)?.since : null;
   const members = list.members.map(({ id, addresses, role, healthy }) => ({
@@ -86,13 +89,15 @@ export function readResult<Name extends keyof Results>(
   name: Name,
   { planId }: Pick<RecoveryPlan, 'planId'>,
 ): { readonly at: Date; readonly report: Partial<Results[Name]> } | null {
+  if (caseDir === null) return null;
   try {
-    const file = path.join(caseDir ?? '', name);
+    const file = path.join(caseDir, name);
     const stat = fs.statSync(file);
-    if (caseDir === null || !stat.isFile() || stat.size > MAX_BYTES) return null;
+    if (!stat.isFile() || stat.size > MAX_BYTES) return null;
     const report = JSON.parse(fs.readFileSync(file, 'utf8')) as Partial<Results[Name]> | null;
     return report?.planId === planId ? { at: stat.mtime, report } : null;
-  } catch {
+  } catch (error) {
+    throwIfDenied(error);
     return null;
   }
 }

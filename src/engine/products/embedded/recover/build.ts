@@ -32,6 +32,7 @@ import { stateContent } from '../disk/state.ts';
 import { type NativeParameters, readParameters } from './parameters.ts';
 import { NO_KEYS } from '../../../model/keyring.ts';
 import { openEnvironment } from '../../../raft/node/environment.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 /** Path of the log's store, below the data directory. */
 export const LOG_STORE_FILE = `${RAFT_DIRECTORY}/${DATA_FILE}`;
@@ -66,7 +67,7 @@ export async function buildNative({ dataDir, into, parameters, progress }: Build
 async function copyStore(dataDir: string, workshop: string): Promise<void> {
   await copyFile(path.join(dataDir, LOG_STORE_FILE), path.join(workshop, DATA_FILE));
   const wal = path.join(dataDir, WRITE_AHEAD_FILE);
-  if (fs.existsSync(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
+  if (pathExists(wal)) await copyFile(wal, path.join(workshop, WAL_FILE));
 }
 
 /** Checks the pages of the environment in `directory`, then opens, edits, closes and syncs it. */

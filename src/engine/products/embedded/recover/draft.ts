@@ -16,6 +16,7 @@ import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
 import { recoveredId } from '../../../raft/storage/bootstrap.ts';
 import { LOG_STORE_FILE, stateSnapshotFile, WRITE_AHEAD_FILE } from './build.ts';
 import type { NativeParameters } from './parameters.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 /** A new lineage starts this far above every term seen, so that it is also above any term on a lost disk. */
 export const TERM_STEP = 1000;
@@ -126,7 +127,7 @@ function chooseAddress(memberId: MemberId, report: MemberReport, decision: Decis
 
 /** This comes after the log store is swapped, because the old store needs the write-ahead file. */
 function removalOfWal(dataDir: string, content: string): FileChange[] {
-  if (!fs.existsSync(path.join(dataDir, WRITE_AHEAD_FILE))) return [];
+  if (!pathExists(path.join(dataDir, WRITE_AHEAD_FILE))) return [];
   return [plannedRemoval(dataDir, WRITE_AHEAD_FILE, [`  ${content} in the new ${LOG_STORE_FILE}`])];
 }
 
@@ -134,7 +135,7 @@ function checkSource(dataDir: string, report: MemberReport, decision: Decision):
   const { clusterId, memberId, salvage, startable } = report;
   const { lastEntry } = salvage ?? report;
   const generation = report.generation ?? null;
-  if (!fs.existsSync(path.join(dataDir, LOG_STORE_FILE)))
+  if (!pathExists(path.join(dataDir, LOG_STORE_FILE)))
     throw new RefusedError(
       'not-a-data-directory',
       `${dataDir} is not the data directory of a member: there is no ${LOG_STORE_FILE} below it`,
@@ -152,7 +153,7 @@ function checkSource(dataDir: string, report: MemberReport, decision: Decision):
       `${dataDir} cannot be started from its own files: ${startable.reason}`,
       'Take another member as the source: recover pick ranks them',
     );
-  if (fs.existsSync(path.join(dataDir, FENCE_FILE)))
+  if (pathExists(path.join(dataDir, FENCE_FILE)))
     throw new RefusedError(
       'fenced',
       `${dataDir} is fenced: a later lineage took its place`,

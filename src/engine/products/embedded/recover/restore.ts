@@ -25,6 +25,7 @@ import { baseFilesOf, checkSnapshotFile, hasServiceContent, readManifest } from 
 import { TERM_STEP } from './draft.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { writeReplayedLog } from '../data/replay.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 /** @throws {RefusedError} `id-reused`, `no-address`, so that a preview meets them too. */
 export function nativeRecipe(request: RestoreRequest, from: string): Recipe {
@@ -219,7 +220,7 @@ function toRestore(archive: string, manifest: SnapshotManifest, options: Restore
 }
 
 function refuseTaken(target: string): void {
-  const taken = fs.existsSync(target) ? fs.readdirSync(target) : null;
+  const taken = pathExists(target) ? fs.readdirSync(target) : null;
   if (taken === null) return;
   throw new RefusedError(
     'not-empty',

@@ -11,6 +11,7 @@ import { holdsOnlyKubernetesDefaults } from '../disk/kubernetes.ts';
 import { followMembership, membershipSources } from '../disk/membership.ts';
 import { readParts } from '../disk/reader.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 /** The port on which etcd serves clients by default. */
 export const CLIENT_PORT = 2379;
@@ -122,7 +123,7 @@ export function joinPath(...parts: string[]): string {
 /** Lists the regular files in a directory below the data directory. */
 export function filesIn(dataDir: string, below: string): { path: string; name: string }[] {
   const directory = path.join(dataDir, below);
-  if (!fs.existsSync(directory)) return [];
+  if (!pathExists(directory)) return [];
   const entries = fs.readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile());
   return entries.map(({ name }) => ({ path: joinPath(below, name), name })).sort((a, b) => (a.name < b.name ? -1 : 1));
 }

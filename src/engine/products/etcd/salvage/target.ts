@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import type { Donor, SalvageInputs, SalvageTarget, SourceDirectory } from '../../../disk/recovery-target.ts';
@@ -22,6 +21,7 @@ import { Salvager } from './choose.ts';
 import { describeMember, listChanged } from './member.ts';
 import { describeSalvage, holdsKubernetesRows } from './report.ts';
 import { listBuckets, type SalvagedDb } from './salvaged-db.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 /** The parameters of `etcd-salvage`: those of a rebuild, and what makes its db. */
 const salvageSchema = rebuildSchema.extend({
@@ -71,7 +71,7 @@ export const etcdSalvageTarget: SalvageTarget = {
     const { salvage: planned, ...parameters } = salvageSchema.parse(request.parameters);
     const reading = etcdReader.read(request.dataDir, { depth: 'log' });
     const parts = readParts(request.dataDir, { depth: 'log' });
-    const missing = planned.donors.find((donor) => !fs.existsSync(donor.path));
+    const missing = planned.donors.find((donor) => !pathExists(donor.path));
     if (missing !== undefined) throw sourceChangedError(missing.path, 0, 'the salvage needs it, and it is gone');
     using salvager = new Salvager(describeMember(reading, parts, planned.changed), planned.donors);
     const db = salvager.choose();

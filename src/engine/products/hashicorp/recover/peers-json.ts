@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import type { Decision, RecoveryTarget, SourceDirectory, TargetDraft } from '../../../disk/recovery-target.ts';
@@ -24,6 +23,7 @@ import { detectRaftProtocol, ownServer, nodeIdSchema, buildNodeId } from './own-
 import { draftAddresses } from './raft-addresses.ts';
 import { checkResult, keptLogLine, lastEntryLine, pageLines } from './result-checks.ts';
 import { isStateLost } from './vault-rebuild.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 const MAX_PEERS_BYTES = 1 << 16;
 
@@ -130,7 +130,7 @@ function refuseUnready({ dataDir, reading }: SourceDirectory, { program }: RaftL
   const { startable } = reading.report;
   if (!startable.ok) throw notStartableError(`${program} cannot be started from here: ${startable.reason}`);
   const marker = 'server/raft/.migration-in-progress';
-  if (program === 'nomad' && fs.existsSync(path.join(dataDir, marker))) {
+  if (program === 'nomad' && pathExists(path.join(dataDir, marker))) {
     throw new RefusedError(
       'migration-in-progress',
       `${marker} says that the store was being moved to another format`,

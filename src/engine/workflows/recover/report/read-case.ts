@@ -1,4 +1,5 @@
 // Reads the files of a case directory, as they are stored.
+import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
@@ -30,6 +31,7 @@ import { isFile } from '../../../system/file-source.ts';
 import { readTextFile } from '../../../system/text-file.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { RUN_JOURNAL } from '../run/journal.ts';
+import { mayAccess, pathExists, permissionError } from '../../../system/permission.ts';
 
 /** What `recover run` keeps in its case: its answer, and the report of it. */
 export const RUN_FILE = 'run.json';
@@ -240,9 +242,17 @@ function readEvents(caseDir: string, plan: RecoveryPlan, problems: string[]): Ca
     validItems(eventSchema, readJsonLines(path.dirname(file), path.basename(file), problems)).filter(
       (line) => line.plan === plan.planId,
     );
-  const copied = read(path.join(caseDir, CASE_JOURNAL));
-  const original = plan.dataDir === null ? [] : read(findWorkArea(plan.dataDir).journal);
-  return original.length > copied.length ? original : copied;
+  const journals = [
+    path.join(caseDir, CASE_JOURNAL),
+    ...(plan.dataDir === null ? [] : [findWorkArea(plan.dataDir).journal]),
+  ];
+  const [copied = [], original = []] = journals.map(read);
+  const events = original.length > copied.length ? original : copied;
+  // Without events, the report says that the plan was not applied. A journal that may not be read is no proof of that.
+  const closed =
+    events.length === 0 && journals.find((file) => pathExists(file) && !mayAccess(file, fs.constants.R_OK));
+  if (typeof closed === 'string') throw permissionError(closed);
+  return events;
 }
 
 function readJsonLines(caseDir: string, name: string, problems: string[]): unknown[] {

@@ -11,6 +11,7 @@ import { caseDirectories, planFiles } from '../../../operations/install/case/cas
 import { RUN_JOURNAL, RunJournal } from './journal.ts';
 import { InspectorError } from '../../../errors.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 const NO_LOSS_FILE = 'previewed-without-loss';
 
@@ -45,7 +46,7 @@ export class RunCase {
    * for a rebuild, so it must not be taken as consent to one.
    */
   get promisesNoLoss(): boolean {
-    return fs.existsSync(path.join(this.directory, NO_LOSS_FILE));
+    return pathExists(path.join(this.directory, NO_LOSS_FILE));
   }
 
   set promisesNoLoss(isPromised: boolean) {
@@ -95,7 +96,7 @@ export function continueRunCommand(journal: RunJournal): Command {
 export function findRunCases(): RunJournal[] {
   const beganAt = (journal: RunJournal): string => journal.lines[0]?.at ?? '';
   return caseDirectories()
-    .filter((directory) => fs.existsSync(path.join(directory, RUN_JOURNAL)))
+    .filter((directory) => pathExists(path.join(directory, RUN_JOURNAL)))
     .map((directory) => new RunJournal(directory))
     .filter((journal) => journal.lines.length > 0)
     .sort((a, b) => beganAt(b).localeCompare(beganAt(a)));
@@ -118,15 +119,14 @@ export function unusedCase(hosts: readonly Host[]): string {
   const stem = `case-${first?.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`;
   for (let number = 1; ; number += 1) {
     const directory = number === 1 ? stem : `${stem}.${number}`;
-    if (!fs.existsSync(path.join(directory, RUN_JOURNAL)) && planFiles(directory).length === 0) return directory;
+    if (!pathExists(path.join(directory, RUN_JOURNAL)) && planFiles(directory).length === 0) return directory;
   }
 }
 
 /** Returns a warning if the journal of a case cannot be read, for a command that goes on without it. */
 export function checkRunJournal(caseDir: string): Finding[] {
-  if (!fs.existsSync(path.join(caseDir, RUN_JOURNAL))) return [];
   try {
-    void new RunJournal(caseDir);
+    if (pathExists(path.join(caseDir, RUN_JOURNAL))) void new RunJournal(caseDir);
     return [];
   } catch (error) {
     const message = `${(error as Error).message}. It is not known whether that run was finished or undone`;

@@ -12,6 +12,7 @@ import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
 import { findRunCases, RunCase, unusedCase } from './run-case.ts';
+import { pathExists } from '../../../system/permission.ts';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
 
@@ -53,7 +54,7 @@ export async function adoptRecordedRun(
   const isUnfinished = !has('undone') && (has('undoing') ? !isNewCase : !has('done'));
   const isWanted = wanted === 'any' || isUnfinished;
   if (own === undefined && !isWanted) return null;
-  if (own === undefined && caseDir !== undefined && fs.existsSync(path.join(caseDir, RUN_JOURNAL)))
+  if (own === undefined && caseDir !== undefined && pathExists(path.join(caseDir, RUN_JOURNAL)))
     throw new UsageError(
       `${record.place} holds another run than ${caseDir}`,
       'Leave out --case, or name a new directory',
