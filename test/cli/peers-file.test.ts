@@ -10,6 +10,7 @@ import type { PickOutcome } from '../../src/engine/cluster/pick/pick-outcome.ts'
 import { CONSUL_DISKS, layConsulDisk } from '../helpers/consul-disks.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { formatCommand } from '../../src/engine/model/command.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 
 describe('a peers.json that keeps a Consul server from starting', () => {
   let root: string;
@@ -33,7 +34,9 @@ describe('a peers.json that keeps a Consul server from starting', () => {
       for (const place of [directory, path.join(directory, 'raft')]) {
         const outcome = await pickAt(place);
         assert.equal(outcome.report.nothingToRecover, undefined);
-        assert.deepEqual(movePeersFile(outcome).map(formatCommand), [`mv -n ${file} ${file}.moved-2`]);
+        assert.deepEqual(movePeersFile(outcome).map(formatCommand), [
+          `mv -n ${shellQuote(file)} ${shellQuote(`${file}.moved-2`)}`,
+        ]);
       }
       execFileSync('sh', ['-c', movePeersFile(await pickAt(directory)).map(formatCommand)[0] ?? '']);
       const after = await pickAt(directory);

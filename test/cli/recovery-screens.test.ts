@@ -17,9 +17,10 @@ import { samplePlan } from '../helpers/sample-case.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { formatCommand } from '../../src/engine/model/command.ts';
 import { undoCommand } from '../../src/engine/operations/install/plan/commands.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 
 const starting = (...start: string[]): Pick<RecoveryPlan, 'steps'> => ({
-  steps: [{ id: 'swap', kind: 'swap', target: '/var/lib/etcd', before: null, after: { start } }],
+  steps: [{ id: 'swap', kind: 'swap', target: '/srv/sample/etcd', before: null, after: { start } }],
 });
 
 async function verifyLine(...given: Parameters<typeof verifyCommand>): Promise<string | null> {
@@ -165,7 +166,7 @@ describe('what to type after an apply', () => {
     try {
       fs.writeFileSync(path.join(lab, 'lab.json'), '{}');
       const plan = samplePlan({ store: 'native', connection: null, dataDir: path.join(lab, 'n2') });
-      const place = path.relative('', lab);
+      const place = shellQuote(path.relative('', lab));
       assert.deepEqual(
         [startWords(plan), await verifyLine(plan, {}, undefined, {})],
         [[`raft-inspector lab start n2 --dir ${place}`], `raft-inspector recover verify --lab ${place}`],
@@ -242,7 +243,7 @@ describe('screens of a recovery where a terminal is narrow', () => {
   it('the verdict goes below as a whole; checks stand in columns', () => {
     const wide = [
       ...applyLines(
-        { ...report, dataDir: '/var/lib/etcd', result: '/var/lib/etcd' },
+        { ...report, dataDir: '/srv/sample/etcd', result: '/srv/sample/etcd' },
         samplePlan(),
         createStyle({ width: 100, terminal: true }),
       ),

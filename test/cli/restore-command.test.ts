@@ -9,6 +9,7 @@ import { examine } from '../../src/engine/cluster/pick/pick.ts';
 import { EtcdWalWriter, putRequest } from '../helpers/etcd-wal-writer.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { formatCommand } from '../../src/engine/model/command.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 
 const CASE = path.resolve('fixtures/cases/etcd-read/db-behind-snapshot.tar.gz');
 const [MEMBER, CLUSTER] = ['b2682f5b19e156c6', '348c97beb9edab06'];
@@ -44,7 +45,8 @@ describe('the way on from an etcd member with a gap before its log', () => {
     loseFirstSegments();
     const data = path.join(root, 'cp-1');
     const expected =
-      `raft-inspector snapshot restore ${data}/member/snap/db --into ${data}-restored ` +
+      `raft-inspector snapshot restore ${shellQuote(`${data}/member/snap/db`)} ` +
+      `--into ${shellQuote(`${data}-restored`)} ` +
       `--name cp-1 --address http://127.0.0.1:21353 --override unverified-snapshot`;
     assert.deepEqual(await commands(data), [expected]);
     assert.deepEqual(await commands(path.join(data, 'member')), [expected]);

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { BIN, ensureBuilt, ROOT, runCli, runNode } from '../helpers/cli.ts';
 import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 
 interface ManifestFlag {
   name: string;
@@ -215,7 +216,7 @@ describe('the tool as shipped', function () {
     fs.writeFileSync(script, runCli(['autocomplete', 'bash']).stdout);
     const complete = (...words: string[]): string[] => {
       const program =
-        `source ${script}; ` +
+        `source ${shellQuote(script)}; ` +
         `COMP_WORDS=(raft-inspector ${words.map((word) => `'${word}'`).join(' ')}); COMP_CWORD=${words.length}; ` +
         `_raft_inspector; printf '%s\\n' "\${COMPREPLY[@]}"`;
       return spawnSync('bash', ['-c', program], { encoding: 'utf8' }).stdout.split('\n').filter(Boolean);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { BIN, ensureBuilt } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { skipUnlessLinux } from '../helpers/linux-only.ts';
 
 describe('a user who is not in /etc/passwd, as in many pods', function () {
   this.timeout(60_000);
@@ -11,6 +12,7 @@ describe('a user who is not in /etc/passwd, as in many pods', function () {
       encoding: 'utf8',
     });
   before(function () {
+    skipUnlessLinux(this, 'user namespaces');
     skipWithout(this, run('true').status === 0 ? null : 'user namespaces cannot be made here');
     ensureBuilt();
   });

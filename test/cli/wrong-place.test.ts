@@ -13,6 +13,7 @@ import { ensureBuilt } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { givenFlags } from '../../src/cli/flags/common.ts';
 import { formatCommand } from '../../src/engine/model/command.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 
 describe('a place next to the right one', function () {
   this.timeout(60_000);
@@ -26,7 +27,7 @@ describe('a place next to the right one', function () {
     const members = fs
       .readdirSync(above)
       .filter((name) => fs.statSync(path.join(above, name)).isDirectory())
-      .map((name) => path.join(above, name))
+      .map((name) => shellQuote(path.join(above, name)))
       .join(' ');
     const picked = await answerOf(RecoverPick, [above]);
     assert.deepEqual(
@@ -55,7 +56,7 @@ describe('a place next to the right one', function () {
     fs.copyFileSync(path.join(unpackCase('consul/snapshot-archives-187'), 'good.snap'), file);
     const { answer } = await answerOf(RecoverPick, [file]);
     assert.deepEqual(answer?.next?.map(formatCommand), [
-      `raft-inspector snapshot restore ${file} --into restored --id <server id> --address <host:port>`,
+      `raft-inspector snapshot restore ${shellQuote(file)} --into restored --id <server id> --address <host:port>`,
     ]);
     fs.rmSync(directory, { recursive: true });
   });

@@ -6,6 +6,7 @@ import type { DrillComparison, DrillSummary } from '../../src/engine/workflows/d
 import { drillRecord } from '../helpers/drill-record.ts';
 import { ensureBuilt, type Envelope, runCli, runJson } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { argumentsOf } from '../helpers/manual.ts';
 
 const DAY_MS = 86_400_000;
 const daysAgo = (days: number): string => new Date(Date.now() - days * DAY_MS).toISOString();
@@ -58,7 +59,7 @@ describe('drill commands', function () {
       assert.match(stdout, /DUE {2}2 of 2 drills due: quorum-loss-3, quorum-loss-3 \(etcd\)/);
       const { next } = runJson<Data>(['drill', 'history', '--history', directory]).envelope;
       assert.deepEqual(
-        next.map((command) => command.split(' ')[3]),
+        next.map((command) => argumentsOf(command)?.[2]),
         ['quorum-loss-3', path.join(directory, `${etcd.drillId}.json`)],
       );
       const shown = runCli(['drill', 'report', path.join(directory, `${etcd.drillId}.json`), '--history', directory]);

@@ -8,6 +8,7 @@ import { describeOpeningProcess } from '../../src/engine/workflows/inspect/open-
 import { runCli, runJson, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
 import { copyOf, READ_CASES, readCase } from '../helpers/read-cases.ts';
+import { onlyOnLinux } from '../helpers/linux-only.ts';
 
 // Two commands that look at one disk must not leave the operator with two answers.
 const VAULT = path.join(ROOT, 'fixtures/cases/snapshots/vault-after-install.tgz');
@@ -38,6 +39,7 @@ describe('inspect member and inspect fsck give one verdict', function () {
 
 describe('inspect member names the process that has the files open', function () {
   this.timeout(60_000);
+  onlyOnLinux('flock and /proc/locks');
   let holder: ChildProcess | null = null;
   let member: string;
   beforeEach(() => void (member = copyOf(readCase('restored-member', 'cp-2'))));

@@ -4,6 +4,8 @@ import path from 'node:path';
 import { bumpedRevision, type RecoveryPlan } from '../../src/engine/model/plan.ts';
 import { IDS, makeMember, type MemberToMake } from '../engine/products/etcd/recover/member.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
+import { isolationMissing } from '../helpers/without-network.ts';
 
 const RESTART = /restart kube-apiserver, kube-controller-manager and kube-scheduler/;
 /** The db of a made member is at revision 2. */
@@ -70,7 +72,8 @@ describe('the recovery of Kubernetes data, on made directories', () => {
     assert.equal(plan(source, evidence, '--override', 'quorum-present', '--in-doubt', 'drop').bumped, BUMPED);
   });
 
-  it('names the restart of the control plane in bootstrap, the runbook and the report', () => {
+  it('names the restart of the control plane in bootstrap, the runbook and the report', function () {
+    skipWithout(this, isolationMissing());
     const directory = make('/registry/');
     const screenOf = (...words: string[]): string => {
       const { stdout, stderr } = runCli(words, { cwd: path.dirname(directory) });

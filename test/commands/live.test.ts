@@ -5,6 +5,8 @@ import path from 'node:path';
 import { MAX_VALUE_BYTES } from '../../src/cli/flags/kv.ts';
 import { ensureBuilt, runCli } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
+import { isolationMissing } from '../helpers/without-network.ts';
 
 interface ErrorEnvelope {
   data: null;
@@ -40,7 +42,8 @@ describe('live commands without a cluster', function () {
   const directory = temporaryDirectory('raft-inspector-live-');
   after(() => fs.rmSync(directory, { recursive: true }));
 
-  it('say that no cluster was named, and how one is', () => {
+  it('say that no cluster was named, and how one is', function () {
+    skipWithout(this, isolationMissing());
     for (const argv of [
       ['member', 'list'],
       ['leader', 'show'],

@@ -7,6 +7,7 @@ import type { CompareReport } from '../../src/engine/cluster/pick/invariants.ts'
 import { runCli, runJson } from '../helpers/cli.ts';
 import { copyMember, unpackMember } from '../helpers/corpus.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { argumentsOf } from '../helpers/manual.ts';
 
 describe('backups and lone databases in recover pick', function () {
   this.timeout(120_000);
@@ -14,9 +15,7 @@ describe('backups and lone databases in recover pick', function () {
   let backup = '';
   const member = (name: string): string => unpackMember('etcd/quorum-loss-3516', name);
   const pick = (...words: string[]) => runJson<PickReport>(['recover', 'pick', ...words], { cwd: work }).envelope;
-  /** Runs a suggested command, whose words need no quotes here. */
-  const follow = (next: string | undefined) =>
-    runCli([...(next ?? '').split(' ').slice(1), '--execute'], { cwd: work });
+  const follow = (next: string | undefined) => runCli([...(argumentsOf(next ?? '') ?? []), '--execute'], { cwd: work });
 
   before(() => {
     work = temporaryDirectory('raft-inspector-pick-backups-');

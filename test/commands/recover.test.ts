@@ -4,6 +4,7 @@ import path from 'node:path';
 import { unpackCase } from '../helpers/corpus.ts';
 import { ensureBuilt, type Ran, runCli } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { IS_LINUX } from '../helpers/linux-only.ts';
 
 /** Runs a recover command from its source inside a case's directory. */
 function recover(verb: 'pick' | 'plan' | 'compare' | 'collect', cwd: string, words: string[], columns = 100): Ran {
@@ -41,7 +42,8 @@ describe('recover pick', function () {
         ],
       ],
     );
-    assert.equal(ran.stderr, '', 'a plan would be refused');
+    assert.doesNotMatch(ran.stderr, /^Next:/m, 'a plan would be refused');
+    if (IS_LINUX) assert.equal(ran.stderr, '');
   });
 
   it('shows what one survivor of three can and cannot tell', () => {

@@ -63,7 +63,7 @@ describe('snapshot restore, as typed', function () {
     const typed = spawnSync('sh', ['-c', `etcd() { printf '%s\\n' "$@"; }\n${start}`], { cwd: root, encoding: 'utf8' });
     assert.deepEqual(typed.stdout.trim().split('\n'), [
       ...['--name', "db 1;$(touch ran)'", '--initial-advertise-peer-urls', 'http://127.0.0.1:12380'],
-      ...['--listen-peer-urls', 'http://127.0.0.1:12380', '--data-dir', path.join(root, 'here it is')],
+      ...['--listen-peer-urls', 'http://127.0.0.1:12380', '--data-dir', fs.realpathSync(path.join(root, 'here it is'))],
     ]);
     assert.ok(!fs.existsSync(path.join(root, 'ran')));
   });

@@ -52,7 +52,7 @@ describe('examples', () => {
     try {
       const units = files.filter((name) => /\.(?:service|timer)$/.test(name)).map((name) => path.basename(name));
       for (const name of units) {
-        const here = read(`systemd/${name}`).replace(/(?<=^ExecStart=)\S+/gm, path.join(EXAMPLES, 'backup.sh'));
+        const here = read(`systemd/${name}`).replace(/(?<=^ExecStart=)\S+/gm, `"${path.join(EXAMPLES, 'backup.sh')}"`);
         fs.writeFileSync(path.join(root, name), here);
       }
       const checked = spawnSync('systemd-analyze', ['verify', ...units.map((name) => path.join(root, name))], {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type Ran, ROOT, runModule } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { copyTree } from '../helpers/copy-tree.ts';
 
 export const GOLDEN = path.join(ROOT, 'test/testdata/screens');
 export const isUpdating = process.env['UPDATE_GOLDEN'] === '1';
@@ -25,7 +25,7 @@ export class Transcript {
     const start = prefix.slice(0, SHOWN_DIRECTORY.length - 'XXXXXX'.length);
     this.directory = temporaryDirectory(path.basename(start), path.dirname(start));
     if (fixture === undefined) return;
-    execFileSync('cp', ['-r', '--sparse=always', `${fixture}/.`, this.directory]);
+    copyTree(`${fixture}/.`, this.directory);
     for (const entry of fs.readdirSync(this.directory, { recursive: true, withFileTypes: true })) {
       const file = path.join(entry.parentPath, entry.name);
       fs.chmodSync(file, entry.isDirectory() ? 0o700 : 0o600);

@@ -19,11 +19,22 @@ const INSIDE = 'RAFT_INSPECTOR_OWN_MOUNTS';
  * @param file The test file, `import.meta.filename`.
  */
 export function describeWithMounts(title: string, file: string, body: (this: Suite) => void): void {
+  describeInNamespaces(['--mount', '--net', '--'], title, file, body);
+}
+
+/** The same for a suite that involves no other user, so that any user can run it in a user namespace. */
+export function describeWithOwnMounts(title: string, file: string, body: (this: Suite) => void): void {
+  describeInNamespaces([...AS_ROOT, '--mount', '--net', '--'], title, file, body);
+}
+
+/** The options with which `unshare` gives any user the right to mount. */
+export const AS_ROOT = process.geteuid?.() === 0 ? [] : ['--map-root-user'];
+
+function describeInNamespaces(namespaces: string[], title: string, file: string, body: (this: Suite) => void): void {
   if (process.env[INSIDE] === '1') return void describe(title, body);
   describe(title, () => {
     it('passes in a mount namespace of its own', function () {
       this.timeout(3_600_000);
-      const namespaces = ['--mount', '--net', '--'];
       if (spawnSync('unshare', [...namespaces, 'true']).status !== 0)
         return skipWithout(this, 'a mount namespace cannot be made here (unshare --mount)');
       const mocha = [process.execPath, path.join(ROOT, 'node_modules/mocha/bin/mocha.js'), file, '--fgrep', title];

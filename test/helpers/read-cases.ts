@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { temporaryDirectory, temporaryDirectoryBeside } from './temporary-directory.ts';
+import { copyTree } from './copy-tree.ts';
 
 const CASES = path.resolve(import.meta.dirname, '../../fixtures/cases/etcd-read');
 const CACHE = process.env['RAFT_INSPECTOR_CORPUS_CACHE'] ?? path.join(os.tmpdir(), 'raft-inspector-corpus');
@@ -55,6 +56,6 @@ export function readCase(name: string, member: string): string {
 
 /** A private copy, holes kept; the caller removes its parent. */
 export function copyOf(directory: string, parent = temporaryDirectory('raft-inspector-copy-')): string {
-  execFileSync('cp', ['-r', '--sparse=always', directory, parent]);
+  copyTree(directory, parent);
   return path.join(parent, path.basename(directory));
 }

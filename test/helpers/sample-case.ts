@@ -34,7 +34,7 @@ export function samplePlan(change: Partial<Omit<RecoveryPlan, 'digest'>> = {}): 
     target: 'etcd-append',
     evidence: [{ label: 'n1', digest: DIGEST }],
     source: 'n1',
-    dataDir: '/var/lib/etcd',
+    dataDir: '/srv/sample/etcd',
     files: [{ path: 'member/wal/0000000000000000-0000000000000000.wal', bytes: 64_000_000, sha256: DIGEST }],
     why: {
       loss: {
@@ -51,7 +51,7 @@ export function samplePlan(change: Partial<Omit<RecoveryPlan, 'digest'>> = {}): 
         {
           rank: 1,
           label: 'n1',
-          path: '/var/lib/etcd',
+          path: '/srv/sample/etcd',
           role: 'voter',
           lastEntry: { term: 2, index: 555 },
           currentTerm: 2,
@@ -71,11 +71,11 @@ export function samplePlan(change: Partial<Omit<RecoveryPlan, 'digest'>> = {}): 
     dead: ['n2', 'n3'],
     targetMembers: 3,
     steps: [
-      { id: 'backup', kind: 'backup', target: '/var/lib/etcd.ri/5c2e91', before: { files: 1 }, after: null },
+      { id: 'backup', kind: 'backup', target: '/srv/sample/etcd.ri/5c2e91', before: { files: 1 }, after: null },
       {
         id: 'swap',
         kind: 'swap',
-        target: '/var/lib/etcd',
+        target: '/srv/sample/etcd',
         before: null,
         after: { start: ['Start etcd as usual, WITHOUT --force-new-cluster'] },
       },
@@ -142,15 +142,15 @@ export function goodCase(plan = samplePlan()): Required<SampleCase> {
   const event = (second: number, more: object): object => ({
     at: at(24, second),
     plan: plan.planId,
-    dataDir: '/var/lib/etcd',
+    dataDir: '/srv/sample/etcd',
     ...more,
   });
   return {
     plan,
     transcript: [
-      line(at(20), 'recover collect /var/lib/etcd', 900),
+      line(at(20), 'recover collect /srv/sample/etcd', 900),
       line(at(20, 40), 'recover pick case-8c6d8b45/evidence/n1.json --explain', 300),
-      line(at(20, 58), 'recover plan /var/lib/etcd', 2000),
+      line(at(20, 58), 'recover plan /srv/sample/etcd', 2000),
       line(at(22), 'recover rehearse', 5000),
       line(at(23), 'recover apply', 400),
       line(at(24), 'recover apply --execute --confirm 8c6d8b45', 1900),
@@ -159,7 +159,7 @@ export function goodCase(plan = samplePlan()): Required<SampleCase> {
     journal: [
       event(0, {
         event: 'begin',
-        backup: '/var/lib/etcd.ri/5c2e91',
+        backup: '/srv/sample/etcd.ri/5c2e91',
         digest: plan.digest,
         overrides: [],
         tool: '0.1.0',

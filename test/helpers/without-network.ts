@@ -16,7 +16,7 @@ export function isolationMissing(): string | null {
 
 /** Commands that look at the server of this host when no cluster is named: on the machine of a test it is somebody else's. */
 const LOOKING = /^(?:member (?:list|wait)|leader show|kv (?:get|watch)|snapshot save|upgrade plan)(?: |$)/;
-const NAMED = /(?:^| )--(?:endpoint|lab|profile|help)(?:[ =]|$)/;
+const NAMED = /(?:^| )(?:--(?:endpoint|lab|profile|help)|-h)(?:[ =]|$)/;
 
 /** Whether these words would speak to members whose addresses are in the data, or to a server that is not the test's. */
 export function isAsking(words: readonly string[], env: Readonly<Record<string, string>> = {}): boolean {

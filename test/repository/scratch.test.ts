@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { toBackedUpCluster } from '../../src/engine/workflows/repository/source.ts';
-import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../helpers/linux-only.ts';
 
 const SOURCE = new URL('../../src/engine/workflows/repository/source.ts', import.meta.url).href;
 
@@ -33,7 +33,7 @@ describe('the scratch space of a backup', () => {
   }
 
   it('loses what a killed process has left there, and nothing else', async function () {
-    skipWithout(this, process.platform === 'linux' ? null : 'it needs /proc');
+    skipUnlessLinux(this, '/proc');
     await beginDownload();
     fs.mkdirSync(path.join(scratch, 'raft-inspector-snapshot-mine'));
     const kept = fs.readdirSync(scratch);

@@ -12,12 +12,14 @@ import { writeBolt } from '../helpers/bbolt-writer.ts';
 import { localHost } from '../helpers/local-host.ts';
 import { writeRaftWal } from '../helpers/raft-wal-writer.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../helpers/linux-only.ts';
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, at) => from + at);
 const dataOf = (index: number): Buffer => Buffer.alloc(index % 100 === 7 ? 20_000 : 300, `value ${index} `);
 
 describe('the log of a member on another machine', function () {
   this.timeout(60_000);
+  onlyOnLinux(HOST_SCRIPTS);
   let dataDir: string;
   let readBytes: number;
   beforeEach(() => {

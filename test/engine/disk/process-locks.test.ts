@@ -7,6 +7,7 @@ import { FileSource } from '../../../src/engine/system/file-source.ts';
 import { heldLock } from '../../../src/engine/system/proc.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../../helpers/linux-only.ts';
 
 describe('locks of other processes', () => {
   let directory: string;
@@ -19,7 +20,7 @@ describe('locks of other processes', () => {
   afterEach(() => fs.rmSync(directory, { recursive: true, force: true }));
 
   it('sees a file that a child process has locked, with its pid', async function () {
-    if (!fs.existsSync('/proc/locks')) skipWithout(this, 'this system has no /proc/locks');
+    skipUnlessLinux(this, '/proc/locks');
     skipWithout(this, programMissing('flock', '--version'));
     // --no-fork: the process that took the lock becomes `sh`, so the pid is the child's own.
     const child = spawn('flock', ['--no-fork', file, 'sh', '-c', 'echo locked; read line'], {

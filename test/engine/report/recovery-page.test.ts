@@ -125,8 +125,8 @@ describe('report: the page of a recovery', () => {
 
   const { transcript, journal, rehearsal, verification, plan } = goodCase();
   const undo = [
-    { at: '2026-03-14T02:40:00.000Z', plan: plan.planId, event: 'undo', dataDir: '/var/lib/etcd' },
-    { at: '2026-03-14T02:40:02.000Z', plan: plan.planId, event: 'undone', dataDir: '/var/lib/etcd' },
+    { at: '2026-03-14T02:40:00.000Z', plan: plan.planId, event: 'undo', dataDir: '/srv/sample/etcd' },
+    { at: '2026-03-14T02:40:02.000Z', plan: plan.planId, event: 'undone', dataDir: '/srv/sample/etcd' },
   ];
   const cases: { name: string; sample: SampleCase; says: RegExp; step: number | null }[] = [
     { name: 'a plan alone', sample: { plan }, says: /^The plan has not been applied\.$/, step: null },

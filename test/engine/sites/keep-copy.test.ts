@@ -7,11 +7,13 @@ import { listData, type Listing } from '../../../src/engine/sites/data/listing.t
 import { dataOn, readFiles, writeFiles } from '../../helpers/host-data.ts';
 import { localHost } from '../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
 
 const FILES = { 'member/snap/db': 'the db', 'member/wal/0 *.wal': 'the log' };
 const SERVER = { pid: '1', program: 'etcd', file: 'db' };
 
 describe('the copy of made-up data before a start', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   let root: string;
   beforeEach(() => (root = temporaryDirectory('raft-inspector-keep-copy-')));
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

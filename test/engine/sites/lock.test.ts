@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import type { Host } from '../../../src/engine/sites/host.ts';
 import { lockHosts } from '../../../src/engine/sites/lock.ts';
 import { localHost } from '../../helpers/local-host.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
 
 describe('the lock on hosts', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   /** A stand-in for a connection that has gone silent: the keeper of the lock hears nothing, not even the end. */
   function silent(host: Host): Host {
     const never = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) };

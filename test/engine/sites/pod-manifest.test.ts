@@ -10,12 +10,14 @@ import {
 } from '../../../src/engine/sites/services/pod-manifest.ts';
 import { localHost } from '../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
 
 function pod(container: object, name = 'etcd'): string {
   return JSON.stringify({ metadata: { name, namespace: 'kube-system' }, spec: { containers: [container] } });
 }
 
 describe('the manifest of a static pod', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const host = localHost();
   let root: string;
   let manifest: string;

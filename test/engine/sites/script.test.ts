@@ -3,8 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { localHost } from '../../helpers/local-host.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
 
 describe('a script on a host', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const host = localHost();
 
   it('gets its arguments as text', async () => {

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import type { Host } from '../../../src/engine/sites/host.ts';
 import { runSealed } from '../../../src/engine/sites/sealed.ts';
 import { localHost } from '../../helpers/local-host.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
 
 describe('output that holds keys', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const SECRET = 'a private key\n'.repeat(500);
 
   /** Returns the result, and the output as sudo would log it. */

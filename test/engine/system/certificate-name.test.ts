@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { isValidForHost } from '../../../src/engine/system/certificate-name.ts';
 import { HttpClient } from '../../../src/engine/system/http.ts';
 import { nameIn } from '../../../src/engine/sites/servers/host-certificates.ts';
+import { onlyOnLinux, OPENSSL } from '../../helpers/linux-only.ts';
 
 /** Returns a key and a certificate that signs itself, in one text. */
 function issue(names: string): string {
@@ -16,6 +17,7 @@ function issue(names: string): string {
 }
 
 describe('the names in a certificate', () => {
+  onlyOnLinux(OPENSSL);
   let pem: string;
   before(() => (pem = issue('DNS:*.vault-internal,DNS:Exact.example,DNS:part*.a.example,IP:127.0.0.1')));
 

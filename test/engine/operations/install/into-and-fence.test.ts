@@ -14,6 +14,7 @@ import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { undoPlan } from '../../../helpers/undo-plan.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 
@@ -163,7 +164,8 @@ describe('recover apply on real files', () => {
     assert.deepEqual(findDirectoryUsers(dataDir, proc, manifests), { users: [], hidden: 0 });
   });
 
-  it('sees a process of this machine that holds a file open', () => {
+  it('sees a process of this machine that holds a file open', function () {
+    skipUnlessLinux(this, '/proc');
     const fd = fs.openSync(path.join(dataDir, 'member/snap/db'), 'r');
     try {
       assert.deepEqual(findDirectoryUsers(dataDir).users, [], 'this process itself is no server');

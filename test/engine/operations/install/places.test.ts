@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError } from '../../../../src/engine/errors.ts';
@@ -10,11 +10,10 @@ import { findDirectoryUsers } from '../../../../src/engine/sites/paths/directory
 import type { ApplyOptions } from '../../../../src/engine/operations/install/work-area.ts';
 import { type ApplyWorld, OFFLINE_WORLD } from '../../../../src/engine/operations/install/world.ts';
 import { FAKE_OPTIONS, fakePlan, fakeTarget, plantFake, previewApply } from '../../../helpers/fake-recovery.ts';
-import type { Context } from 'mocha';
-import { skipWithout } from '../../../helpers/skip-without.ts';
 import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { undoPlan } from '../../../helpers/undo-plan.ts';
+import { describeWithOwnMounts } from '../../../helpers/mounts.ts';
 
 const WORLD: ApplyWorld = { ...OFFLINE_WORLD, loadTarget: () => fakeTarget(REAL_FILES) };
 
@@ -23,7 +22,7 @@ describe('where recover apply writes', () => {
   let dataDir: string;
   let plan: RecoveryPlan;
   beforeEach(async () => {
-    root = temporaryDirectory('raft-inspector-places-');
+    root = fs.realpathSync(temporaryDirectory('raft-inspector-places-'));
     dataDir = path.join(root, 'data');
     plantFake(REAL_FILES, dataDir);
     plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, dataDir);
@@ -75,29 +74,6 @@ describe('where recover apply writes', () => {
     assert.deepEqual(fs.readdirSync(root).sort(), ['data', 'empty']);
   });
 
-  it('into an empty filesystem, where a run that was cut off while it moved things up is finished', async function () {
-    const into = path.join(root, 'disk');
-    fs.mkdirSync(into);
-    await mounted(this, ['-t', 'tmpfs', '-o', 'size=3m', 'tmpfs', into], into, async () => {
-      fs.mkdirSync(path.join(into, 'lost+found'));
-      const full: FileOps = {
-        ...REAL_FILES,
-        rename: (from, to) => {
-          if (path.dirname(to) === into) throw Object.assign(new Error('EIO'), { code: 'EIO', path: to });
-          REAL_FILES.rename(from, to);
-        },
-      };
-      await assert.rejects(
-        applyPlan(plan, { ...FAKE_OPTIONS, into }, { ...WORLD, ops: full }),
-        /^PartialError: an I\/O error/,
-      );
-      assert.equal((await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD)).state, 'resumed');
-      assert.deepEqual(fs.readdirSync(into).sort(), ['lost+found', 'member']);
-      assert.equal(fs.readFileSync(path.join(into, 'member/wal/1.wal'), 'utf8'), 'new wal');
-      assert.equal((await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD)).state, 'already-applied');
-    });
-  });
-
   it('into an empty filesystem that a server begins to use meanwhile: what it has there stays as it is', async () => {
     const into = path.join(root, 'disk');
     fs.mkdirSync(into, { mode: 0o700 });
@@ -118,47 +94,72 @@ describe('where recover apply writes', () => {
     assert.deepEqual(fs.readdirSync(into), ['member']);
   });
 
-  it('inside a bind mount, though its device has the same number', async function () {
-    const bound = path.join(root, 'bound here');
-    fs.mkdirSync(bound);
-    plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
-    await mounted(this, ['--bind', dataDir, bound], bound, async () => {
-      plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
-      const isBlind = { ...WORLD, mountsIn: () => [] };
-      await assert.rejects(applyPlan(plan, FAKE_OPTIONS, isBlind), /^RefusedError: other-filesystem: .*bound here/);
-      fs.rmSync(`${bound}.ri`, { recursive: true });
-      const { state, backup } = await applyPlan(plan, FAKE_OPTIONS, WORLD);
-      assert.deepEqual([state, backup?.path], ['applied', path.join(bound, '.raft-inspector/5c2e91')]);
-      assert.equal(fs.readFileSync(path.join(dataDir, 'member/wal/1.wal'), 'utf8'), 'new wal');
-    });
-  });
-
-  it('not in place where nothing can be written, beside the data or in it', async function () {
-    await mounted(this, ['--bind', root, root], root, async () => {
-      assert.equal(spawnSync('mount', ['-o', 'remount,ro,bind', root]).status, 0);
-      const preview = await previewApply(plan, FAKE_OPTIONS, WORLD);
-      assert.deepEqual(
-        preview.refusals.map((refusal) => [refusal.rule, /mounted read-only/.test(refusal.message)]),
-        [['not-possible', true]],
-      );
-    });
-  });
-
   it('an archive that only its owner can read, as the data was', async () => {
     const into = path.join(root, 'new.tgz');
     await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD);
     assert.equal(fs.statSync(into).mode & 0o777, 0o600);
   });
 
-  /** Mounts something for the time of `work`, which only root can. */
-  async function mounted(test: Context, words: string[], place: string, work: () => Promise<void>): Promise<void> {
-    if (spawnSync('mount', words).status !== 0) return skipWithout(test, 'nothing can be mounted here');
-    try {
-      await work();
-    } finally {
-      spawnSync('umount', [place]);
+  describeWithOwnMounts('on real mounts', import.meta.filename, () => {
+    it('into an empty filesystem, where a run that was cut off while it moved things up is finished', async () => {
+      const into = path.join(root, 'disk');
+      fs.mkdirSync(into);
+      await mounted(['-t', 'tmpfs', '-o', 'size=3m', 'tmpfs', into], into, async () => {
+        fs.mkdirSync(path.join(into, 'lost+found'));
+        const full: FileOps = {
+          ...REAL_FILES,
+          rename: (from, to) => {
+            if (path.dirname(to) === into) throw Object.assign(new Error('EIO'), { code: 'EIO', path: to });
+            REAL_FILES.rename(from, to);
+          },
+        };
+        await assert.rejects(
+          applyPlan(plan, { ...FAKE_OPTIONS, into }, { ...WORLD, ops: full }),
+          /^PartialError: an I\/O error/,
+        );
+        assert.equal((await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD)).state, 'resumed');
+        assert.deepEqual(fs.readdirSync(into).sort(), ['lost+found', 'member']);
+        assert.equal(fs.readFileSync(path.join(into, 'member/wal/1.wal'), 'utf8'), 'new wal');
+        assert.equal((await applyPlan(plan, { ...FAKE_OPTIONS, into }, WORLD)).state, 'already-applied');
+      });
+    });
+
+    it('inside a bind mount, though its device has the same number', async () => {
+      const bound = path.join(root, 'bound here');
+      fs.mkdirSync(bound);
+      plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
+      await mounted(['--bind', dataDir, bound], bound, async () => {
+        plan = await fakePlan(REAL_FILES, { kind: 'files' }, {}, bound);
+        const isBlind = { ...WORLD, mountsIn: () => [] };
+        await assert.rejects(applyPlan(plan, FAKE_OPTIONS, isBlind), /^RefusedError: other-filesystem: .*bound here/);
+        fs.rmSync(`${bound}.ri`, { recursive: true });
+        const { state, backup } = await applyPlan(plan, FAKE_OPTIONS, WORLD);
+        assert.deepEqual([state, backup?.path], ['applied', path.join(bound, '.raft-inspector/5c2e91')]);
+        assert.equal(fs.readFileSync(path.join(dataDir, 'member/wal/1.wal'), 'utf8'), 'new wal');
+      });
+    });
+
+    it('not in place where nothing can be written, beside the data or in it', async () => {
+      await mounted(['--bind', root, root], root, async () => {
+        assert.equal(spawnSync('mount', ['-o', 'remount,ro,bind', root]).status, 0);
+        const preview = await previewApply(plan, FAKE_OPTIONS, WORLD);
+        assert.deepEqual(
+          preview.refusals.map((refusal) => [refusal.rule, /mounted read-only/.test(refusal.message)]),
+          [['not-possible', true]],
+        );
+      });
+    });
+
+    /** Mounts something for the time of `work`. */
+    async function mounted(words: string[], place: string, work: () => Promise<void>): Promise<void> {
+      execFileSync('mount', words);
+      try {
+        await work();
+      } finally {
+        spawnSync('umount', [place]);
+      }
     }
-  }
+  });
 
   /** All but the time of change of the inode, which nobody can set. */
   function content(): string[] {

@@ -17,6 +17,8 @@ import {
 import { type ConfiguredHost, configuredHosts } from '../../../helpers/configured-host.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
 import { programLoaded } from '../../../helpers/program-loaded.ts';
+import { IS_ROOT, withoutRoot } from '../../../helpers/ordinary-user.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 describe('the files that only a process has', () => {
   /** A path that begins with `=` is in its place. */
@@ -54,6 +56,7 @@ describe('the files that only a process has', () => {
 
 describe('a server for which a process that only holds the database open stands in', function () {
   this.timeout(30_000);
+  onlyOnLinux(HOST_SCRIPTS);
   const configure = configuredHosts();
   const DB = 'data/member/snap/db';
   let standIn: ChildProcess;
@@ -86,7 +89,7 @@ describe('a server for which a process that only holds the database open stands 
     fs.cpSync(host.at('old'), host.at('data'), { recursive: true });
     await assert.rejects(refuseStops([await host.find('etcd')]), {
       rule: 'deleted-files',
-      message: /data\/member\/snap\/db that is now \S+\/old\/member\/snap\/db/,
+      message: /data\/member\/snap\/db that is now .+\/old\/member\/snap\/db/,
     });
   });
 
@@ -102,11 +105,11 @@ describe('a server for which a process that only holds the database open stands 
   });
 
   it('is not known to be well if its process may not be read', async function () {
-    skipWithout(this, process.getuid?.() === 0 ? null : 'only root can run a command as another user');
+    // Root runs the script as another user. Any other user looks at a process of root.
+    const pid = IS_ROOT ? standIn.pid! : 1;
+    skipWithout(this, fs.statSync(`/proc/${pid}`).uid === 0 ? null : 'no process of root is known');
     fs.chmodSync(host.root, 0o755);
-    const asNobody = 'exec setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$@"';
-    const run = (script: string, args: readonly string[] = []) => host.host.run(asNobody, [script, 'sh', ...args]);
-    const found = await confirmLostFiles({ run, pids: [standIn.pid!] }, [host.at(DB)]);
+    const found = await confirmLostFiles({ run: withoutRoot(host.host), pids: [pid] }, [host.at(DB)]);
     assert.deepEqual(found, unknown('its open files may not be read without root'));
     assert.equal(judgeLostFiles({ state: null, lastCopy: found as never })[0]?.isUnknown, true);
   });

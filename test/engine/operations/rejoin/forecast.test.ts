@@ -9,12 +9,14 @@ import {
 } from '../../../../src/engine/workflows/membership/forecast-hosts.ts';
 import { configuredHosts, KUBEADM_MANIFEST } from '../../../helpers/configured-host.ts';
 import { treeFingerprint } from '../../../helpers/tree-fingerprint.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 const PEER = 'https://192.0.2.1:2380';
 const ETCD = `data-dir: @/data\nname: a\ninitial-advertise-peer-urls: ${PEER}\n`;
 const BOTH = 'initial-cluster initial-cluster-state';
 
 describe('forecastServer', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const configure = configuredHosts();
 
   async function forecast(files: Record<string, string>, change: 'first' | 'join', cluster?: ExpectedCluster) {
@@ -44,7 +46,7 @@ describe('forecastServer', () => {
       [
         'a merge key, in the file that a unit names',
         {
-          'etcd.service': '[Service]\nExecStart=/usr/bin/etcd --config-file @/etcd.yml\n',
+          'etcd.service': '[Service]\nExecStart=/usr/bin/etcd --config-file "@/etcd.yml"\n',
           'etcd.yml': `x: &x {force-new-cluster: true}\n<<: *x\n${ETCD}`,
         },
         'first',

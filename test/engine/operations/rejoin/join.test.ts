@@ -7,6 +7,7 @@ import { reasonInLog } from '../../../../src/engine/sites/services/server-log.ts
 import { issueMember, makeAuthority, reissueMember } from '../../../../src/engine/raft/adapters/certificates.ts';
 import { fitChanges } from '../../../../src/engine/operations/members/join-settings.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { OPENSSL, skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 describe('joining a host', () => {
   let root: string;
@@ -26,7 +27,8 @@ describe('joining a host', () => {
   });
 
   for (const algorithm of [['rsa:2048'], ['ec', '-pkeyopt', 'ec_paramgen_curve:P-384'], ['ed25519']])
-    it(`issues a certificate for a new id and the old key, with an authority of ${algorithm[0]}`, async () => {
+    it(`issues a certificate for a new id and the old key, with an authority of ${algorithm[0]}`, async function () {
+      skipUnlessLinux(this, OPENSSL);
       const made = ['-nodes', '-subj', '/O=shop/CN=authority', '-keyout', 'ca.key', '-out', 'ca.crt'];
       execFileSync('openssl', ['req', '-x509', '-newkey', ...algorithm, ...made], { cwd: root, stdio: 'ignore' });
       const [authorities = '', authorityKey = ''] = ['ca.crt', 'ca.key'].map((name) =>

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { checkCommand } from '../../../../src/engine/operations/steps/check-command.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { shellQuote } from '../../../../src/engine/model/shell-quote.ts';
 
 describe("the check of an operator's command", () => {
   let root: string;
@@ -49,7 +50,7 @@ describe("the check of an operator's command", () => {
   ];
   for (const [written, obstacle] of cases)
     it(`agrees with sh about ${JSON.stringify(written)}`, async () => {
-      const command = written.replaceAll('DIR', root);
+      const command = written.replace('"DIR', `"${root}`).replaceAll('DIR', shellQuote(root));
       const { obstacles, warnings } = await checkCommand(command, { what: 'the hook' });
       assert.equal(spawnSync('sh', ['-c', command]).status === 0, obstacle === null);
       assert.deepEqual([obstacles.length, warnings], [obstacle === null ? 0 : 1, []]);

@@ -6,6 +6,7 @@ import { type OnceCommand, runOnce, readCommandState } from '../../../../src/eng
 import { until } from '../../../helpers/lab.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 describe('a command that runs once', function () {
   this.timeout(60_000);
@@ -50,7 +51,8 @@ describe('a command that runs once', function () {
     assert.equal(marks(), 2);
   });
 
-  it('that was killed is known to be cut off; a process that has its number now is not taken for it', async () => {
+  it('that was killed is known to be cut off; a process with its number is not taken for it', async function () {
+    skipUnlessLinux(this, '/proc');
     assert.deepEqual(await runOnce(once('kill -9 $PPID')), { state: 'cut-off' });
     fs.writeFileSync(path.join(root, 'step'), `${process.pid} 1\n`);
     assert.equal(readCommandState(path.join(root, 'step')).state, 'cut-off');

@@ -6,8 +6,9 @@ import { readListeners } from '../../../../src/engine/sites/examine/listeners.ts
 import { listOwners } from '../../../../src/engine/sites/examine/owners.ts';
 import type { Host } from '../../../../src/engine/sites/host.ts';
 import { LOCAL_HOST } from '../../../../src/engine/sites/servers/local-server.ts';
-import { programMissing, skipSaying, skipWithout } from '../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { withoutRoot } from '../../../helpers/ordinary-user.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 /** This machine, with a change to every script. */
 function changedHost(change: (script: string) => string): Host {
@@ -15,6 +16,7 @@ function changedHost(change: (script: string) => string): Host {
 }
 
 describe('the readers of the facts of a machine', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   let root: string;
   beforeEach(() => {
     root = temporaryDirectory('examine-');
@@ -52,18 +54,16 @@ describe('the readers of the facts of a machine', () => {
     assert.equal((await listOwners(LOCAL_HOST, root, null)).state, 'filled');
   });
 
-  it('tells a directory that is denied from one that is missing', async function () {
-    if (process.getuid?.() !== 0) return skipSaying(this, 'only root can become another user');
-    skipWithout(this, programMissing('setpriv', '--version'));
-    const asNobody = 'exec setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$@"';
-    const host: Host = { ...LOCAL_HOST, run: (script, args = []) => LOCAL_HOST.run(asNobody, [script, 'sh', ...args]) };
+  it('tells a directory that is denied from one that is missing', async () => {
+    const host: Host = { ...LOCAL_HOST, run: withoutRoot(LOCAL_HOST) };
     fs.chmodSync(root, 0o755);
-    fs.mkdirSync(path.join(root, 'closed'), 0o700);
+    fs.mkdirSync(path.join(root, 'closed'), 0);
     const expected = { '.': ['filled', 1], closed: ['denied', 1], 'closed/data': ['denied', 1], gone: ['missing', 0] };
     for (const [name, result] of Object.entries(expected)) {
       const { state, hidden } = await listOwners(host, path.join(root, name), null);
       assert.deepEqual([state, hidden], result, name);
     }
+    fs.rmdirSync(path.join(root, 'closed'));
   });
 
   it('reads the limits of the shell if no server runs', async () => {

@@ -8,6 +8,8 @@ import { distinctParts, chooseLabels, parsePlace } from '../../../../src/engine/
 import { openPlaces } from '../../../../src/engine/sites/paths/open.ts';
 import { CORPUS, unpackMember } from '../../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { shellQuote } from '../../../../src/engine/model/shell-quote.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 const GOOD = path.join(CORPUS, 'etcd/divergent-tail-34/n1.tar.gz');
 
@@ -104,7 +106,8 @@ describe('places', function () {
     assert.match(await problemOf(cut), /cut short/);
   });
 
-  it('hostile archives are refused before anything is unpacked', async () => {
+  it('hostile archives are refused before anything is unpacked', async function () {
+    skipUnlessLinux(this, 'GNU tar');
     fs.writeFileSync(path.join(work, 'evil'), 'x');
     fs.symlinkSync('/etc/passwd', path.join(work, 'link'));
     execFileSync('mkfifo', [path.join(work, 'pipe')]);
@@ -148,7 +151,8 @@ describe('places', function () {
     const programs = {
       [ssh]:
         'for last; do :; done\n' +
-        `case "$*" in *dead*) echo "Connection refused" >&2; exit 255;; *ops@*) PATH=${closed}:$PATH;; esac\n` +
+        `case "$*" in *dead*) echo "Connection refused" >&2; exit 255;; ` +
+        `*ops@*) PATH=${shellQuote(closed)}:$PATH;; esac\n` +
         'exec sh -c "$last"',
       [`${closed}/tar`]: 'echo "tar: ./member/wal: Cannot open: Permission denied" >&2; exit 1',
       [`${closed}/id`]: 'echo 1000',
@@ -168,7 +172,7 @@ describe('places', function () {
       const [denied] = await openPlaces([`ops@cp-1:${closed}`], { depth: 'log' });
       assert.ok(denied?.kind === 'unreadable' && denied.error instanceof PermissionError);
       assert.match(denied.error.message, /sudo on cp-1 asks for a password/);
-      assert.ok(denied.error.hint.endsWith(`root@cp-1:${closed}`));
+      assert.ok(denied.error.hint.endsWith(shellQuote(`root@cp-1:${closed}`)));
     } finally {
       if (before === undefined) delete process.env['RAFT_INSPECTOR_SSH'];
       else process.env['RAFT_INSPECTOR_SSH'] = before;

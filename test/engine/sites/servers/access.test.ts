@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import https from 'node:https';
 import type net from 'node:net';
 import { openHosts } from '../../../../src/cli/flags/hosts.ts';
@@ -11,10 +10,12 @@ import { issueMember, makeAuthority } from '../../../../src/engine/raft/adapters
 import { HttpClient } from '../../../../src/engine/system/http.ts';
 import { accessThroughHosts, type ReachedServer } from '../../../../src/engine/sites/servers/access.ts';
 import { configuredHosts } from '../../../helpers/configured-host.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 const NOTHING: Connection = { endpoints: [], clusterId: null, tls: null };
 
 describe('access through hosts', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const configured = configuredHosts();
 
   async function serverOf(kind: string, text: string, more: Record<string, string> = {}): Promise<ReachedServer> {
@@ -129,8 +130,7 @@ describe('access through hosts', () => {
       assert.deepEqual([await greeting(connection), connection.tls?.key], ['hello', null]);
     });
 
-    it('finds the port of a server whose address is a template', async function () {
-      if (!fs.existsSync('/proc/net/tcp')) this.skip();
+    it('finds the port of a server whose address is a template', async () => {
       const text = `bind_addr = "{{ GetPrivateIP }}"\nports { http = ${port} }\ntls { http = true\n cert_file = "@/server.crt" }`;
       assert.equal(await greeting(await connect(await serverOf('nomad', text, files))), 'hello');
     });

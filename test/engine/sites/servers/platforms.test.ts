@@ -14,8 +14,10 @@ import * as platforms from '../../../../src/engine/sites/platforms.ts';
 import { findServers } from '../../../../src/engine/sites/servers/usable-servers.ts';
 import { configuredHosts } from '../../../helpers/configured-host.ts';
 import { SHELL_PLATFORM } from '../../../helpers/shell-platform.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 describe('platforms', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const configured = configuredHosts();
   const FILES = { 'etcd.env': 'ETCD_NAME=n1\nETCD_DATA_DIR=@/data\n', 'data/note': 'kept\n' };
   /** The methods of the platform that were called, so that a test sees that nothing goes past it. */
@@ -24,9 +26,9 @@ describe('platforms', () => {
     name,
     typeof value === 'function' ? (...args: unknown[]): unknown => called.add(name) && value(...args) : value,
   ]);
-  let unregister: () => void;
+  let unregister: (() => void) | undefined;
   before(() => (unregister = platforms.registerPlatform(Object.fromEntries(entries) as platforms.Platform)));
-  after(() => unregister());
+  after(() => unregister?.());
   beforeEach(() => called.clear());
 
   it('opens, finds, locks and changes a server through the platform of its scheme', async () => {

@@ -38,8 +38,9 @@ describe('an environment file that a shell reads', () => {
     'V_B=2\ntrue <<END\nV_A=1\nEND\nV_C=a\\\n',
   ];
   const inShell = (text: string): Record<string, string> => {
-    const output = execFileSync('sh', ['-ac', 'eval "$1"; env -0', 'sh', text], { encoding: 'utf8', stdio: 'pipe' });
-    return Object.fromEntries(parseAssignments(output.split('\0')).filter(([name]) => name.startsWith('V_')));
+    // None of these values has a line break.
+    const output = execFileSync('sh', ['-ac', 'eval "$1"; env', 'sh', text], { encoding: 'utf8', stdio: 'pipe' });
+    return Object.fromEntries(parseAssignments(output.split('\n')).filter(([name]) => name.startsWith('V_')));
   };
   const read = (text: string): Record<string, string> =>
     Object.fromEntries(readEnvironment({ file: '', rules: 'shell' }, { ...LOCAL_FILES, readWithMark: () => text }));

@@ -6,6 +6,7 @@ import { serverFrom } from '../../../../src/engine/sites/settings/local-start.ts
 import { UsageError } from '../../../../src/engine/errors.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { programMissing } from '../../../helpers/skip-without.ts';
 
 const MACHINES = path.join(ROOT, 'fixtures/cases/files');
 
@@ -231,7 +232,7 @@ describe('--from reads a configuration as the server does', () => {
       'split.service',
       `[Service]\nExecStart=/bin/etcd --name='a b'"c" --data-dir=/x\\x20y\\tz "--wal-dir=/w;w" --listen-client-urls "$$H"\n`,
     );
-    if (spawnSync('systemd-analyze', ['--version']).status === 0)
+    if (programMissing('systemd-analyze', '--version') === null)
       assert.doesNotMatch(
         spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' }).stderr,
         /Invalid|Unbalanced/,

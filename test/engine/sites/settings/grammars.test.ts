@@ -53,9 +53,9 @@ describe('the grammars of configuration files', () => {
   it('takes the grammar from the program, whatever the file is called', async () => {
     const unit = (command: string): string => wrote('s.service', `[Service]\nExecStart=${command}\n`);
     const hcl = wrote('a.yaml', 'storage "raft" { path = "/v" }\n');
-    assert.equal((await serverFrom(unit(`/bin/vault server -config ${hcl}`))).dataDir, '/v');
-    await refuses(unit(`/bin/etcd --config-file ${wrote('b.hcl', 'data-dir = "/d"\n')}`), /not valid YAML/);
-    await refuses(unit(`/bin/consul agent -data-dir /c -config-file ${wrote('c.hcl', 'server: true')}`), /valid HCL/);
+    assert.equal((await serverFrom(unit(`/bin/vault server -config "${hcl}"`))).dataDir, '/v');
+    await refuses(unit(`/bin/etcd --config-file "${wrote('b.hcl', 'data-dir = "/d"\n')}"`), /not valid YAML/);
+    await refuses(unit(`/bin/consul agent -data-dir /c -config-file "${wrote('c.hcl', 'server: true')}"`), /valid HCL/);
   });
 
   for (const [name, text, message] of [

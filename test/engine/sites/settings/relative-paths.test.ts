@@ -7,6 +7,7 @@ import { kindInContainer, readContainedServer } from '../../../../src/engine/sit
 import { findStartDirectory } from '../../../../src/engine/sites/servers/find/start-directory.ts';
 import { type ConfiguredHost, configuredHosts } from '../../../helpers/configured-host.ts';
 import { programLoaded } from '../../../helpers/program-loaded.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../helpers/linux-only.ts';
 
 const VAULT = 'storage "raft" { path = "./data" }\n';
 /** With this file, the scratch directory counts as the root of another machine. */
@@ -14,6 +15,7 @@ const MACHINE = { 'etc/os-release': '' };
 const unit = (...lines: string[]): string => ['[Service]', ...lines, ''].join('\n');
 
 describe('a relative path in the settings of a server', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const configure = configuredHosts();
   const standIns: ChildProcess[] = [];
   afterEach(() => standIns.splice(0).forEach((each) => each.kill()));
@@ -80,7 +82,7 @@ describe('a relative path in the settings of a server', () => {
     const host = configure({ 'config/vault.hcl': VAULT });
     const { dataDir, assumption } = await serverFrom(host.at('config/vault.hcl'));
     assert.equal(dataDir, host.at('config/data'));
-    assert.match(assumption ?? '', /relative path \.\/data, .* so \S+\/config\/data is assumed$/);
+    assert.match(assumption ?? '', /relative path \.\/data, .* so .+\/config\/data is assumed$/);
   });
 
   it('does start at its file for the embedded engine', async () => {
@@ -143,6 +145,7 @@ describe('a relative data directory in a pod, for whose shell a fixed answer sta
 });
 
 describe('settings that are spread over files', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   const configure = configuredHosts();
 
   it("take the data directory of Debian's environment file from the unit that loads it", async () => {

@@ -8,6 +8,7 @@ import { type LabFile, readLab, readLabFile, writeLabFile } from '../../../../sr
 import type { CheckedOrder, LabStatus } from '../../../../src/engine/workflows/lab/orders.ts';
 import { thisHost } from '../../../../src/engine/system/this-host.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 const STATUS = {
   dir: 'x',
@@ -137,7 +138,8 @@ describe('orders to the supervisor of a practice cluster', () => {
     assert.equal(isCalled, true);
   });
 
-  it('to a lab that is down, gone, or whose process number belongs to another now, are refused', async () => {
+  it('to a lab that is down, gone, or whose process number belongs to another now, are refused', async function () {
+    skipUnlessLinux(this, '/proc');
     writeLabFile(dir, lab({ supervisor: null }));
     await assert.rejects(
       giveOrder(dir, { kind: 'status' }),

@@ -7,6 +7,8 @@ import { GENERAL_HOST_ADVICE, retireSteps } from '../../../../src/engine/model/o
 import { ROOT } from '../../../helpers/cli.ts';
 import { skipWithout } from '../../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { AS_ROOT } from '../../../helpers/mounts.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 /** What a member of each product keeps in its data directory, and what else may be there and has to stay. */
 const LAYOUTS: [product: string, moved: string[], kept: string[]][] = [
@@ -36,7 +38,8 @@ describe('the steps on the host of a former member', () => {
   const commandFor = (product: string): string => stepsFor(product)[1]?.command ?? '';
 
   for (const [product, moved, kept] of LAYOUTS)
-    it(`${product}: stop the supervisor, then set the data aside and leave the directory itself`, () => {
+    it(`${product}: stop the supervisor, then set the data aside and leave the directory itself`, function () {
+      if (product === 'native') skipUnlessLinux(this, 'mv -t');
       const steps = stepsFor(product);
       const [stop, aside, join] = [steps[0], steps[1], steps.at(-1)];
       assert.match(stop?.text ?? '', /^Keep the server from starting/);
@@ -58,7 +61,7 @@ describe('the steps on the host of a former member', () => {
   it('work on a mount point', function () {
     const mount = 'mount -t tmpfs none "$1"';
     const inNamespace = (script: string) =>
-      spawnSync('unshare', ['-m', 'sh', '-ec', script, '-', directory], { encoding: 'utf8' });
+      spawnSync('unshare', [...AS_ROOT, '-m', 'sh', '-ec', script, '-', directory], { encoding: 'utf8' });
     if (inNamespace(mount).status !== 0) skipWithout(this, 'this user may not mount a file system');
     const ran = inNamespace(
       `${mount}; mkdir "$1/member"; echo keys > "$1/member/db"; ${commandFor('etcd')}; ls -A "$1"`,

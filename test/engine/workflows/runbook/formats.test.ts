@@ -16,6 +16,7 @@ import { samplePlan } from '../../../helpers/sample-case.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { shellQuote as quote } from '../../../../src/engine/model/shell-quote.ts';
 import { unquoted } from '../../../../src/engine/model/command.ts';
+import { onlyOnLinux } from '../../../helpers/linux-only.ts';
 
 const ENDPOINT = blank('ENDPOINT', '<host:port>', 'where a member takes clients');
 const LIVE = { connection: { endpoint: '10.0.0.11:2379' }, confirm: '55c00990', made: 'now' };
@@ -103,6 +104,7 @@ describe('the formats of a runbook', () => {
   });
 
   describe('the script', () => {
+    onlyOnLinux('setsid');
     let root: string;
     beforeEach(() => (root = temporaryDirectory('raft-inspector-script-')));
     afterEach(() => fs.rmSync(root, { recursive: true, force: true }));

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { ensureBuilt, type Envelope, runCli } from '../../../../helpers/cli.ts';
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { argumentsOf } from '../../../../helpers/manual.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../../fixtures/native');
 
@@ -83,7 +84,7 @@ describe('the command line on native directories', function () {
       const { code, envelope } = run<{ ranking: { disqualified: string }[] }>('recover/pick', `${cut}/n1`, '--json');
       assert.equal(code, 9);
       assert.match(envelope.data.ranking[0]?.disqualified ?? '', /raft\/data\.mdb/);
-      assert.equal(runCli(envelope.next.at(-1)?.split(' ').slice(1) ?? []).code, 0);
+      assert.equal(runCli(argumentsOf(envelope.next.at(-1) ?? '') ?? []).code, 0);
       assert.match(envelope.next.at(-1) ?? '', /^raft-inspector snapshot restore /);
     } finally {
       fs.rmSync(cut, { recursive: true });

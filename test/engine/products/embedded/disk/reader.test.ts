@@ -10,6 +10,7 @@ import { identityOf, NativeWriter, threeMembers } from '../../../../helpers/nati
 import { treeFingerprint } from '../../../../helpers/tree-fingerprint.ts';
 import { writeMember, read, copyOf, indexesOf, range, LAST } from './sample-member.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../../../../helpers/linux-only.ts';
 
 const scratch = temporaryDirectory('native-reader-');
 after(() => fs.rmSync(scratch, { recursive: true, force: true }));
@@ -130,7 +131,8 @@ describe('native reader', () => {
     assert.deepEqual(treeFingerprint(copy, 'bytes'), before);
   });
 
-  it('sees who runs on it by the lock file, and is not fooled by one that is over', () => {
+  it('sees who runs on it by the lock file, and is not fooled by one that is over', function () {
+    skipUnlessLinux(this, '/proc');
     const copy = copyOf(sample, 'locked');
     const own = { pid: process.pid, startTicks: 0, host: os.hostname(), bootId: '', since: '2026-01-01T00:00:00.000Z' };
     const cases = [
@@ -186,7 +188,8 @@ describe('native reader', () => {
     );
   });
 
-  it('reads while the member writes: every reading is of one moment', async () => {
+  it('reads while the member writes: every reading is of one moment', async function () {
+    skipUnlessLinux(this, '/proc/locks');
     const live = path.join(scratch, 'live');
     const writer = await NativeWriter.create(live, identityOf('n3'), threeMembers());
     await writer.puts(1, [['first', 'v']], { noop: true, commit: 2 });

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import type { RecoveryPlan } from '../../../../../src/engine/model/plan.ts';
 import { parsePlan, planText } from '../../../../../src/engine/operations/install/plan/plan-file.ts';
@@ -11,6 +10,7 @@ import { examine } from '../../../../../src/engine/cluster/pick/pick.ts';
 import { makePlan, type PlanRequest } from '../../../../../src/engine/workflows/recover/plan/make-plan.ts';
 import { type Truth, truthOf, unpackCase } from '../../../../helpers/corpus.ts';
 import { scratch } from './recover-directory.ts';
+import { copyTree } from '../../../../helpers/copy-tree.ts';
 
 /** The recoverable cases of this family: those with a directory to recover from. `sources`: the expected one and those equally right. */
 export function recoverableCases(names: readonly string[]): { name: string; sources: string[]; members: string[] }[] {
@@ -36,7 +36,7 @@ export function serverIdsOf(name: string): Record<string, string> {
 /** A private copy of a case, holes kept. */
 export function copyCase(name: string): string {
   const copy = path.join(scratch(), 'case');
-  execFileSync('cp', ['-r', '--sparse=always', unpackCase(name), copy]);
+  copyTree(unpackCase(name), copy);
   return copy;
 }
 

@@ -1,5 +1,4 @@
 import crypto from 'node:crypto';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { CheckLine } from '../../../../../src/engine/model/check-line.ts';
@@ -13,6 +12,7 @@ import type {
 } from '../../../../../src/engine/disk/recovery-target.ts';
 import { readResult } from '../../../../../src/engine/products/hashicorp/recover/result-checks.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { copyTree } from '../../../../helpers/copy-tree.ts';
 
 /** The member as a recovery sees it. */
 export function sourceAt(dataDir: string): SourceDirectory {
@@ -73,7 +73,7 @@ export async function recover(
   const draft = await (target ?? (await chooseTarget(source))).draft(source, decision);
   const parameters = JSON.parse(JSON.stringify(draft.parameters)) as Record<string, unknown>; // as a plan file gives it back
   const directory = path.join(scratch(), 'result');
-  execFileSync('cp', ['-r', '--sparse=always', source.dataDir, directory]);
+  copyTree(source.dataDir, directory);
   for (const change of draft.changes) fs.rmSync(path.join(directory, change.path), { force: true });
   const builder = await targetNamed(draft.kind).load(); // as apply finds it
   await builder.build({ dataDir: source.dataDir, into: directory, parameters });

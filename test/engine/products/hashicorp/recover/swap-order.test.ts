@@ -10,6 +10,7 @@ import { writeRaftWal } from '../../../../helpers/raft-wal-writer.ts';
 import { withVaultState } from '../../../../helpers/vault-disks.ts';
 import { confItems, ID1, logEntries, madeMember, splitMember, UUID_SERVERS, withSnapshot } from './made-members.ts';
 import { decisionFor, failed, recover, removeAll, scratch, sourceAt } from './recover-directory.ts';
+import { copyTree } from '../../../../helpers/copy-tree.ts';
 
 /** A raft-wal member of two segments, 1..20 and 21..30. */
 function walMember(below: string, files: Record<string, string> = {}): string {
@@ -103,7 +104,7 @@ describe('files take their places one by one: after each, a server may be starte
       assert.deepEqual(failed(checks), []);
       assert.equal(draft.changes.length, files);
       const live = path.join(scratch(), 'live');
-      execFileSync('cp', ['-r', '--sparse=always', source.dataDir, live]);
+      copyTree(source.dataDir, live);
       const kept = draft.keepTo ?? 0;
       const original = report.confState?.voters.join(' ');
       for (const { path: file, kind } of draft.changes) {

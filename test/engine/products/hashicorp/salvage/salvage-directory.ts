@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import type { Donor } from '../../../../../src/engine/disk/recovery-target.ts';
 import type { Hopeless, Salvage } from '../../../../../src/engine/model/salvage.ts';
 import { salvageSchema } from '../../../../../src/engine/model/salvage-schema.ts';
 import { salvageTarget } from '../../../../../src/engine/products/hashicorp/salvage/target.ts';
 import { decisionFor, failed, recover, type Recovered, scratch, sourceAt } from '../recover/recover-directory.ts';
+import { copyTree } from '../../../../helpers/copy-tree.ts';
 
 export function copyOf(directory: string): string {
   const copy = path.join(scratch(), 'data');
-  execFileSync('cp', ['-r', '--sparse=always', directory, copy]);
+  copyTree(directory, copy);
   return copy;
 }
 

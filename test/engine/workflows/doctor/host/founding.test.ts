@@ -4,6 +4,7 @@ import path from 'node:path';
 import { checkStatus } from '../../../../../src/engine/model/doctor-check.ts';
 import { examineHost } from '../../../../../src/engine/workflows/doctor/host/examine-host.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { onlyOnLinux, HOST_SCRIPTS } from '../../../../helpers/linux-only.ts';
 
 const ALONE = /creates a new, empty cluster of its own/;
 const TOGETHER = /creates a new, empty cluster if enough other servers/;
@@ -22,11 +23,11 @@ const unit = (command: string): string => `[Service]\nExecStart=/usr/bin/${comma
 
 const CONFIGURATIONS: [what: string, file: string, text: string, expected: RegExp | null][] = [
   ["kubeadm's first member", 'etcd.yaml', pod('--initial-cluster=cp1=https://a:2380'), ALONE],
-  ['etcd without --initial-cluster', 'etcd.service', unit('etcd --data-dir DATA'), ALONE],
+  ['etcd without --initial-cluster', 'etcd.service', unit('etcd --data-dir "DATA"'), ALONE],
   ['etcd that names three members', 'etcd', 'ETCD_DATA_DIR=DATA\nETCD_INITIAL_CLUSTER=a=u,b=v,c=w\n', TOGETHER],
   ["etcd's own file", 'etcd.yml', 'data-dir: DATA\ninitial-cluster: a=u,a=v\ninitial-cluster-state: new\n', ALONE],
   ['etcd that joins', 'etcd.yaml', pod('--initial-cluster=a=u,b=v', '--initial-cluster-state=existing'), null],
-  ['Consul with -bootstrap', 'consul.service', unit('consul agent -server -bootstrap -data-dir DATA'), ALONE],
+  ['Consul with -bootstrap', 'consul.service', unit('consul agent -server -bootstrap -data-dir "DATA"'), ALONE],
   ['Consul with bootstrap', 'consul.hcl', 'data_dir = "DATA"\nbootstrap = true\n', ALONE],
   ['Consul that expects three', 'consul.json', '{"data_dir": "DATA", "bootstrap_expect": 3}', TOGETHER],
   ['Consul that joins', 'consul.json', '{"data_dir": "DATA", "bootstrap": false}', null],
@@ -34,6 +35,7 @@ const CONFIGURATIONS: [what: string, file: string, text: string, expected: RegEx
 ];
 
 describe('doctor host on an empty data directory', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   let root: string;
   beforeEach(() => {
     root = temporaryDirectory('raft-inspector-founding-');

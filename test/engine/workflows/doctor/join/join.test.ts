@@ -20,6 +20,7 @@ import { freePorts } from '../../../../../src/engine/system/free-ports.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { down, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { shellQuote } from '../../../../../src/engine/model/shell-quote.ts';
 
 const remote = (name: string, last: number) =>
   member(`a${last}`, { name, addresses: [`https://10.0.0.${last}:2380`], version: '3.5.16' });
@@ -123,9 +124,10 @@ describe('what doctor join makes of a new member', () => {
       assert.equal((await judged(empty)).ok, true);
       assert.equal((await judged(path.join(empty, 'none'))).ok, true);
       assert.match((await judged(old)).detail, /^data of n1, of another cluster/);
+      const at = shellQuote(old);
       assert.equal(
         (await judged(old)).fix,
-        `mkdir -m 700 ${old}.old && find ${old}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${old}.old {} +`,
+        `mkdir -m 700 ${at}.old && find ${at}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t ${at}.old {} +`,
       );
       const life = (await readExistingData(old))?.member;
       const same = { ...three, clusterId: life?.clusterId ?? '' };

@@ -8,6 +8,7 @@ import {
   runStopHook,
 } from '../../../../../src/engine/workflows/drill/staging/run-hooks.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import { shellQuote } from '../../../../../src/engine/model/shell-quote.ts';
 
 describe('drill: the journal of a running cluster', function () {
   this.timeout(60_000);
@@ -18,7 +19,7 @@ describe('drill: the journal of a running cluster', function () {
   const n2 = { name: 'n2', id: '8e9e05c52164694d' };
   const said = (): string[] => fs.readFileSync(path.join(root, 'said'), 'utf8').trim().split('\n');
   const say = (what: string): string =>
-    `echo "${what} $RAFT_INSPECTOR_MEMBER $RAFT_INSPECTOR_MEMBER_ID" >>${path.join(root, 'said')}`;
+    `echo "${what} $RAFT_INSPECTOR_MEMBER $RAFT_INSPECTOR_MEMBER_ID" >>${shellQuote(path.join(root, 'said'))}`;
   const keys = { kind: 'etcd', clusterId: 'c1', runId: 'drill-1', prefix: 'p/', upTo: 1000 } as const;
 
   it('tells the commands the member in their environment, and leaves nothing when all is undone', async () => {

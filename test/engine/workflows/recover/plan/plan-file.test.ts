@@ -194,7 +194,7 @@ describe('case directories', () => {
       (error) => error instanceof UsageError && /several cases/.test(error.message) && /--case/.test(error.hint),
     );
     fs.utimesSync(path.join(work, 'case-a'), 0, 0);
-    assert.throws(() => findCase(undefined, work), { hint: /--case \S+case-b$/ });
+    assert.throws(() => findCase(undefined, work), { hint: /--case .+case-b'?$/ });
   });
 
   it('keep a transcript only where they are, and never fail for it', () => {
