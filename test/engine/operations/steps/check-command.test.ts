@@ -31,7 +31,7 @@ describe("the check of an operator's command", () => {
     ['sh -c true', null],
     ['cd DIR && ./good.sh', null],
     ['PATH=DIR good.sh', null],
-    ['a=DIR; $a/good.sh', null],
+    ['a=DIR; "$a"/good.sh', null],
     ['own() { true; }; own', null],
     ['own () { true; }; own', null],
     ['if true; then :; fi', null],
@@ -50,7 +50,9 @@ describe("the check of an operator's command", () => {
   ];
   for (const [written, obstacle] of cases)
     it(`agrees with sh about ${JSON.stringify(written)}`, async () => {
-      const command = written.replace('"DIR', `"${root}`).replaceAll('DIR', shellQuote(root));
+      const command = written
+        .replace('"DIR', `"${root}`)
+        .replaceAll(/DIR([\w/.-]*)/g, (_, rest) => shellQuote(root + rest));
       const { obstacles, warnings } = await checkCommand(command, { what: 'the hook' });
       assert.equal(spawnSync('sh', ['-c', command]).status === 0, obstacle === null);
       assert.deepEqual([obstacles.length, warnings], [obstacle === null ? 0 : 1, []]);
