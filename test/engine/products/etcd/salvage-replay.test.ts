@@ -1,111 +1,14 @@
 import assert from 'node:assert/strict';
-import { bytesField, varintField } from '../../../../src/engine/formats/protobuf-writer.ts';
-import type { LogEntry } from '../../../../src/engine/model/reading.ts';
+import { bytesField } from '../../../../src/engine/formats/protobuf-writer.ts';
 import { Doubts } from '../../../../src/engine/products/etcd/salvage/doubts.ts';
 import { History } from '../../../../src/engine/products/etcd/salvage/history.ts';
-import { type IntactLog, readLogFacts } from '../../../../src/engine/products/etcd/salvage/log-facts.ts';
-import { END, startOf } from '../../../../src/engine/products/etcd/salvage/positions.ts';
-import { proveWindow } from '../../../../src/engine/products/etcd/salvage/replay-window.ts';
-import { keyOfRow, makeRow } from '../../../../src/engine/products/etcd/salvage/rows.ts';
+import { readLogFacts } from '../../../../src/engine/products/etcd/salvage/log-facts.ts';
+import { startOf } from '../../../../src/engine/products/etcd/salvage/positions.ts';
+import { makeRow } from '../../../../src/engine/products/etcd/salvage/rows.ts';
 import { doubtLaterEntries } from '../../../../src/engine/products/etcd/salvage/salvaged-db.ts';
 import { repairBuckets } from '../../../../src/engine/products/etcd/salvage/small-buckets.ts';
 import { leaseKey } from '../../../../src/engine/products/etcd/salvage/surroundings.ts';
-
-const message = (field: number, ...parts: Uint8Array[]) => bytesField(field, Buffer.concat(parts));
-const pair = (key: string) => [bytesField(1, key), bytesField(2, 'value')];
-const put = (key: string) => message(4, ...pair(key));
-const remove = (key: string) => message(5, bytesField(1, key));
-const by = (user: string, request: Uint8Array) =>
-  Buffer.concat([request, message(100, bytesField(2, user), varintField(3, 5))]);
-const versionIs = (key: string, version: number) => message(1, bytesField(3, key), varintField(4, version));
-const revisionIs = (key: string, revision: number) =>
-  message(1, varintField(2, 2), bytesField(3, key), varintField(6, revision));
-const thenPut = (key: string) => message(2, message(2, ...pair(key)));
-const elsePut = (key: string) => message(3, message(2, ...pair(key)));
-const txn = (...parts: Uint8Array[]) => message(6, ...parts);
-
-function logOf(requests: readonly Uint8Array[]): IntactLog {
-  const entries = requests.map((request, at): LogEntry => {
-    const data = Buffer.concat([varintField(1, 7), request]);
-    return {
-      type: 'entry',
-      file: 'wal',
-      byteOffset: 0,
-      bytes: data.length,
-      index: at + 2,
-      term: 1,
-      kind: 'command',
-      data,
-    };
-  });
-  return {
-    first: 2,
-    last: entries.length + 1,
-    entries: (from, to) => entries.filter(({ index }) => index >= from && index <= to),
-  };
-}
-
-describe('the replay of the entries whose rows are lost', () => {
-  /** The lost revisions begin at 11, and the row of one more put follows them. Any request of `guest` may be denied. */
-  function prove(lostRevisions: number, ...requests: Uint8Array[]): string[] | null {
-    const log = logOf([...requests, put('next')]);
-    const revision = 11 + lostRevisions;
-    const history = new History([], [], 0);
-    const stored = { value: Buffer.from('value'), lease: null, createRevision: revision, version: 1 };
-    history.add([makeRow(startOf(revision), 'next', stored)]);
-    const proven = proveWindow(
-      {
-        start: { index: 1, revision: 10 },
-        end: { index: log.last, revision },
-        gaps: [{ from: startOf(11), to: startOf(revision) }],
-      },
-      {
-        history,
-        log,
-        applied: log.last,
-        states: new Map(),
-        isEndIntact: true,
-        surroundings: { hasLease: () => true, keepsValue: () => false, mayReject: ({ user }) => user === 'guest' },
-      },
-      0,
-    );
-    return proven && proven.rows.map(keyOfRow);
-  }
-
-  it('proves writes that may have failed by the number of revisions', () => {
-    assert.deepEqual(prove(2, by('guest', put('a')), txn(versionIs('a', 1), thenPut('b'))), ['a', 'b']);
-    assert.deepEqual(prove(1, by('guest', put('a')), txn(revisionIs('other', 3), thenPut('b'))), ['a']);
-    assert.equal(prove(1, by('guest', put('a')), put('b')), null);
-  });
-
-  it('takes the branch that a known comparison chooses', () => {
-    assert.deepEqual(prove(1, txn(revisionIs('a', 3), thenPut('b'), elsePut('c'))), ['c']);
-  });
-
-  it('proves nothing if either branch of an unknown comparison makes a revision', () => {
-    assert.equal(prove(1, txn(versionIs('a', 7), thenPut('b'), elsePut('c'))), null);
-  });
-
-  it('does not conclude that a last comparison has failed if the row of its key may be lost', () => {
-    const log = logOf([put('a'), txn(revisionIs('old', 3), thenPut('old'))]);
-    const window = { start: { index: 1, revision: 10 }, end: null, gaps: [{ from: startOf(11), to: END }] };
-    const surroundings = { hasLease: () => true, keepsValue: () => false, mayReject: () => false };
-    const history = new History([], [], 0);
-    const job = { history, log, applied: log.last, states: new Map(), isEndIntact: false, surroundings };
-    assert.deepEqual(proveWindow(window, job, 0)?.rows.map(keyOfRow), ['a']);
-    assert.equal(proveWindow(window, job, 5), null);
-  });
-
-  it('proves nothing about a transaction inside a transaction', () => {
-    assert.equal(prove(1, txn(message(2, message(4, revisionIs('a', 3), thenPut('b'), elsePut('c'))))), null);
-  });
-
-  it('proves nothing if a denied write lets a later one succeed in its place', () => {
-    assert.equal(prove(1, by('guest', put('a')), by('guest', put('b'))), null);
-    assert.equal(prove(2, by('guest', put('a')), put('b'), txn(revisionIs('b', 11), thenPut('b'))), null);
-    assert.equal(prove(3, put('a'), by('guest', remove('a')), put('b'), remove('a')), null);
-  });
-});
+import { by, logOf, message, put, revisionIs, thenPut, txn } from './salvage-requests.ts';
 
 describe('what the log shows about authentication', () => {
   const mayHaveAuth = (...requests: Uint8Array[]): boolean => readLogFacts(logOf(requests), 100, new Map()).mayHaveAuth;

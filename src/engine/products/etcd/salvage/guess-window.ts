@@ -1,9 +1,25 @@
 // Estimates what the entries of a window have left in its gaps, where that cannot be proven.
+//
+// Without a proof, the revision of an entry is known only within bounds. They come from marks: entries that can be
+// matched with a row.
+//
+// Invariant: after each entry, `writes` has the last predicted write of every key that an entry may have written into a
+// gap, and such a key is in `uncertain` unless a certain write has followed the last entry that may have gone
+// otherwise.
+//
+// Example: revisions 11 and 12 are lost, and the user `guest` may lack the right to write.
+//
+//   entry  request         stored  revisions  conclusion
+//   20     put a           10: a   10         The window starts here.
+//   21     put b as guest  -       11-12      It may lie in the gap, so b gets this value, and is uncertain.
+//   22     put c as guest  -       11-12      The same holds for c.
+//   23     put c           -       11-12      It cannot have failed, so c gets this value, and is certain again.
+//   24     put d           13: d   13         This is a mark. Its row is intact, so d needs no guess.
 import type { Key, KeyOperation } from '../../../disk/keys.ts';
 import type { LogIndex } from '../../../model/raft.ts';
 import type { EtcdRequest } from '../data/requests.ts';
-import { Machine } from './machine.ts';
-import { findFirst, isBefore, START, startOf } from './positions.ts';
+import { Machine, type Prediction } from './machine.ts';
+import { findFirst, isBefore, type Span, START, startOf } from './positions.ts';
 import { entriesOf, MAX_WINDOW_BYTES, type ReplayJob, ROW_OVERHEAD_BYTES } from './replay-window.ts';
 import { digestRow, digestWrite, keyOfRow, type Row } from './rows.ts';
 import type { Anchor, Window } from './windows.ts';
@@ -32,43 +48,76 @@ interface Mark extends Anchor {
   readonly branch: 'onSuccess' | 'onFailure';
 }
 
+/** The revisions that an entry can have made, from `from` up to but not including `before`. */
+interface Bounds {
+  readonly from: number;
+  readonly before: number;
+  /** Set if the entry is a mark itself. */
+  readonly mark: Mark | null;
+}
+
 /** Returns null if the result is too large. */
 export function guessWindow(window: Window, job: ReplayJob): Guessed | null {
-  const { start, end, gaps } = window;
   const marks = findMarks(window, job);
-  const machine = new Machine(job.states, start?.revision ?? 0, job.surroundings, true);
-  const writes = new Map<Key, GuessedWrite>();
-  const uncertain = new Set<Key>();
+  const machine = new Machine(job.states, window.start?.revision ?? 0, job.surroundings, true);
+  const guesses = new Guesses(machine);
   let requests = 0;
-  let bytes = 0;
-  let nextMark = 0;
   for (const { index, request } of entriesOf(window, job)) {
     requests += 1;
-    const mark = marks[nextMark]?.index === index ? marks[nextMark++] : undefined;
-    // The revisions that this entry can have made.
-    const from = mark?.revision ?? (marks[nextMark - 1]?.revision ?? start?.revision ?? 0) + 1;
-    const before = mark === undefined ? (marks[nextMark]?.revision ?? (end?.revision ?? Infinity) + 1) : from + 1;
-    const gap = gaps[findFirst(gaps, ({ to }) => isBefore(startOf(from), to))];
-    const mayBeLost = from < before && gap !== undefined && gap.from.main < before;
-    // Outside the gaps, a write without a row has failed, or has been replaced and compacted.
-    if (!mayBeLost && mark === undefined && (from >= before || from <= job.history.compacted)) continue;
-    const isFollowed = (key: Key): boolean => mayBeLost || writes.has(key);
-
+    const bounds = findBounds(index, marks, window);
+    const { from, before, mark } = bounds;
+    const mayBeLost = reachesGap(bounds, window.gaps);
+    if (!mayBeLost && hasLeftNoRow(bounds, job.history.compacted)) continue;
     machine.revision = from - 1;
     const prediction = mark ? machine.predictBranch(request[mark.branch], index) : machine.predict(request, index);
-    // Which keys a range or a lease stands for depends on the entries before.
-    const named = [...request.onSuccess, ...request.onFailure].flatMap((operation) => machine.listKeys(operation));
-    if (!prediction.isCertain) for (const key of named.filter(isFollowed)) uncertain.add(key);
+    guesses.apply(request, prediction, { mayBeLost, before });
+    if (guesses.bytes > MAX_WINDOW_BYTES) return null;
+  }
+  return { kind: 'guessed', writes: guesses.writes, uncertain: guesses.uncertain, requests };
+}
+
+function findBounds(index: LogIndex, marks: readonly Mark[], { start, end }: Window): Bounds {
+  const at = findFirst(marks, (mark) => mark.index >= index);
+  const next = marks[at];
+  if (next?.index === index) return { from: next.revision, before: next.revision + 1, mark: next };
+  const previous = marks[at - 1] ?? start;
+  return { from: (previous?.revision ?? 0) + 1, before: next?.revision ?? (end?.revision ?? Infinity) + 1, mark: null };
+}
+
+function reachesGap({ from, before }: Bounds, gaps: readonly Span[]): boolean {
+  const gap = gaps[findFirst(gaps, ({ to }) => isBefore(startOf(from), to))];
+  return from < before && gap !== undefined && gap.from.main < before;
+}
+
+/** An entry has failed if no revision is left for it. Before the compaction, its row may also have been replaced. */
+function hasLeftNoRow({ from, before, mark }: Bounds, compacted: number): boolean {
+  return mark === null && (from >= before || from <= compacted);
+}
+
+/** Follows each key from the first entry on that may have written it into a gap. */
+class Guesses {
+  readonly writes = new Map<Key, GuessedWrite>();
+  readonly uncertain = new Set<Key>();
+  /** The memory that `writes` takes. */
+  bytes = 0;
+
+  constructor(private readonly machine: Machine) {}
+
+  apply(request: EtcdRequest, prediction: Prediction, { mayBeLost, before }: { mayBeLost: boolean; before: number }) {
+    const { machine, writes, uncertain } = this;
+    const isFollowed = (key: Key): boolean => mayBeLost || writes.has(key);
+    // The keys of a range or a lease have to be listed before the entry deletes them.
+    const operations = prediction.isCertain ? [] : [...request.onSuccess, ...request.onFailure];
+    for (const key of operations.flatMap((each) => machine.listKeys(each)).filter(isFollowed)) uncertain.add(key);
     for (const row of machine.commit(prediction, request)) {
       const key = keyOfRow(row);
       if (prediction.isCertain) uncertain.delete(key);
       if (!isFollowed(key)) continue;
-      bytes += row.message.length - (writes.get(key)?.row.message.length ?? -ROW_OVERHEAD_BYTES);
+      const replaced = writes.get(key);
+      this.bytes += row.message.length + (replaced === undefined ? ROW_OVERHEAD_BYTES : -replaced.row.message.length);
       writes.set(key, { row, before });
     }
-    if (bytes > MAX_WINDOW_BYTES) return null;
   }
-  return { kind: 'guessed', writes, uncertain, requests };
 }
 
 /** Matches the rows of the window with its entries, where both occur only once and keep their order. */
