@@ -75,26 +75,36 @@ export function completeKeys(
   for (const gap of open.filter((each) => !named.has(each)))
     doubts.addRevisions(gap, lastRevisionOf(gap) > compaction.finished ? 'old' : 'missing');
 
-  const lastGap = open.findLast(({ from }) => from.main > compaction.scheduled);
-  const compacted = lastGap ? Math.min(lastRevisionOf(lastGap), history.lastRevision()) : compaction.scheduled;
-  if (lastGap !== undefined)
-    doubts.addLoss(
-      `The history up to revision ${compacted} is incomplete, so it is compacted, and watchers start over.`,
-    );
+  const compacted = compactIncomplete(history, open, doubts);
   if (guessedRows > 0)
     doubts.addLoss(`${counted(guessedRows, 'key')} from the log may have another revision than before.`);
   if (!isEndProven && isAhead(surrounded.at(-1), facts, applied)) doubts.addEntries(applied + 1, log.last);
   for (const caveat of new Set(patched.used.flatMap((supply) => supply.caveat ?? []))) doubts.addLoss(caveat);
-  const used = patched.used.map(({ label }) => label);
-  const method = [
-    ...(used.length === 0 ? [] : [`Lost rows are taken from ${showList(used)}.`]),
+  const method = describeMethod(patched.used, { tornRows, provenRows, guessedRows });
+  return { history, facts, compacted, isEndProven, method };
+}
+
+/** Returns the revision up to which the result counts as compacted, so that no client reads an incomplete history. */
+function compactIncomplete(history: History, open: readonly Span[], doubts: Doubts): number {
+  const lastGap = open.findLast(({ from }) => from.main > history.compacted);
+  if (lastGap === undefined) return history.compacted;
+  const compacted = Math.min(lastRevisionOf(lastGap), history.lastRevision());
+  doubts.addLoss(`The history up to revision ${compacted} is incomplete, so it is compacted, and watchers start over.`);
+  return compacted;
+}
+
+function describeMethod(
+  used: readonly Supply[],
+  { tornRows, provenRows, guessedRows }: Record<'tornRows' | 'provenRows' | 'guessedRows', number>,
+): string[] {
+  return [
+    ...(used.length === 0 ? [] : [`Lost rows are taken from ${showList(used.map(({ label }) => label))}.`]),
     ...(tornRows === 0 ? [] : [`${counted(tornRows, 'row')} can still be read on torn pages.`]),
     ...(provenRows === 0
       ? []
       : [`The log gives ${counted(provenRows, 'lost row')}, in line with the rows around them.`]),
     ...(guessedRows === 0 ? [] : [`The log gives the last write of ${counted(guessedRows, 'key')}.`]),
   ];
-  return { history, facts, compacted, isEndProven, method };
 }
 
 /** Whether the last row is of an entry that is going to be applied again, because its page has been reused. */
@@ -129,8 +139,9 @@ function replayWindows(
       if (watched.isFull) continue;
       const start = startOfWindow(next);
       const lost = gaps.findLast((gap) => isBefore(gap.from, start) && !closed.has(gap));
-      const proven = proveWindow(next, job, lost === undefined ? 0 : lastRevisionOf(lost));
-      const outcome = proven ?? (hasLostRows ? guessWindow(next, job) : null);
+      const proof = proveWindow(next, job, lost === undefined ? 0 : lastRevisionOf(lost));
+      if (proof.kind === 'unproven' && !hasLostRows) continue;
+      const outcome = proof.kind === 'proven' ? proof : guessWindow(next, job);
       if (outcome !== null) outcomes.set(next, outcome);
       if (outcome?.kind !== 'proven') continue;
       for (const gap of next.gaps) closed.add(gap);

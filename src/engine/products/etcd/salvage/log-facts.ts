@@ -105,13 +105,9 @@ class Facts implements LogFacts {
     for (const reader = new ProtobufReader(data); reader.next();) {
       const { field } = reader;
       if (field === REQUEST.grant) {
-        const id = findField(reader.message, 2)?.hex ?? '0';
-        const isNew = !this.granted.has(id) || this.revoked.has(id);
-        if (isNew) this.granted.set(id, { index, seconds: Number(findField(reader.message, 1)?.bigint ?? 0) });
-        this.revoked.delete(id);
+        this.noteGrant(reader, index);
       } else if (field === REQUEST.revoke) {
-        const id = findField(reader.message, 1)?.hex ?? '0';
-        if (!this.revoked.has(id)) this.revoked.set(id, index);
+        this.noteRevocation(reader, index);
       } else if (field === REQUEST.compaction) {
         this.compacted = Math.max(this.compacted, Number(findField(reader.message, 1)?.bigint ?? 0));
       } else if (field === REQUEST.alarm && findField(reader.message, 1)?.boolean === true) {
@@ -126,5 +122,18 @@ class Facts implements LogFacts {
         if (field === REQUEST.authEnable) this.hasAuth = true;
       }
     }
+  }
+
+  /** etcd rejects the grant of a lease that exists, so the first grant counts until the lease is revoked. */
+  private noteGrant(request: ProtobufReader, index: LogIndex): void {
+    const id = findField(request.message, 2)?.hex ?? '0';
+    const isNew = !this.granted.has(id) || this.revoked.has(id);
+    if (isNew) this.granted.set(id, { index, seconds: Number(findField(request.message, 1)?.bigint ?? 0) });
+    this.revoked.delete(id);
+  }
+
+  private noteRevocation(request: ProtobufReader, index: LogIndex): void {
+    const id = findField(request.message, 1)?.hex ?? '0';
+    if (!this.revoked.has(id)) this.revoked.set(id, index);
   }
 }

@@ -141,15 +141,13 @@ export function scanKeys(
   let last = START;
   /** Where the gap begins that the last piece belongs to. */
   let openGap: Position | null = null;
-  const breakBefore = (next: Position): Position | null =>
-    mayFollow(last, next, scheduled) ? null : later(after(last), startOf(Math.max(scheduled, 1) + 1));
 
   for (const piece of file.walkUnknown(keysRoot, reached, recallFrom(other, scheduled))) {
     if (piece.kind === 'leaf' && piece.cells.count === 0) continue;
     const read = piece.kind === 'leaf' ? toRun(file, piece, scheduled) : null;
     const run = piece.kind === 'known' ? piece.run : read;
     if (run !== null && !changed.some((main) => main >= run.first.main && main <= run.last.main)) {
-      const from = openGap ?? breakBefore(run.first);
+      const from = openGap ?? findBreak(last, run.first, scheduled);
       if (from !== null && isBefore(from, run.first)) gaps.push({ from, to: run.first });
       runs.push(run);
       last = run.last;
@@ -157,14 +155,25 @@ export function scanKeys(
       continue;
     }
     if (piece.kind === 'known') continue;
-    const lower = piece.lower && decodeRevision(piece.lower);
-    openGap ??= lower === null || isBefore(lower, last) ? after(last) : (breakBefore(lower) ?? lower);
+    openGap ??= findStartOfLoss(last, piece.lower, scheduled);
     const page = piece.kind === 'leaf' ? piece.page : piece.torn;
     tornBytes += page?.bytes.length ?? 0;
     if (page !== null && tornBytes <= MAX_TORN_BYTES) torn.push(copyPage(page));
   }
   if (openGap !== null) gaps.push({ from: openGap, to: END });
   return { runs, gaps, torn, reached };
+}
+
+/** Where rows begin to be missing between two rows, or null if one can follow the other. */
+function findBreak(last: Position, next: Position, compacted: number): Position | null {
+  return mayFollow(last, next, compacted) ? null : later(after(last), startOf(Math.max(compacted, 1) + 1));
+}
+
+/** @param firstKey The key at which a lost leaf begins according to its parent, if that is known. */
+function findStartOfLoss(last: Position, firstKey: Buffer | null, compacted: number): Position {
+  const first = firstKey && decodeRevision(firstKey);
+  if (first === null || isBefore(first, last)) return after(last);
+  return findBreak(last, first, compacted) ?? first;
 }
 
 /** Treats the end of an intact tree as lost, because something else shows that rows are missing there. */

@@ -68,12 +68,24 @@ export function surveyTree(request: TreeRequest): TreeSurvey {
   const depth = findUsualDepth(pieces);
   for (const piece of pieces) if (piece.state === 'sound' && piece.parents.length !== depth) piece.state = 'suspect';
   suspectOldBranches(pieces);
-  // If a branch leads to the wrong page, either of them may have lost a write. Only the log tells which.
-  const applied = request.root.applied.index;
-  const mayBeOld = misleading.size > 0 && !request.logged.isUnbroken(applied - 1, applied);
-  for (const piece of mayBeOld ? pieces : [])
-    if (piece.state === 'sound' && piece.parents.some((id) => misleading.has(id))) piece.state = 'suspect';
+  const mayBeOld = suspectMisleadingBranches(pieces, misleading, request);
   return { pieces, zeroed, depth, mayBeOld };
+}
+
+/**
+ * If a branch leads to the wrong page, either of them may have lost a write. Only the log tells which. Returns true if
+ * it cannot, in which case the other leaves of that branch are suspect.
+ */
+function suspectMisleadingBranches(
+  pieces: readonly Piece[],
+  misleading: ReadonlySet<number>,
+  { root, logged }: TreeRequest,
+): boolean {
+  const applied = root.applied.index;
+  if (misleading.size === 0 || logged.isUnbroken(applied - 1, applied)) return false;
+  for (const piece of pieces)
+    if (piece.state === 'sound' && piece.parents.some((id) => misleading.has(id))) piece.state = 'suspect';
+  return true;
 }
 
 function judgeHole({ torn }: TreePiece & { kind: 'hole' }): Pick<Piece, 'state' | 'date'> {

@@ -55,14 +55,8 @@ export async function analyseVault(
 
   const { base } = patchwork;
   const last = logged.last.index > base.index ? logged.last : base;
-  const breaks = logged.breaks.filter(({ to }) => to > base.index);
-  const reached = Math.max(last.index, own[0]?.applied.index ?? 0);
-  if (reached > last.index) breaks.push({ from: last.index + 1, to: reached });
-  const lostEntries = listLostEntries(
-    breaks.map(({ from, to }) => ({ from: Math.max(from, base.index + 1), to })),
-    found.log.isEndKnown ? null : reached,
-  );
-  const ranges = [...lostEntries, ...state.ranges];
+  const lost = findLostEntries(logged, own, { base, last });
+  const ranges = [...lost.ranges, ...state.ranges];
   const used = patchwork.suppliers.filter((supplier) => patchwork.slices.some((slice) => slice.supplier === supplier));
   const oldest = patchwork.proven.reduce(
     (least, { applied }) => Math.min(least, applied),
@@ -83,13 +77,7 @@ export async function analyseVault(
     ],
     keys: state.keys,
     ranges,
-    losses: [
-      ...state.losses,
-      ...(lostEntries.length === 0
-        ? []
-        : [breaks.length === 0 && isAcknowledgedKept(own) ? UNANSWERED_ENTRIES : LOST_ENTRIES]),
-      ...describeOpenRotation(logged),
-    ],
+    losses: [...state.losses, ...lost.losses, ...describeOpenRotation(logged)],
   };
   const configurations = [
     logged.configuration,
@@ -107,6 +95,23 @@ export async function analyseVault(
         if (row.value !== null && !isWithheld(row)) put(Buffer.from(row.key, 'latin1'), row.value);
       }),
   };
+}
+
+/** The entries after `base` whose writes the result lacks. It has applied the log up to `last`. */
+function findLostEntries(
+  logged: LoggedWrites,
+  own: readonly Copy[],
+  { base, last }: Record<'base' | 'last', LogPosition>,
+): Pick<Salvage, 'ranges' | 'losses'> {
+  const breaks = logged.breaks.filter(({ to }) => to > base.index);
+  const reached = Math.max(last.index, own[0]?.applied.index ?? 0);
+  if (reached > last.index) breaks.push({ from: last.index + 1, to: reached });
+  const ranges = listLostEntries(
+    breaks.map(({ from, to }) => ({ from: Math.max(from, base.index + 1), to })),
+    logged.log.isEndKnown ? null : reached,
+  );
+  if (ranges.length === 0) return { ranges, losses: [] };
+  return { ranges, losses: [breaks.length === 0 && isAcknowledgedKept(own) ? UNANSWERED_ENTRIES : LOST_ENTRIES] };
 }
 
 /** `runs` is empty for raft-wal, whose reader already finds all that is left. */
