@@ -6,15 +6,17 @@ import zlib from 'node:zlib';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
 import type { Salvage } from '../../src/engine/model/salvage.ts';
 import { findEtcd, type StartedEtcd, startEtcd } from '../../src/engine/products/etcd/server.ts';
+import { overwrite } from '../helpers/bolt-damage.ts';
 import { ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { until } from '../helpers/until.ts';
-import { PAGE_BYTES, readBytes, readUsed, type TreePage, walkTree } from '../salvage/bolt-pages.ts';
+import { PAGE_BYTES, readBytes, readTree, readUsed, type TreePage, walkTree } from '../salvage/bolt-pages.ts';
 import { rotateLog } from '../salvage/etcd.ts';
 import { copyData } from '../salvage/subject.ts';
 
 const DB = 'member/snap/db';
+const SECTOR_BYTES = 512;
 const FLAGS = [
   '--snapshot-count=20',
   '--max-wals=1',
@@ -48,7 +50,9 @@ describe('live: the salvage of the only etcd member, whose first log entries are
       body: JSON.stringify(body),
       headers,
     });
-    return (await answer.json()) as T & { error?: string };
+    // Newer gateways give the text of an error only as its message.
+    const parsed = (await answer.json()) as T & { message?: string };
+    return answer.ok ? parsed : { ...parsed, error: parsed.message ?? answer.statusText };
   }
 
   async function put(key: string, value = valueOf(key)): Promise<number> {
@@ -70,10 +74,10 @@ describe('live: the salvage of the only etcd member, whose first log entries are
     return new Map(kvs.map(({ key, value }) => [decode(key), decode(value)]));
   }
 
-  async function start(name: string): Promise<void> {
+  async function start(name: string, flags: readonly string[] = []): Promise<void> {
     await server?.kill();
     token = undefined;
-    server = await startEtcd({ dataDir: place(name), name: 'm1', ports: server?.ports, extra: FLAGS });
+    server = await startEtcd({ dataDir: place(name), name: 'm1', ports: server?.ports, extra: [...FLAGS, ...flags] });
   }
 
   /** Waits until the db has everything, so that no test depends on how much the log has to add. */
@@ -337,22 +341,123 @@ describe('live: the salvage of the only etcd member, whose first log entries are
     assert.deepEqual(await readKeys(), new Map([...written].filter(([key]) => key.startsWith('/middle/'))));
   });
 
-  it('keeps a cluster closed that has lost its users, and lets the operator in', async () => {
+  /** Zeroes the first sector of the log after a text that begins inside a value. etcd cuts its log at such damage. */
+  function loseSector(name: string, text: string): void {
+    const directory = place(name, 'member/wal');
+    const file = path.join(directory, fs.readdirSync(directory).findLast((each) => each.endsWith('.wal')) ?? '');
+    const log = readBytes(file, 4 << 20);
+    let at = Math.ceil(log.indexOf(text) / SECTOR_BYTES) * SECTOR_BYTES;
+    while (at < log.length && !/^[ -~]+$/.test(log.toString('latin1', at - 4, at + 4))) at += SECTOR_BYTES;
+    assert.ok(at > 0 && at < log.length, `no value follows ${text} in the log`);
+    overwrite(file, at, Buffer.alloc(SECTOR_BYTES));
+  }
+
+  it('rebuilds a lost leaf from the entries before a hole in the log', async () => {
+    damage((db) => loseLeaf(db, valueOf('/new/020')));
+    loseSector('damaged', 'value of /new/050');
+    await assertExact(['damaged'], /The log gives \d+ lost rows/);
+  });
+
+  it('does not replace a damaged db by a log from the first entry that has a hole', async () => {
+    await start('young');
+    const keys = numbered('young', 90);
+    for (const key of keys) await post('kv/put', { key: encode(key), value: encode(valueOf(key)) });
+    await stopAfter('young', valueOf('/young/089'));
+    damage((db) => loseLeaf(db, valueOf('/young/020')), { from: 'young' });
+    loseSector('damaged', 'value of /young/050');
+    assert.equal((await salvage(['damaged'])).result, 'exact');
+    assert.deepEqual([...(await readKeys()).keys()], keys);
+  });
+
+  /** Kills a server whose db lacks the keys that this returns, because it commits only once an hour. */
+  async function writeOnlyToLog(): Promise<string[]> {
+    copyData(place('original'), place('damaged'));
+    await start('damaged', ['--backend-batch-interval=1h', '--snapshot-count=1000']);
+    const keys = numbered('logged', 20);
+    for (const key of keys) await post('kv/put', { key: encode(key), value: encode(valueOf(key)) });
+    await server?.kill();
+    assert.ok(!readUsed(place('damaged', DB)).includes('/logged/'));
+    return keys;
+  }
+
+  it('applies the writes behind a hole that its db does not cover', async () => {
+    const keys = await writeOnlyToLog();
+    loseSector('damaged', 'value of /logged/003');
+    const { result, ranges } = await salvage(['damaged', '--salvage']);
+    assert.deepEqual([result, ranges.map(({ by }) => by)], ['partial', ['entry']]);
+    const served = await readKeys();
+    const missing = keys.filter((key) => !served.delete(key));
+    assert.ok(missing.length <= 4 && !missing.includes('/logged/019'), missing.join());
+    assert.deepEqual(served, written);
+  });
+
+  it('takes the writes that etcd has cut from its log from the copy that it has kept', async () => {
+    const keys = await writeOnlyToLog();
+    loseSector('damaged', 'value of /new/040');
+    await start('damaged').catch(() => undefined);
+    await server?.kill();
+    assert.ok(fs.readdirSync(place('damaged/member/wal')).some((name) => name.endsWith('.broken')));
+    const { losses } = await salvage(['damaged', '--salvage']);
+    assert.match(losses.join(' '), /taken from \S+\.wal\.broken/);
+    assert.deepEqual(await readKeys(), new Map([...written, ...keys.map((key) => [key, valueOf(key)] as const)]));
+  });
+
+  async function loseUsers(): Promise<void> {
     await start(path.basename(copyData(place('original'), place('guarded'))));
-    // With this many, the users no longer fit into the root page.
+    // With this many, the users and the roles no longer fit into the root page.
     for (const name of ['root', ...numbered('user', 20)]) await post('auth/user/add', { name, password: PASSWORD });
+    await post('auth/user/delete', { name: '/user/002' });
+    await post('auth/user/changepw', { name: '/user/003', password: 'changed' });
+    await post('auth/user/add', { name: 'certificate', options: { no_password: true } });
+    for (const name of numbered('role', 30)) {
+      await post('auth/role/add', { name });
+      for (const key of ['/b', '/a', '/c'])
+        await post('auth/role/grant', {
+          name,
+          perm: { permType: 'WRITE', key: encode(key), range_end: encode(`${key}z`) },
+        });
+      await post('auth/user/grant', { user: '/user/004', role: name });
+    }
+    await post('auth/role/grant', { name: '/role/000', perm: { key: encode('/a'), range_end: encode('/az') } });
+    await post('auth/role/revoke', { role: '/role/001', key: encode('/b'), range_end: encode('/bz') });
+    await post('auth/user/revoke', { name: '/user/004', role: '/role/002' });
+    await post('auth/role/delete', { role: '/role/003' });
     await post('auth/user/grant', { user: 'root', role: 'root' });
     assert.equal((await post('auth/enable')).error, undefined);
     await server?.stop();
     damage(
       (db) => {
-        for (const { id } of walkTree(db).pages.filter(({ bucket }) => bucket === 'authUsers'))
+        for (const { id } of walkTree(db).pages.filter(({ bucket }) => ['authUsers', 'authRoles'].includes(bucket)))
           db.fill(0, id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
       },
       { from: 'guarded' },
     );
+  }
+
+  /** The rows of users and roles. etcd 3.4 logs no hash of a password, so the result has one with another salt. */
+  function readAccounts(name: string): string[] {
+    const { buckets } = readTree(place(name, DB));
+    const rows = ['authUsers', 'authRoles'].flatMap((bucket) => [...(buckets.get(bucket) ?? [])]);
+    return rows.map(([, row]) => row.toString('latin1').replace(/\$2[ab]\$.{56}/, 'hash'));
+  }
+
+  it('takes lost users and roles from the log, as etcd had stored them', async () => {
+    await loseUsers();
+    const { losses } = await salvage(['damaged', '--salvage']);
+    assert.match(losses.join(' '), /The log gives 21 users and 29 roles/);
+    assert.deepEqual(readAccounts('result'), readAccounts('guarded'));
+    assert.match((await post('kv/range', { key: encode('/last') })).error ?? '', /user name is empty/);
+    assert.equal((await post('auth/authenticate', { name: '/user/001', password: PASSWORD })).error, undefined);
+    assert.notEqual((await post('auth/authenticate', { name: '/user/002', password: PASSWORD })).error, undefined);
+    ({ token } = await post<{ token: string }>('auth/authenticate', { name: 'root', password: PASSWORD }));
+    assert.deepEqual(await readKeys(), written);
+  });
+
+  it('keeps a cluster closed that has lost its users and their entries, and lets the operator in', async () => {
+    await loseUsers();
+    loseSector('damaged', '/user/005');
     const { envelope } = tool('recover', 'plan', 'damaged', '--salvage', '-o', 'refused.json');
-    assert.equal(envelope.error?.rule, 'db-unusable');
+    assert.equal(envelope.exit.code, 4);
     assert.match(envelope.error?.hint ?? '', /ETCDCTL_USER=root:<new password>/);
 
     const { losses } = await salvage(['damaged', '--salvage'], { ETCDCTL_USER: 'root:another one' });

@@ -4,7 +4,7 @@ import { boltCounter } from '../../formats/bbolt/bytes.ts';
 import { BoltFile } from '../../formats/bbolt/file.ts';
 import type { BucketEdit } from '../../formats/bbolt/write/edit.ts';
 import { makeBcrypt } from '../../formats/bcrypt.ts';
-import { bytesField } from '../../formats/protobuf-writer.ts';
+import { bytesField, varintField } from '../../formats/protobuf-writer.ts';
 import { ProtobufReader } from '../../formats/protobuf.ts';
 import { FileSource } from '../../system/file-source.ts';
 
@@ -52,13 +52,13 @@ export function decodeUser(record: Uint8Array): StoredUser {
   return user;
 }
 
-/** The options are empty, because their only one forbids a password. */
+/** The only option forbids a password. It is set if there is no hash. */
 export function encodeUser({ name, hash, roles }: StoredUser): Buffer {
   return Buffer.concat([
     bytesField(USER.name, name),
-    bytesField(USER.password, hash),
+    ...(hash === '' ? [] : [bytesField(USER.password, hash)]),
     ...roles.map((role) => bytesField(USER.roles, role)),
-    bytesField(USER.options, ''),
+    bytesField(USER.options, hash === '' ? varintField(1, 1) : ''),
   ]);
 }
 

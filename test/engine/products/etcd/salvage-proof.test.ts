@@ -67,6 +67,10 @@ describe('the proof of lost rows, on a log that the test builds', () => {
     assert.equal(prove(1, [put('a')], { window: { start: null } }), 'start-unknown');
   });
 
+  it('proves nothing if entries in a hole of the log may have written the rows', () => {
+    assert.equal(prove(1, [put('a')], { window: { lacksEntries: true } }), 'entries-lost');
+  });
+
   it('needs the keys as they were at the start, which a later compaction has removed', () => {
     assert.deepEqual(prove(1, [put('a')], { compacted: 10 }), ['a']);
     assert.equal(prove(1, [put('a')], { compacted: 11 }), 'start-compacted');

@@ -38,7 +38,8 @@ export function findDataDir(place: string, walDir?: string): DataDir | null {
 function loneFile(file: string): DataDir | null {
   const name = path.basename(file);
   const none = { root: path.dirname(file), snapDir: null, snapPrefix: '', segments: [], db: null };
-  if (parseSegmentName(name) || name.endsWith('.wal')) return { ...none, shape: 'wal', segments: [loneSegment(file)] };
+  if (parseSegmentName(name) || /\.wal(?:\.broken)?$/.test(name))
+    return { ...none, shape: 'wal', segments: [loneSegment(file)] };
   if (name === 'db' || name.endsWith('.snap.db')) return { ...none, shape: 'db', db: { path: file, name } };
   return null;
 }

@@ -135,6 +135,6 @@ function overlaps({ fromIndex, toIndex }: LogDamage, from: number, to: number): 
 /**
  * The newest segment that, by its name, starts at or before `index`. The first segment if one is missing in between.
  */
-function firstOrdinal(segments: readonly WalSegment[], index: number): number {
+export function firstOrdinal(segments: readonly WalSegment[], index: number): number {
   return segments.findLast(({ firstIndex }) => firstIndex < index)?.ordinal ?? 0;
 }

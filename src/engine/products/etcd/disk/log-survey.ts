@@ -291,6 +291,8 @@ export class LogSurvey {
 
   private snapshot(position: LogPosition): void {
     if (this.snapshots.length < MAX_KEPT) this.snapshots.push(position);
+    // The entries up to this snapshot may be in the damage that is being crossed, so it shows no jump.
+    if (this.crossedAt !== null && position.index > this.run.last) return;
     if (this.closedAt === null && position.index > 0 && this.leaves(position)) this.pendingJump = position;
   }
 
@@ -441,7 +443,7 @@ export function filePosition(ordinal: number, offset: number): number {
  * later ones (etcd's ReadAll). So an entry is effective if no later step goes back to its index or below. Only steps
  * that no later step covers are kept, which are few however long the log is.
  */
-class StepBacks {
+export class StepBacks {
   private readonly positions: number[] = [];
   private readonly indexes: number[] = [];
 

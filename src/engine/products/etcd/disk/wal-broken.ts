@@ -65,7 +65,8 @@ export function brokenFindings(copies: readonly BrokenCopy[]): Finding[] {
       const range = later.first === later.last ? `entry ${later.first}` : `entries ${later.first}-${later.last}`;
       const fix =
         'Keep the file. This member may have acknowledged them before it lost them, ' +
-        'so it does not count for the proof: read the other disks too';
+        'so it does not count for the proof: read the other disks too. ' +
+        'To list the entries, give the file to inspect log';
       return finding(
         'wal-repaired',
         'warn',

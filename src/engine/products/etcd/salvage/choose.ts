@@ -5,11 +5,13 @@ import { FileSource } from '../../../system/file-source.ts';
 import { DbCopy, openDonor, relate } from './copies.ts';
 import { Doubts } from './doubts.ts';
 import { doubtLostEntries, type KeptLog } from './kept-log.ts';
+import { applyLaterEntries, nameCutWrites } from './later-entries.ts';
 import { readLogFacts } from './log-facts.ts';
+import type { LogRemains } from './log-remains.ts';
 import type { DamagedMember } from './member.ts';
 import type { Supply } from './patches.ts';
 import { END, START } from './positions.ts';
-import { type Base, type SalvagedDb, salvageDb } from './salvaged-db.ts';
+import { type Base, doubtKeptEntries, type SalvagedDb, salvageDb } from './salvaged-db.ts';
 import { bucketOf } from './surroundings.ts';
 import { type Schema, type SmallBucket, type View, withLostEnd } from './view.ts';
 
@@ -25,6 +27,7 @@ interface Related {
 /** Holds the files open, because the result reads its rows from them. */
 export class Salvager implements Disposable {
   readonly log: KeptLog;
+  private readonly remains: LogRemains;
   private readonly own: DbCopy | null;
   private readonly opened: DbCopy[] = [];
   private related: Related[] | undefined;
@@ -37,7 +40,7 @@ export class Salvager implements Disposable {
   ) {
     const { db, changed } = member;
     this.own = db && new DbCopy(FileSource.open(db.path, db.name), 'its db', changed ?? []);
-    this.log = member.openLog(this.own?.views[0]?.applied ?? 0);
+    ({ log: this.log, remains: this.remains } = member.openLog(this.own?.views[0]?.applied ?? 0));
   }
 
   [Symbol.dispose](): void {
@@ -54,14 +57,20 @@ export class Salvager implements Disposable {
     return { ...best, method: [...best.method, ...this.refusals] };
   }
 
-  /** Returns the first exact result that the log confirms, or else the one with the least doubt. */
+  /** Returns the first exact result that the log confirms, or else the best one. */
   private findBest(): SalvagedDb {
     let best: SalvagedDb | undefined;
     for (const result of this.tryBases()) {
       if (result.doubts.isEmpty && result.isEndProven) return result;
-      if (best === undefined || result.doubts.weight < best.doubts.weight) best = result;
+      if (best === undefined || this.isBetter(result, best)) best = result;
     }
     return best ?? this.withoutBase();
+  }
+
+  /** If the log ends before the newest transaction, an older one has less doubt only because it lacks later writes. */
+  private isBetter(result: SalvagedDb, other: SalvagedDb): boolean {
+    const lead = Math.max(result.applied, this.log.last) - Math.max(other.applied, this.log.last);
+    return lead === 0 ? result.doubts.weight < other.doubts.weight : lead > 0;
   }
 
   private *tryBases(): Generator<SalvagedDb> {
@@ -108,7 +117,8 @@ export class Salvager implements Disposable {
     const { own, log } = this;
     const stale = own?.views[0] ?? own?.findLooseView(log.last || Infinity) ?? this.openRelated()[0]?.copy.views[0];
     const applied = log.last || (stale?.applied ?? 1);
-    const scheduled = Math.max(stale?.compaction.scheduled ?? 0, readLogFacts(log, applied, new Map()).compacted);
+    const { compacted } = readLogFacts(this.remains.upTo(applied), applied, new Map());
+    const scheduled = Math.max(stale?.compaction.scheduled ?? 0, compacted);
     const lost = (name: string): [string, SmallBucket] => {
       const isKept = stale !== undefined && (name === 'auth' || name === 'lease');
       return [name, { rows: isKept ? bucketOf(stale, name).rows : new Map(), isWhole: false }];
@@ -126,9 +136,16 @@ export class Salvager implements Disposable {
   }
 
   private complete(base: Base, view: View | null, doubts: Doubts, stale?: View): SalvagedDb {
-    doubtLostEntries(this.log, base.schema.applied, doubts);
+    const { log, remains } = this;
+    const { applied } = base.schema;
+    const later = remains.after(applied);
+    doubtLostEntries(log, applied, later, doubts);
     const others = { [Symbol.iterator]: () => this.listOtherViews(stale) };
-    return salvageDb(base, { log: this.log, supplies: this.listSupplies(view), others }, doubts);
+    const db = salvageDb(base, { log: remains.upTo(applied), supplies: this.listSupplies(view), others }, doubts);
+    const advanced = later && applyLaterEntries(db, later, Math.max(applied, log.last));
+    if (advanced === null) doubtKeptEntries(db, base, log);
+    for (const cut of remains.cut) nameCutWrites(cut, doubts);
+    return advanced ?? db;
   }
 
   private *listSupplies(except: View | null): Generator<Supply> {

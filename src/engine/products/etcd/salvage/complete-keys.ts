@@ -9,7 +9,7 @@ import { type IntactLog, type LogFacts, readLogFacts } from './log-facts.ts';
 import type { Surroundings } from './machine.ts';
 import { patchGaps, type Supply } from './patches.ts';
 import { END, isBefore, lastRevisionOf, type Position, type Span, splitAt, START, startOf } from './positions.ts';
-import { entriesOf, type Proven, proveWindow, type ReplayJob } from './replay-window.ts';
+import { type Proven, proveWindow, type ReplayJob } from './replay-window.ts';
 import { keyOfRow, readTornRows } from './rows.ts';
 import { describeSurroundings } from './surroundings.ts';
 import { judgeUnprovenRows } from './unproven-rows.ts';
@@ -69,8 +69,9 @@ export function completeKeys(
     if (outcome.kind === 'proven') provenRows += outcome.rows.length;
     if (outcome.kind === 'proven' || gap === undefined) continue;
     guessedRows += addGuessedRows(window, gap, outcome, completion);
+    if (window.start === null || window.lacksEntries === true) continue;
     // Before the compaction, the rows at the ends of a window do not show which keys it has left.
-    for (const each of window.gaps) if (window.start !== null && each.from.main > compaction.scheduled) named.add(each);
+    for (const each of window.gaps) if (each.from.main > compaction.scheduled) named.add(each);
   }
   for (const gap of open.filter((each) => !named.has(each)))
     doubts.addRevisions(gap, lastRevisionOf(gap) > compaction.finished ? 'old' : 'missing');
@@ -85,7 +86,7 @@ export function completeKeys(
 }
 
 /** Returns the revision up to which the result counts as compacted, so that no client reads an incomplete history. */
-function compactIncomplete(history: History, open: readonly Span[], doubts: Doubts): number {
+export function compactIncomplete(history: History, open: readonly Span[], doubts: Doubts): number {
   const lastGap = open.findLast(({ from }) => from.main > history.compacted);
   if (lastGap === undefined) return history.compacted;
   const compacted = Math.min(lastRevisionOf(lastGap), history.lastRevision());
@@ -124,7 +125,7 @@ function replayWindows(
   end: Span,
   gaps: readonly Span[],
 ): Map<Window, Proven | Guessed> {
-  for (const window of windows) for (const { request } of entriesOf(window, job)) watched.addRequest(request);
+  for (const window of windows) watched.addWindow(window, job);
   const outcomes = new Map<Window, Proven | Guessed>();
   const closed = new Set<Span>();
   const waiting = windows.toReversed();

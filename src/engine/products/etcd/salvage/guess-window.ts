@@ -18,9 +18,10 @@
 import type { Key, KeyOperation } from '../../../disk/keys.ts';
 import type { LogIndex } from '../../../model/raft.ts';
 import type { EtcdRequest } from '../data/requests.ts';
+import { type Hole, readDoubted } from './log-facts.ts';
 import { Machine, type Prediction } from './machine.ts';
-import { findFirst, isBefore, type Span, START, startOf } from './positions.ts';
-import { entriesOf, MAX_WINDOW_BYTES, type ReplayJob, ROW_OVERHEAD_BYTES } from './replay-window.ts';
+import { findFirst, isBefore, type Position, type Span, START, startOf } from './positions.ts';
+import { entriesOf, holesOf, MAX_WINDOW_BYTES, type ReplayJob, ROW_OVERHEAD_BYTES } from './replay-window.ts';
 import { digestRow, digestWrite, keyOfRow, type Row } from './rows.ts';
 import type { Anchor, Window } from './windows.ts';
 
@@ -58,30 +59,45 @@ interface Bounds {
 
 /** Returns null if the result is too large. */
 export function guessWindow(window: Window, job: ReplayJob): Guessed | null {
-  const marks = findMarks(window, job);
+  const holes = holesOf(window, job);
+  const marks = findMarks(window, job, findFirstRow(window, job, holes));
   const machine = new Machine(job.states, window.start?.revision ?? 0, job.surroundings, true);
   const guesses = new Guesses(machine);
-  let requests = 0;
+  let requests = holes.reduce((sum, { from, to }) => sum + to - from + 1, 0);
   for (const { index, request } of entriesOf(window, job)) {
     requests += 1;
-    const bounds = findBounds(index, marks, window);
+    const bounds = findBounds(index, marks, window, holes);
     const { from, before, mark } = bounds;
     const mayBeLost = reachesGap(bounds, window.gaps);
-    if (!mayBeLost && hasLeftNoRow(bounds, job.history.compacted)) continue;
+    if (!mayBeLost && (hasLeftNoRow(bounds, job.history.compacted) || isBeforeWindow(bounds, window))) continue;
     machine.revision = from - 1;
     const prediction = mark ? machine.predictBranch(request[mark.branch], index) : machine.predict(request, index);
     guesses.apply(request, prediction, { mayBeLost, before });
     if (guesses.bytes > MAX_WINDOW_BYTES) return null;
   }
+  for (const request of readDoubted(holes)) guesses.doubt(request, () => true);
   return { kind: 'guessed', writes: guesses.writes, uncertain: guesses.uncertain, requests };
 }
 
-function findBounds(index: LogIndex, marks: readonly Mark[], { start, end }: Window): Bounds {
+function findBounds(index: LogIndex, marks: readonly Mark[], { start, end }: Window, holes: readonly Hole[]): Bounds {
   const at = findFirst(marks, (mark) => mark.index >= index);
   const next = marks[at];
   if (next?.index === index) return { from: next.revision, before: next.revision + 1, mark: next };
   const previous = marks[at - 1] ?? start;
-  return { from: (previous?.revision ?? 0) + 1, before: next?.revision ?? (end?.revision ?? Infinity) + 1, mark: null };
+  const from = (previous?.revision ?? 0) + 1;
+  const before = next?.revision ?? (end?.revision ?? Infinity) + 1;
+  if (holes.length === 0) return { from, before, mark: null };
+  // The rows of a hole have no marks, but an entry makes at most one revision, so the nearer mark still bounds it.
+  return {
+    from: next === undefined ? from : Math.max(from, next.revision - (next.index - index)),
+    before: previous === null ? before : Math.min(before, from + index - previous.index),
+    mark: null,
+  };
+}
+
+/** The keys of a window without a start are those at its first gap, and already show the entries before that. */
+function isBeforeWindow({ before }: Bounds, { start, gaps }: Window): boolean {
+  return start === null && before <= (gaps[0]?.from.main ?? 0);
 }
 
 function reachesGap({ from, before }: Bounds, gaps: readonly Span[]): boolean {
@@ -103,12 +119,16 @@ class Guesses {
 
   constructor(private readonly machine: Machine) {}
 
+  doubt({ onSuccess, onFailure }: EtcdRequest, isFollowed: (key: Key) => boolean): void {
+    const keys = [...onSuccess, ...onFailure].flatMap((operation) => this.machine.listKeys(operation));
+    for (const key of keys.filter(isFollowed)) this.uncertain.add(key);
+  }
+
   apply(request: EtcdRequest, prediction: Prediction, { mayBeLost, before }: { mayBeLost: boolean; before: number }) {
     const { machine, writes, uncertain } = this;
     const isFollowed = (key: Key): boolean => mayBeLost || writes.has(key);
     // The keys of a range or a lease have to be listed before the entry deletes them.
-    const operations = prediction.isCertain ? [] : [...request.onSuccess, ...request.onFailure];
-    for (const key of operations.flatMap((each) => machine.listKeys(each)).filter(isFollowed)) uncertain.add(key);
+    if (!prediction.isCertain) this.doubt(request, isFollowed);
     for (const row of machine.commit(prediction, request)) {
       const key = keyOfRow(row);
       if (prediction.isCertain) uncertain.delete(key);
@@ -120,11 +140,20 @@ class Guesses {
   }
 }
 
+/** Where the rows begin that the entries of a window can have written. */
+function findFirstRow({ start, end, gaps }: Window, job: ReplayJob, holes: readonly Hole[]): Position {
+  if (start !== null) return startOf(start.revision + 1);
+  const from = gaps[0]?.from ?? START;
+  if (holes.length === 0) return from;
+  // The rows next to the gap may be those of a hole, and the stretches before that hole are then older than the gap.
+  return startOf(Math.max(0, from.main - ((end?.index ?? job.applied) - job.log.first)));
+}
+
 /** Matches the rows of the window with its entries, where both occur only once and keep their order. */
-function findMarks(window: Window, job: ReplayJob): Mark[] {
-  const { start, end, gaps } = window;
+function findMarks(window: Window, job: ReplayJob, firstRow: Position): Mark[] {
+  const { start, end } = window;
   const revisions = new Map<string, number | null>();
-  for (const row of job.history.rows(start === null ? (gaps[0]?.from ?? START) : startOf(start.revision + 1))) {
+  for (const row of job.history.rows(firstRow)) {
     if (row.main > (end?.revision ?? Infinity) || revisions.size >= MAX_MARKS) break;
     const digest = row.isTombstone ? null : digestRow(row);
     if (digest !== null) revisions.set(digest, revisions.has(digest) ? null : row.main);

@@ -15,12 +15,16 @@ export interface KeptLog extends IntactLog {
   termAt(index: LogIndex): Term | null;
 }
 
-/** @param applied The last entry that its database has applied, or 0. Damage before that entry costs nothing. */
+/**
+ * @param applied The last entry that its database has applied. Damage before that entry costs nothing. With 0, no
+ * transaction is left that the log would have to follow, and the entries after the last damage are kept.
+ */
 export function openKeptLog(reading: MemberReading, { directory, log }: MemberParts, applied: LogIndex): KeptLog {
-  const across = readAcross(directory.segments, log, { consistentIndex: applied });
+  const lastDamage = log.survey.reports.findLast(({ toIndex }) => toIndex !== null);
+  const across = readAcross(directory.segments, log, { consistentIndex: applied || (lastDamage?.toIndex ?? 0) });
   const survey = across ?? log.survey;
   const { run } = survey;
-  const ends = across === null && survey.closedAt !== null && survey.isFatallyDamaged ? survey.reports.slice(-1) : [];
+  const ends = log.survey.closedAt !== null && survey.isFatallyDamaged ? survey.reports.slice(-1) : [];
   const heldTo = Math.max(reading.report.commitFloor, applied, ...ends.map(({ tail }) => tail?.index ?? Infinity));
   // etcd logs an entry before it applies it, so such a log has lost its end. A snapshot from a leader replaces the log.
   const isCut = !run.isEmpty && run.last < applied && !survey.snapshots.some(({ index }) => index >= applied);
@@ -45,10 +49,21 @@ export function emptyLog(applied: LogIndex): KeptLog {
   return { survey, first: 1, last: 0, lastTerm: 0, heldTo: applied, termAt: () => null, entries: () => [] };
 }
 
-/** Notes the entries that a database at `applied` cannot get from the log. */
-export function doubtLostEntries({ survey, last, heldTo }: KeptLog, applied: LogIndex, doubts: Doubts): void {
-  const kept = Math.max(applied, last);
-  if (heldTo === null || heldTo > kept) doubts.addEntries(kept + 1, heldTo);
+interface LaterEnd {
+  readonly last: LogIndex;
+  readonly isEndKnown: boolean;
+}
+
+/**
+ * Notes the entries that a database at `applied` cannot get from the log.
+ * @param later The entries that the salvage applies itself, if there are any.
+ */
+export function doubtLostEntries(log: KeptLog, applied: LogIndex, later: LaterEnd | null, doubts: Doubts): void {
+  const { survey } = log;
+  const kept = Math.max(applied, log.last, later?.last ?? 0);
+  const heldTo = later?.isEndKnown === true ? (log.heldTo ?? kept) : log.heldTo;
+  if (heldTo === null || heldTo > kept || later?.isEndKnown === false)
+    doubts.addEntries(kept + 1, later ? null : heldTo);
   // The lost database may have applied entries that a forced start has cut from the log.
   if (survey.forcedCutEnd > applied) doubts.addEntries(applied + 1, survey.forcedCutEnd);
 }

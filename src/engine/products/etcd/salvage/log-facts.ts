@@ -12,11 +12,46 @@ const REQUEST = { compaction: 7, grant: 8, revoke: 9, alarm: 10, authEnable: 100
 /** The requests that add, delete or change a user or a role. */
 const AUTH_CHANGES: readonly number[] = [1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204];
 
-/** The entries that follow each other without a gap up to the end of what is kept. It is empty if `first > last`. */
+/** Entries that are lost, or that a lost record may have replaced. Both ends are included. */
+export interface Hole {
+  readonly from: LogIndex;
+  readonly to: LogIndex;
+  /** Those that can be read. They may never have been applied. */
+  doubted(): Iterable<LogEntry>;
+}
+
+/** The intact entries of a log from `first` to `last`. It is empty if `first > last`. */
 export interface IntactLog {
   readonly first: LogIndex;
   readonly last: LogIndex;
+  /** In order. It is left out if the entries follow each other without one. */
+  readonly holes?: readonly Hole[];
   entries(from: LogIndex, to: LogIndex): Iterable<LogEntry>;
+}
+
+/** The holes that reach into a range of entries. */
+export function listHoles({ holes = [] }: IntactLog, from: LogIndex, to: LogIndex): Hole[] {
+  return holes.filter((hole) => hole.to >= from && hole.from <= to);
+}
+
+/** Yields the entries up to `to`, and each hole at its place among them. */
+export function* readWithHoles(log: IntactLog, to: LogIndex): Generator<LogEntry | Hole> {
+  const waiting = listHoles(log, log.first, to).reverse();
+  for (const entry of log.entries(log.first, to)) {
+    while ((waiting.at(-1)?.from ?? Infinity) < entry.index) yield waiting.pop() as Hole;
+    yield entry;
+  }
+  yield* waiting.reverse();
+}
+
+/** Yields the requests in some holes that can still be read. */
+export function* readDoubted(holes: readonly Hole[]): Generator<EtcdRequest> {
+  const decode = decodeRequests(false);
+  for (const hole of holes)
+    for (const entry of hole.doubted()) {
+      const request = decode(entry);
+      if (request !== null) yield request;
+    }
 }
 
 /** Yields the entries in a range that can change keys. A request is valid until the next one is read. */
@@ -33,9 +68,16 @@ export function* readRequests(
 }
 
 export interface LogFacts {
+  readonly log: IntactLog;
   /** By the digest of a write, the only entry that asks for it. Null if there are several. */
   readonly writers: ReadonlyMap<string, LogIndex | null>;
-  /** The rest concerns only the entries that the database has applied. */
+  /** The rest concerns only the entries that the database has applied. This is the end of their last hole, or 0. */
+  readonly lostTo: LogIndex;
+  /** By the first entry of each hole, the most revisions that the entries from there on can have made. */
+  readonly revisionsFrom: ReadonlyMap<LogIndex, number>;
+  /** The time of each lease that was granted before the last hole, or null if it was revoked there. */
+  readonly earlierLeases: ReadonlyMap<string, number | null>;
+  /** The grants and revocations after the last hole. */
   readonly granted: ReadonlyMap<string, { readonly index: LogIndex; readonly seconds: number }>;
   readonly revoked: ReadonlyMap<string, LogIndex>;
   /** The last entry that changes an alarm, and the last one that changes authentication, or 0. */
@@ -55,16 +97,17 @@ export function readLogFacts(
   applied: LogIndex,
   wanted: ReadonlyMap<Key, ReadonlySet<string>>,
 ): LogFacts {
-  const facts = new Facts();
+  const facts = new Facts(log);
   const decode = decodeRequests(false);
-  for (const entry of log.entries(log.first, log.last)) {
-    const request = decode(entry);
-    for (const operation of request === null ? [] : [...request.onSuccess, ...request.onFailure]) {
-      if (operation.kind !== 'put' || operation.value === undefined || !wanted.has(operation.key)) continue;
-      const digest = digestWrite(operation.key, { value: operation.value, lease: operation.lease ?? null });
-      if (wanted.get(operation.key)?.has(digest) === true) facts.noteWriter(digest, entry.index);
+  for (const entry of readWithHoles(log, log.last)) {
+    if ('doubted' in entry) {
+      if (entry.from <= applied) facts.noteHole(entry.from, Math.min(entry.to, applied));
+      continue;
     }
+    const request = decode(entry);
+    if (request !== null) facts.noteWriters(request, entry.index, wanted);
     if (entry.index > applied || entry.kind !== 'command') continue;
+    if (request !== null) facts.revisions += 1;
     if (request !== null && request.onSuccess[0]?.kind !== 'end-lease') facts.noteWrite(request);
     else if (!isV2(entry.data, 0, entry.data.length)) unlessThrown(ProtobufError, () => facts.noteOther(entry), null);
   }
@@ -75,20 +118,49 @@ class Facts implements LogFacts {
   readonly writers = new Map<string, LogIndex | null>();
   readonly granted = new Map<string, { index: LogIndex; seconds: number }>();
   readonly revoked = new Map<string, LogIndex>();
+  readonly earlierLeases = new Map<string, number | null>();
+  lostTo = 0;
+  /** The most revisions that the entries so far can have made. */
+  revisions = 0;
   alarmChangedAt = 0;
   authChangedAt = 0;
   authRevision: number | null = null;
   compacted = 0;
   /** Null until an entry shows it. */
   private hasAuth: boolean | null = null;
+  private readonly revisionsBefore = new Map<LogIndex, number>();
+
+  constructor(readonly log: IntactLog) {}
 
   get mayHaveAuth(): boolean {
     return this.hasAuth !== false;
   }
 
-  noteWriter(digest: string, index: LogIndex): void {
-    const earlier = this.writers.get(digest);
-    this.writers.set(digest, earlier === undefined || earlier === index ? index : null);
+  get revisionsFrom(): Map<LogIndex, number> {
+    return new Map([...this.revisionsBefore].map(([index, before]) => [index, this.revisions - before]));
+  }
+
+  /** The lost entries may have changed any lease or user, and may have turned authentication on. */
+  noteHole(from: LogIndex, to: LogIndex): void {
+    this.lostTo = to;
+    this.revisionsBefore.set(from, this.revisions);
+    this.revisions += to - from + 1;
+    for (const [id, { seconds }] of this.granted) this.earlierLeases.set(id, seconds);
+    for (const id of this.revoked.keys()) this.earlierLeases.set(id, null);
+    this.granted.clear();
+    this.revoked.clear();
+    this.authRevision = null;
+    if (this.hasAuth === false) this.hasAuth = null;
+  }
+
+  noteWriters(request: EtcdRequest, index: LogIndex, wanted: ReadonlyMap<Key, ReadonlySet<string>>): void {
+    for (const operation of [...request.onSuccess, ...request.onFailure]) {
+      if (operation.kind !== 'put' || operation.value === undefined || !wanted.has(operation.key)) continue;
+      const digest = digestWrite(operation.key, { value: operation.value, lease: operation.lease ?? null });
+      if (wanted.get(operation.key)?.has(digest) !== true) continue;
+      const earlier = this.writers.get(digest);
+      this.writers.set(digest, earlier === undefined || earlier === index ? index : null);
+    }
   }
 
   /**

@@ -23,7 +23,7 @@ import type { LogIndex } from '../../../model/raft.ts';
 import type { EtcdRequest } from '../data/requests.ts';
 import { Assumptions } from './assumptions.ts';
 import type { History } from './history.ts';
-import { type IntactLog, readRequests } from './log-facts.ts';
+import { type Hole, type IntactLog, listHoles, readRequests } from './log-facts.ts';
 import { type KeyState, Machine, type Prediction, type Surroundings } from './machine.ts';
 import { contains, type Position, type Span, startOf } from './positions.ts';
 import { digestRow, digestWrite, type Row } from './rows.ts';
@@ -55,6 +55,8 @@ export interface Proven {
 export type UnprovenReason =
   /** No row before the gap is matched with an entry, so the revision of the first entry is not known. */
   | 'start-unknown'
+  /** Entries in a hole of the log may have written some of the rows. */
+  | 'entries-lost'
   /** A compaction has removed rows that show the keys as they were at the start. */
   | 'start-compacted'
   /** An entry may have failed, and no later row is left to show whether it has. */
@@ -88,10 +90,15 @@ export function entriesOf({ start, end }: Window, { log, applied }: Pick<ReplayJ
   return readRequests(log, start === null ? log.first : start.index + 1, end?.index ?? applied);
 }
 
+export function holesOf({ start, end }: Window, { log, applied }: Pick<ReplayJob, 'log' | 'applied'>): Hole[] {
+  return listHoles(log, start === null ? log.first : start.index + 1, end?.index ?? applied);
+}
+
 /** @param lostUpTo The last revision before the window whose rows stay lost, or 0. */
 export function proveWindow(window: Window, job: ReplayJob, lostUpTo: number): Proven | Unproven {
   const { start, end, gaps } = window;
   if (start === null) return unproven('start-unknown');
+  if (window.lacksEntries === true) return unproven('entries-lost');
   if (start.revision < job.history.compacted) return unproven('start-compacted');
   const replay = new Replay(start.revision, gaps, job, lostUpTo);
   for (const { index, request } of entriesOf(window, job)) {

@@ -1,6 +1,8 @@
 // Makes one complete database from one transaction and whatever completes it.
 import type { FilledBucket, FreshBucket, TreeFiller } from '../../../formats/bbolt/write/fresh-file.ts';
-import type { LogIndex } from '../../../model/raft.ts';
+import type { DoubtfulKey } from '../../../model/salvage.ts';
+import type { LogIndex, LogPosition } from '../../../model/raft.ts';
+import type { EtcdRequest } from '../data/requests.ts';
 import { completeKeys, type CompletedKeys } from './complete-keys.ts';
 import type { Doubts } from './doubts.ts';
 import { type IntactLog, readRequests } from './log-facts.ts';
@@ -26,6 +28,10 @@ export interface Materials {
 
 export interface SalvagedDb extends CompletedKeys, RepairedBuckets, Pick<Base, 'label' | 'origin'> {
   readonly applied: LogIndex;
+  /**
+   * Set if the salvage has applied entries itself: the last entry of the base, and the last one that it has applied.
+   */
+  readonly advanced?: { readonly from: LogIndex; readonly to: LogPosition };
   readonly doubts: Doubts;
 }
 
@@ -35,9 +41,14 @@ export function salvageDb(base: Base, { log, supplies, others }: Materials, doub
   const schema = { applied, compaction, buckets: checkBuckets(buckets) };
   const keys = completeKeys(schema, base.keys, { supplies, log, doubts });
   const repaired = repairBuckets(schema, keys, others, doubts);
-  const changes = { hasLostRights: repaired.hasLostRights, isRenumbered: keys.compacted > compaction.scheduled };
-  if (!doubts.isEmpty) doubtLaterEntries(log, applied, changes, doubts);
   return { ...keys, ...repaired, label: base.label, origin: base.origin, applied, doubts };
+}
+
+/** Names the keys of the entries that the server is going to apply, if they may have another outcome than before. */
+export function doubtKeptEntries(db: SalvagedDb, { schema }: Base, log: IntactLog): void {
+  const { applied, hasLostRights, compacted, doubts } = db;
+  const isRenumbered = compacted > schema.compaction.scheduled;
+  if (!doubts.isEmpty) doubtLaterEntries(log, applied, { hasLostRights, isRenumbered }, doubts);
 }
 
 /**
@@ -55,11 +66,15 @@ export function doubtLaterEntries(
   for (const { request } of readRequests(log, applied + 1, log.last)) {
     const isConditional = request.conditions.length > 0 && mayDiffer;
     if (!isConditional && !request.mayFail && !hasLostRights) continue;
-    for (const operation of [...request.onSuccess, ...request.onFailure]) {
-      if (operation.kind === 'end-lease') continue;
-      if (operation.kind === 'delete' && operation.end !== undefined) doubts.addKeys(operation.key, operation.end);
-      else doubts.name(operation.key, isConditional ? 'damaged' : 'old');
-    }
+    nameKeysOf(request, isConditional ? 'damaged' : 'old', doubts);
+  }
+}
+
+export function nameKeysOf({ onSuccess, onFailure }: EtcdRequest, risk: DoubtfulKey['risk'], doubts: Doubts): void {
+  for (const operation of [...onSuccess, ...onFailure]) {
+    if (operation.kind === 'end-lease') continue;
+    if (operation.kind === 'delete' && operation.end !== undefined) doubts.addKeys(operation.key, operation.end);
+    else doubts.name(operation.key, risk);
   }
 }
 

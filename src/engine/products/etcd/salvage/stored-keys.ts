@@ -6,9 +6,9 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { isFile } from '../../../system/file-source.ts';
 import { Generations } from '../disk/db/generations.ts';
 import { readParts } from '../disk/reader.ts';
-import { listDbErrors, needsSalvage } from '../recover/rebuild-base.ts';
+import { listDbErrors } from '../recover/rebuild-base.ts';
 import { Salvager } from './choose.ts';
-import { type DamagedMember, describeFile, describeMember, listChanged } from './member.ts';
+import { type DamagedMember, describeFile, describeMember, isSalvageable, listChanged } from './member.ts';
 import { describeSalvage } from './report.ts';
 import { decodeRow, keyOfRow } from './rows.ts';
 import type { SalvagedDb } from './salvaged-db.ts';
@@ -37,8 +37,8 @@ export function openSalvagedKeys(place: string, reading: MemberReading | null): 
 function findMember(place: string, reading: MemberReading | null): DamagedMember | null {
   if (reading !== null && listDbErrors(reading).length === 0) return null;
   if (isFile(place)) return describeFile(place);
-  // A log that begins with the first entry shows every key by itself.
-  if (reading === null || (reading.report.log.entries > 0 && !needsSalvage({ dataDir: place, reading }))) return null;
+  // An intact log that begins with the first entry shows every key by itself.
+  if (reading === null || (reading.report.log.entries > 0 && !isSalvageable({ dataDir: place, reading }))) return null;
   const changed = listChanged(reading, () => readParts(place, {}));
   return describeMember(reading, readParts(place, { depth: 'log' }), changed);
 }

@@ -27,14 +27,21 @@ export function hasAuth(schema: Pick<Schema, 'buckets'>, { mayHaveAuth }: LogFac
   return rows.get('authEnabled')?.[0] === 1 || (!isWhole && mayHaveAuth);
 }
 
-/** The small buckets show the state after the last applied entry, and the log shows since when it has been so. */
-export function describeSurroundings(schema: Schema, facts: LogFacts): Omit<Surroundings, 'keepsValue'> {
+/**
+ * The small buckets show the state after the last applied entry, and the log shows since when it has been so. Neither
+ * shows the state before a hole, in which an alarm may have ended, or a lease or a right may have changed.
+ */
+export function describeSurroundings(
+  schema: Pick<Schema, 'buckets'>,
+  facts: LogFacts,
+): Omit<Surroundings, 'keepsValue'> {
   const leases = bucketOf(schema, 'lease');
   const hasAlarms = bucketOf(schema, 'alarm').rows.size > 0;
   const checksRights = hasAuth(schema, facts);
   const authRevision = authRevisionOf(schema);
   return {
     hasLease(id, index) {
+      if (index <= facts.lostTo) return null;
       const grantedAt = facts.granted.get(id)?.index;
       const revokedAt = facts.revoked.get(id);
       if (grantedAt !== undefined && grantedAt > index) return null;
@@ -44,7 +51,7 @@ export function describeSurroundings(schema: Schema, facts: LogFacts): Omit<Surr
     },
     mayReject(request, index) {
       const isRoot = request.user === 'root' && request.authRevision === authRevision;
-      const isEarlier = index < facts.alarmChangedAt || index < facts.authChangedAt;
+      const isEarlier = index < Math.max(facts.alarmChangedAt, facts.authChangedAt, facts.lostTo);
       // The server itself ends the leases that have expired.
       const isExpiry = request.onSuccess[0]?.kind === 'end-lease' && request.user === null;
       return isEarlier || (hasAlarms && !isExpiry) || (checksRights && !isRoot && !isExpiry);

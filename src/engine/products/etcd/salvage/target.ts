@@ -15,10 +15,10 @@ import { checkEtcd } from '../recover/check.ts';
 import { isHousekeeping, sourceChangedError } from '../recover/outcome.ts';
 import { rebuildSchema } from '../recover/parameters.ts';
 import { buildRebuild, draftRebuild } from '../recover/rebuild.ts';
-import { type GivenBase, needsSalvage } from '../recover/rebuild-base.ts';
+import type { GivenBase } from '../recover/rebuild-base.ts';
 import { encodeUser } from '../users.ts';
 import { Salvager } from './choose.ts';
-import { describeMember, listChanged } from './member.ts';
+import { describeMember, isSalvageable, listChanged } from './member.ts';
 import { describeSalvage, holdsKubernetesRows } from './report.ts';
 import { listBuckets, type SalvagedDb } from './salvaged-db.ts';
 import { pathExists } from '../../../system/permission.ts';
@@ -50,7 +50,7 @@ interface Found {
 /** Writes a new db from what is left of the old one, and a new log and snapshot around it as a rebuild does. */
 export const etcdSalvageTarget: SalvageTarget = {
   isHousekeeping,
-  serves: needsSalvage,
+  serves: isSalvageable,
   examine: async (source, inputs) => search(source, inputs).salvage,
 
   async draft(source, decision) {

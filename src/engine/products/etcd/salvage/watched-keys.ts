@@ -1,9 +1,12 @@
 // The keys that some log entries concern. Only these are followed through the history, so memory does not grow with it.
 import type { Key } from '../../../disk/keys.ts';
 import type { EtcdRequest } from '../data/requests.ts';
+import { readDoubted } from './log-facts.ts';
 import { type KeyState, toKeyState } from './machine.ts';
 import { findFirst, isBefore } from './positions.ts';
+import { entriesOf, holesOf, type ReplayJob } from './replay-window.ts';
 import { decodeRow, keyOfRow, type Row } from './rows.ts';
+import type { Window } from './windows.ts';
 
 const MAX_KEYS = 300_000;
 
@@ -32,6 +35,12 @@ export class WatchedKeys {
 
   addKey(key: Key): void {
     this.named.add(key);
+  }
+
+  /** Watches the keys that the entries of a window name, including those of its doubted entries. */
+  addWindow(window: Window, job: Pick<ReplayJob, 'log' | 'applied'>): void {
+    for (const { request } of entriesOf(window, job)) this.addRequest(request);
+    for (const request of readDoubted(holesOf(window, job))) this.addRequest(request);
   }
 
   addRequest({ conditions, onSuccess, onFailure }: EtcdRequest): void {

@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { bytesField, varintField } from '../../../../src/engine/formats/protobuf-writer.ts';
+import { etcdReader } from '../../../../src/engine/products/etcd/disk/reader.ts';
+import { leaseKey } from '../../../../src/engine/products/etcd/salvage/surroundings.ts';
+import { etcdSalvageTarget } from '../../../../src/engine/products/etcd/salvage/target.ts';
+import { type EntryToWrite, type EtcdWalWriter, putRequest } from '../../../helpers/etcd-wal-writer.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { digestOf } from '../../../salvage/ledger.ts';
+import { FixtureMember, type Salvaged } from './salvage-member.ts';
+import { message, remove } from './salvage-requests.ts';
+
+describe('the salvage of an etcd member with holes in its log', () => {
+  let root: string;
+  beforeEach(() => (root = temporaryDirectory('etcd-holes-')));
+  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  const open = (name: 'authentication' | 'kubernetes'): FixtureMember => new FixtureMember(`etcd-${name}`, root);
+  const listUnits = ({ ranges }: Salvaged): string[] => ranges.map(({ by }) => by);
+
+  function assertExact(member: FixtureMember): void {
+    const salvaged = member.salvage();
+    assert.equal(salvaged.result, 'exact');
+    assert.match(salvaged.method.join(' '), /The log gives \d+ lost rows?,/);
+    assert.deepEqual(member.listDifferences(salvaged), []);
+  }
+
+  /** Writes entries as the only voter does, which records that each one is committed. */
+  function commit(log: EtcdWalWriter, entries: readonly EntryToWrite[]): void {
+    for (const entry of entries) {
+      log.entry(entry);
+      log.state(entry.term, '1', entry.index);
+    }
+  }
+
+  describe('before the last entry that its db has applied', () => {
+    it('proves a lost page from the entries before a hole', () => {
+      const member = open('authentication');
+      member.losePages(member.valueAt(200));
+      member.loseEntries(400, 410);
+      assertExact(member);
+    });
+
+    it('proves pages of transactions and leases between several holes', () => {
+      const member = open('kubernetes');
+      for (const text of [member.valueAt(84), member.valueAt(168)]) member.losePages(text);
+      for (const from of [10, 136, 207]) member.loseEntries(from, from + 6);
+      assertExact(member);
+    });
+
+    it('proves a page from an older segment, in a log that the test writes', () => {
+      const member = open('authentication');
+      const { entries } = member;
+      member.losePages(member.valueAt(200));
+      member.rewriteLog((log, lose) => {
+        commit(log, entries.slice(0, 250));
+        lose(() => commit(log, entries.slice(250, 255)));
+        commit(log, entries.slice(255, 300));
+        log.cut(entries[300]!.index);
+        commit(log, entries.slice(300));
+      });
+      assertExact(member);
+    });
+
+    it('keeps the writes on both sides of a hole within a lost page, and announces the revisions', () => {
+      const member = open('authentication');
+      for (const text of [300, 304, 308, 312, 316].map((at) => member.valueAt(at))) member.losePages(text);
+      member.loseEntries(308, 309);
+      const salvaged = member.salvage();
+      assert.deepEqual([salvaged.result, ...new Set(listUnits(salvaged))], ['partial', 'revision']);
+      assert.ok(member.listDifferences(salvaged).length <= 1);
+    });
+
+    it('takes the last write of each key from every stretch if the db is gone', () => {
+      const member = open('authentication');
+      fs.truncateSync(member.db, 0);
+      const whole = member.listDifferences(member.salvage()).length;
+      for (const from of [150, 450]) member.loseEntries(from, from + 1);
+      // Each hole costs its own entry, and the next one, whose checksum cannot be verified.
+      assert.ok(member.listDifferences(member.salvage()).length <= whole + 4);
+    });
+
+    it('does not use entries of an older term that the hole may have replaced, in a log that the test writes', () => {
+      const member = open('authentication');
+      const { entries } = member;
+      const at = entries.findIndex(({ term }) => term !== entries[0]?.term);
+      const text = member.valueAt(at + 10);
+      member.losePages(text);
+      // The old leader had logged the same requests, except for one value.
+      const replaced = entries.slice(at, at + 40).map(({ index, data }) => ({
+        index,
+        term: entries[0]!.term,
+        data: Buffer.from(Buffer.from(data).toString('latin1').replace(text, text.toUpperCase()), 'latin1'),
+      }));
+      member.rewriteLog((log, lose) => {
+        commit(log, entries.slice(0, at));
+        for (const entry of replaced) log.entry(entry);
+        lose(() => commit(log, entries.slice(at, at + 45)));
+        commit(log, entries.slice(at + 45));
+      });
+      const salvaged = member.salvage();
+      assert.equal(salvaged.result, 'partial');
+      assert.ok(member.listDifferences(salvaged).every(({ kind }) => kind !== 'damaged'));
+    });
+
+    it('does not take an entry for the writer of a row that its twin in a hole may have written', () => {
+      const member = open('authentication');
+      const { entries } = member;
+      const text = member.valueAt(320);
+      member.losePages(text);
+      // The same requests were made twice, except for one value, and the hole has the second round.
+      const firstRound = entries.slice(300, 340).map(({ index, term, data }) => ({
+        index: index - 40,
+        term,
+        data: Buffer.from(Buffer.from(data).toString('latin1').replace(text, text.toUpperCase()), 'latin1'),
+      }));
+      member.rewriteLog((log, lose) => {
+        commit(log, [...entries.slice(0, 260), ...firstRound]);
+        lose(() => commit(log, entries.slice(300, 340)));
+        commit(log, entries.slice(340));
+      });
+      const salvaged = member.salvage();
+      assert.deepEqual([salvaged.result, ...listUnits(salvaged)], ['partial', 'revision']);
+      member.listDifferences(salvaged);
+    });
+  });
+
+  describe('after that entry, in a log that the test continues', () => {
+    const grant = (id: number) => message(8, varintField(1, 600), varintField(2, id));
+    const leased = (key: string, id: number) => message(4, bytesField(1, key), bytesField(2, key), varintField(3, id));
+    const puts = (...keys: string[]) => keys.map((key) => putRequest(key, key));
+    const listNew = ({ stored }: Salvaged): string[] => [...stored.keys()].filter((key) => /^[a-z]$/.test(key)).sort();
+
+    function follow({ entries }: FixtureMember, requests: readonly Uint8Array[]): EntryToWrite[] {
+      const { index, term } = entries.at(-1)!;
+      return requests.map((data, at) => ({ index: index + 1 + at, term, data }));
+    }
+
+    function isOffered({ data }: FixtureMember): boolean {
+      return etcdSalvageTarget.serves({ dataDir: data, reading: etcdReader.read(data, { depth: 'log' }) });
+    }
+
+    it('applies the puts, deletions and leases behind a hole, and announces its entries', () => {
+      const member = open('kubernetes');
+      const later = follow(member, [...puts('a', 'b'), grant(7), ...puts('c', 'd'), remove('a'), leased('e', 7)]);
+      member.rewriteLog((log, lose) => {
+        commit(log, [...member.entries, ...later.slice(0, 2)]);
+        lose(() => [log.entry(later[2]!), log.entry(later[3]!)]);
+        log.state(3, '1', later[3]!.index);
+        commit(log, later.slice(4));
+      });
+      assert.ok(isOffered(member));
+      const salvaged = member.salvage();
+      assert.deepEqual(listNew(salvaged), ['b', 'd', 'e']);
+      assert.deepEqual(salvaged.ranges, [{ by: 'entry', from: later[2]?.index, to: later[3]?.index, risk: 'old' }]);
+      assert.equal(salvaged.lastEntry.index, later.at(-1)?.index);
+      assert.ok(salvaged.buckets.get('lease')?.has(leaseKey('7')));
+    });
+
+    it('leaves a member to the usual recovery if its db covers the hole', () => {
+      const member = open('kubernetes');
+      member.loseEntries(100, 110);
+      assert.ok(!isOffered(member));
+    });
+
+    /** Keeps the log as a copy with a hole, and cuts the log itself there, as etcd does. */
+    function cutLog(member: FixtureMember, all: readonly EntryToWrite[], at: number, next: readonly EntryToWrite[]) {
+      const file = member.rewriteLog((log, lose) => {
+        commit(log, all.slice(0, at));
+        lose(() => log.entry(all[at]!));
+        log.state(3, '1', all[at]!.index);
+        commit(log, all.slice(at + 1));
+      });
+      const copy = fs.readFileSync(file);
+      member.rewriteLog((log) => commit(log, [...all.slice(0, at), ...next]));
+      fs.writeFileSync(`${file}.broken`, copy);
+    }
+
+    it('takes the writes that only the copy of a cut segment holds, with their revisions', () => {
+      const member = open('kubernetes');
+      const all = [...member.entries, ...follow(member, puts('a', 'b'))];
+      cutLog(member, all, 200, [{ index: all[200]!.index, term: 4 }]);
+      assert.ok(isOffered(member));
+      const salvaged = member.salvage();
+      assert.deepEqual([salvaged.result, salvaged.keys, salvaged.ranges], ['partial', [], []]);
+      assert.match(salvaged.losses.join(' '), /taken from \S+\.wal\.broken/);
+      const revision = Math.max(...Object.values(member.ledger.writes).flatMap((writes) => writes.map(({ at }) => at)));
+      assert.deepEqual(salvaged.stored.get('b'), {
+        digest: digestOf('b'),
+        at: revision + 2,
+        stamp: `${revision + 2} 1 0`,
+      });
+    });
+
+    it('only names those writes if the member has gone on without them', () => {
+      const member = open('kubernetes');
+      const later = follow(member, puts('a', 'b', 'c'));
+      cutLog(member, [...member.entries, ...later], member.entries.length, [{ index: later[0]!.index, term: 4 }]);
+      const salvaged = member.salvage();
+      assert.deepEqual([listNew(salvaged), salvaged.keys.map(({ key }) => key)], [[], ['b', 'c']]);
+      assert.match(salvaged.losses.join(' '), /Their values are in \S+\.wal\.broken/);
+    });
+  });
+});
