@@ -90,6 +90,30 @@ export function chooseDamage(base: Base, files: readonly string[], seed: number)
   });
 }
 
+/** From this seed on, every second ten also has holes in the log. */
+const FIRST_SEED_WITH_HOLES = 50;
+/** The holes stay in this share of the log, which the db has applied, because the ledger knows no entries. */
+const SHARE_WITH_HOLES = 0.7;
+
+/** Zeroes one to three places in etcd's log. Its first block is spared, because only that says whose log it is. */
+export function chooseLogHoles(base: Base, seed: number): Damage[] {
+  if (base.recipe.product !== 'etcd' || seed < FIRST_SEED_WITH_HOLES || Math.floor(seed / 10) % 2 === 0) return [];
+  const random = seededRandom(`holes ${seed}`);
+  const directory = 'member/wal';
+  const segment = fs.readdirSync(path.join(base.directory, 'data', directory)).find((name) => name.endsWith('.wal'));
+  const file = `${directory}/${segment}`;
+  const content = fs.readFileSync(path.join(base.directory, 'data', file));
+  const used = content.indexOf(Buffer.alloc(PAGE_BYTES));
+  const blocks = Math.floor((used * SHARE_WITH_HOLES) / PAGE_BYTES);
+  return Array.from({ length: between(1, 3, random) }, () => ({
+    file,
+    kind: 'zeroed block',
+    byteOffset: PAGE_BYTES * between(1, blocks, random),
+    bytes: SECTOR_BYTES * 2 ** between(0, 6, random),
+    target: 'entries of the log',
+  }));
+}
+
 /** Damages the copy of the base's data that is in `data`. */
 export function inflict(base: Base, data: string, damage: Damage): void {
   const fd = fs.openSync(path.join(data, damage.file), 'r+');

@@ -7,7 +7,7 @@ import { portsOf } from '../accidents/subject.ts';
 import { type Envelope, runJson } from '../helpers/cli.ts';
 import { SUBJECTS } from './bases.ts';
 import { readTree } from './bolt-pages.ts';
-import { chooseDamage, type Damage, inflict } from './damage.ts';
+import { chooseDamage, chooseLogHoles, type Damage, inflict } from './damage.ts';
 import { type Content, countCovered, coverageOf, type Difference, findDifferences, lastWrites } from './ledger.ts';
 import { type Base, copyData, type Served, type Subject } from './subject.ts';
 import { operate, passesCheck, TREATMENTS } from './surgery.ts';
@@ -98,7 +98,7 @@ export class Trial {
     private readonly bbolt: string | null,
   ) {
     this.subject = SUBJECTS[base.recipe.product];
-    this.damage = chooseDamage(base, this.subject.files, seed);
+    this.damage = [...chooseDamage(base, this.subject.files, seed), ...chooseLogHoles(base, seed)];
     this.keys = { all: Object.keys(base.ledger.writes).length, affected: 0, covered: 0, undetectable: 0 };
   }
 
@@ -220,7 +220,8 @@ export class Trial {
       const { served } = await this.startUntreated();
       if ('keys' in served) return this.rate(served);
     }
-    const files = failing.length > 0 ? failing : [...new Set(this.damage.map(({ file }) => file))];
+    const damaged = this.subject.files.filter((name) => this.damage.some(({ file }) => file === name));
+    const files = failing.length > 0 ? failing : damaged;
     for (let mildest = failing.length > 0 ? 0 : 1; mildest < TREATMENTS.length;) {
       const data = this.copyDamaged('started');
       const treat = (file: string): number =>
