@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { filesOf } from '../scripts/test-scopes.mjs';
+import { listQuickFiles, readTable } from './runner/table.ts';
 import { ROOT } from './helpers/cli.ts';
 
 const STARTS = String.raw`\b(?:spawn|exec|execFile)(?:Sync)?\(\s*['\x60]`;
@@ -37,7 +37,7 @@ const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), 'u
 
 /** The quick tests, and all that they import from `test`. */
 function quickSources(): string[] {
-  const files = new Set(filesOf('quick'));
+  const files = new Set(listQuickFiles(readTable()));
   for (const file of files)
     for (const [, imported = ''] of read(file).matchAll(/^(?:import|\}).* from '(\.[^']+\.ts)';$/gm)) {
       const target = path.posix.join(path.posix.dirname(file), imported);

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { IS_LINUX } from '../helpers/linux-only.ts';
 
 /**
  * The first is cgroup2. The second is the processor controller of version 1, which gives each run an equal share.
@@ -14,6 +15,7 @@ const HIERARCHIES = [
 ];
 
 function createGroup({ mount, own }: (typeof HIERARCHIES)[number]): string | null {
+  if (!IS_LINUX) return null;
   try {
     const mountPoint = mount.exec(fs.readFileSync('/proc/mounts', 'utf8'))?.[1];
     const parent = own.exec(fs.readFileSync('/proc/self/cgroup', 'utf8'))?.[1];

@@ -51,7 +51,7 @@ describe('a snapshot against a member', () => {
       ...report,
       format: 'consul-archive',
       index,
-      term: termInRuns(log.termRuns, index),
+      term: termInRuns(log.termRuns, index)!,
       confState,
     } as const;
     assert.equal(compareOrigin(snapshot, {}, { reading, directory }).sameness, 'same');
