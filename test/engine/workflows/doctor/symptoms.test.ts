@@ -188,6 +188,18 @@ describe('the diagnosis after a symptom', () => {
       const stopped = { server: { isRunning: false, state: null, lastRun: null } };
       assert.equal(decide([{ ...active(0), state: 'no-leader' }, stopped, stopped], FAILING).cause, 'stopped');
     });
+
+    it('gives way to a broken link if only the log shows it', () => {
+      const denied = [seen(lasting('', causes.AUDIT_BLOCKED), 'open /audit/a.log: permission denied')];
+      for (const state of ['serving', 'no-leader'] as const) {
+        const repaired = { ...active(2 ** 29), sightings: denied, state };
+        assert.equal(decide([repaired], FAILING).cause, 'audit-blocked');
+        assert.equal(
+          decide([{ ...repaired, brokenLinks: ['its peer port gets no answer'] }], FAILING).cause,
+          'cut-off',
+        );
+      }
+    });
   });
 
   it('asserts no cause for a check or an alarm that it does not know', () => {

@@ -49,13 +49,15 @@ export async function examineAuditFile(
 }
 
 /** The log does not say when the device works again, so this is the fault only of a server that fails its clients. */
-export function findAuditFault({ server, auditFile, failsRequests }: HostFindings): Fault | null {
+export function findAuditFault({ server, auditFile, failsRequests, brokenLinks }: HostFindings): Fault | null {
   const [seen] = server?.isRunning === true ? auditSightings(server) : [];
   const state = server?.state?.state;
   if (seen === undefined || !failsClients(state, failsRequests)) return null;
   const { path = 'its audit device', volume = null, reopen = null } = auditFile ?? {};
   const isFull = volume !== null && volume.freeBytes < FULL_BYTES;
   if (volume !== null && !isFull && seen.line.includes('no space left on device')) return null;
+  // A broken link was seen just now, and the error in the log may have been repaired long ago.
+  if (!isFull && brokenLinks.length > 0) return null;
   const step = isFull
     ? `Free space on the volume ${volume.mountPoint}, or enlarge it. Audit records may have to be kept, so move them elsewhere`
     : `Correct what its log says about ${path}`;
