@@ -48,6 +48,7 @@ interface Plan {
   readonly planId: string;
   readonly cluster: { readonly clusterId: string | null };
   readonly salvage?: Salvage | null;
+  readonly parameters: { readonly bump?: { readonly revision: number } | null };
 }
 
 /** What happens if the server is started on the damaged data. */
@@ -130,7 +131,9 @@ export class Trial {
     if (isHopeless(answer)) return 'hopeless';
     if (answer.error !== undefined || !fs.existsSync(this.place('plan.json'))) return this.giveUp('there is no plan');
 
-    const { planId, cluster, salvage } = JSON.parse(fs.readFileSync(this.place('plan.json'), 'utf8')) as Plan;
+    const { planId, cluster, salvage, parameters } = JSON.parse(
+      fs.readFileSync(this.place('plan.json'), 'utf8'),
+    ) as Plan;
     const result = salvage?.result ?? 'exact';
     if (salvage) {
       const { keys, ranges, method, losses } = salvage;
@@ -141,7 +144,7 @@ export class Trial {
     const consent = ['--execute', '--confirm', cluster.clusterId ?? planId];
     if (this.ask(['recover', 'apply', 'plan.json', '--into', 'result', ...consent])?.exit.code !== 0)
       return this.giveUp('the plan was not applied');
-    await this.judgeResult(salvage?.result === 'partial' ? salvage : null);
+    await this.judgeResult(salvage?.result === 'partial' ? salvage : null, parameters.bump?.revision ?? Infinity);
     return result;
   }
 
@@ -162,8 +165,11 @@ export class Trial {
     return this.rate(served).result === 'exact' ? 'harmless' : 'undetectable';
   }
 
-  /** @param partial Null if the result is said to be exact. */
-  private async judgeResult(partial: Salvage | null): Promise<void> {
+  /**
+   * @param partial Null if the result is said to be exact.
+   * @param bumpedTo The revision of the plan's bump. The entries that the server applies after it get later ones.
+   */
+  private async judgeResult(partial: Salvage | null, bumpedTo: number): Promise<void> {
     const broken = this.findBrokenFile(this.place('result'));
     if (broken !== undefined) this.fail('does not start', `${broken} of the result fails the check of its pages`);
     const served = await this.subject.serve(this.base, copyData(this.place('result'), this.place('started')));
@@ -173,7 +179,10 @@ export class Trial {
       this.fail('called damaged', 'the tool finds fault with the result after the server has run on it');
 
     const { ledger } = this.base;
-    const differences = findDifferences(ledger, served.keys).filter(({ kind }) => !partial || kind !== 'renumbered');
+    const mayBeRenumbered = (key: string): boolean => partial !== null || (served.keys.get(key)?.at ?? 0) > bumpedTo;
+    const differences = findDifferences(ledger, served.keys).filter(
+      ({ key, kind }) => kind !== 'renumbered' || !mayBeRenumbered(key),
+    );
     const covers = coverageOf(ledger, partial ?? { keys: [], ranges: [] });
     const surprises = differences.filter((difference) => !covers(difference));
     const hidden = surprises.length > 0 ? await this.findUndetectableKeys() : new Set();
