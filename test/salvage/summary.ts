@@ -31,8 +31,10 @@ function renderRow(name: string, all: readonly Judged[]): string[] {
 }
 
 function renderTable(all: readonly Judged[]): string[] {
+  const nameOf = (file: string): string =>
+    file.endsWith('.wal') ? "etcd's log" : path.basename(file).replace(/^db$/, "etcd's db");
   const filesOf = ({ damage }: Judged): string =>
-    [...new Set(damage.map(({ file }) => path.basename(file).replace(/^db$/, "etcd's db")))].sort().join(' and ');
+    [...new Set(damage.map(({ file }) => nameOf(file)))].sort().join(' and ');
   const kindOf = ({ damage }: Judged): string | undefined => (damage.length > 1 ? 'two damages' : damage[0]?.kind);
   const groups = [
     ...[...new Set(all.map(filesOf))]

@@ -80,6 +80,15 @@ describe('the salvage of an etcd member with holes in its log', () => {
       assert.ok(member.listDifferences(member.salvage()).length <= whole + 4);
     });
 
+    it('keeps the last stretch if only the record of a snapshot follows a hole at the end, and doubts the rest', () => {
+      const member = open('authentication');
+      fs.truncateSync(member.db, 0);
+      member.loseEntries(248, 252);
+      member.loseEntries(608, 616);
+      const entries = member.salvage().ranges.filter(({ by }) => by === 'entry');
+      assert.deepEqual(entries, [{ by: 'entry', from: member.entries[608]?.index, to: null, risk: 'old' }]);
+    });
+
     it('does not use entries of an older term that the hole may have replaced, in a log that the test writes', () => {
       const member = open('authentication');
       const { entries } = member;
