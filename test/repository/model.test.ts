@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { PLANTED_FAULTS } from './model/planted.ts';
+import { FIRST_SEEDS, PLANTED_FAULTS } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
@@ -18,7 +18,8 @@ describe('a backup repository, in random sequences on a simulated cluster', func
 
   for (const [fault, edits] of SEEDS === undefined ? Object.entries(PLANTED_FAULTS) : [])
     it(`notices when ${fault}`, async () => {
-      const { failures } = await runSimulated(1, 600, edits);
+      const first = FIRST_SEEDS[fault] ?? 1;
+      const { failures } = await runSimulated(first, first + 600, edits);
       console.log(`      ${failures[0]?.slice(0, 150)}`);
       assert.equal(failures.length, 1);
     });

@@ -49,6 +49,8 @@ class Judge {
   private hasWrongClock = false;
   /** Set if a new cluster had the ids and exactly the position of the old one, which no snapshot can show. */
   private hadTwin = false;
+  /** Set while the newest backup is of such a cluster. Only their times then order the snapshots of the two. */
+  private endsWithTwin = false;
   /** How often the cluster had been replaced when the tool last reported a backup. */
   private replacementsSeen = 0;
   private isEmptySuccessor = false;
@@ -157,6 +159,7 @@ class Judge {
     const wasReplaced = isOther || this.earlierClusters.length > this.replacementsSeen;
     this.replacementsSeen = this.earlierClusters.length;
     this.hadTwin ||= wasReplaced && index === before?.index && !this.isShipping;
+    this.endsWithTwin = index === before?.index && (wasReplaced || this.endsWithTwin);
     this.acknowledged = { keys: [...this.keys], index };
     [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
   }
@@ -178,6 +181,8 @@ class Judge {
       }
       return this.count('complete restores');
     }
+    if (restored.keys !== null && this.endsWithTwin && this.hasWrongClock)
+      return this.count('twins in the wrong order');
     const result = restored.keys === null ? restored.error : `${restored.keys.length} keys`;
     assert.ok(this.mayLack, `nothing is lost, and a restore of ${this.acknowledged.keys.length} keys gives ${result}`);
     const isSaid =

@@ -77,3 +77,9 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/retention.ts', 'timeline === number && fromMs < sinceMs', 'false'),
   ],
 };
+
+/** Few sequences show these faults, so the search for each begins at a seed that does. */
+export const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  'prune takes a log without a record for garbage': 1789,
+  'the guard against an empty cluster ignores the shipped log': 1071,
+};
