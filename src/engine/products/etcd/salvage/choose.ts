@@ -70,7 +70,7 @@ export class Salvager implements Disposable {
   /** If the log ends before the newest transaction, an older one has less doubt only because it lacks later writes. */
   private isBetter(result: SalvagedDb, other: SalvagedDb): boolean {
     const lead = Math.max(result.applied, this.log.last) - Math.max(other.applied, this.log.last);
-    return lead === 0 ? result.doubts.weight < other.doubts.weight : lead > 0;
+    return lead === 0 || this.member.logUse === 'one-stretch' ? result.doubts.weight < other.doubts.weight : lead > 0;
   }
 
   private *tryBases(): Generator<SalvagedDb> {
@@ -141,7 +141,12 @@ export class Salvager implements Disposable {
     const later = remains.after(applied);
     doubtLostEntries(log, applied, later, doubts);
     const others = { [Symbol.iterator]: () => this.listOtherViews(stale) };
-    const db = salvageDb(base, { log: remains.upTo(applied), supplies: this.listSupplies(view), others }, doubts);
+    const { logUse } = this.member;
+    const db = salvageDb(
+      base,
+      { log: remains.upTo(applied), logUse, supplies: this.listSupplies(view), others },
+      doubts,
+    );
     const advanced = later && applyLaterEntries(db, later, Math.max(applied, log.last));
     if (advanced === null) doubtKeptEntries(db, base, log);
     for (const cut of remains.cut) nameCutWrites(cut, doubts);

@@ -69,7 +69,7 @@ export function guessWindow(window: Window, job: ReplayJob): Guessed | null {
     const bounds = findBounds(index, marks, window, holes);
     const { from, before, mark } = bounds;
     const mayBeLost = reachesGap(bounds, window.gaps);
-    if (!mayBeLost && (hasLeftNoRow(bounds, job.history.compacted) || isBeforeWindow(bounds, window))) continue;
+    if (!mayBeLost && (hasLeftNoRow(bounds, job.history.compacted) || isBeforeWindow(bounds, window, holes))) continue;
     machine.revision = from - 1;
     const prediction = mark ? machine.predictBranch(request[mark.branch], index) : machine.predict(request, index);
     guesses.apply(request, prediction, { mayBeLost, before });
@@ -95,9 +95,12 @@ function findBounds(index: LogIndex, marks: readonly Mark[], { start, end }: Win
   };
 }
 
-/** The keys of a window without a start are those at its first gap, and already show the entries before that. */
-function isBeforeWindow({ before }: Bounds, { start, gaps }: Window): boolean {
-  return start === null && before <= (gaps[0]?.from.main ?? 0);
+/**
+ * The keys of a window without a start are those at its first gap, and already show the entries before that. Only a
+ * window with holes has such entries.
+ */
+function isBeforeWindow({ before }: Bounds, { start, gaps }: Window, holes: readonly Hole[]): boolean {
+  return holes.length > 0 && start === null && before <= (gaps[0]?.from.main ?? 0);
 }
 
 function reachesGap({ from, before }: Bounds, gaps: readonly Span[]): boolean {

@@ -8,6 +8,7 @@ import { makeBcrypt } from '../../../formats/bcrypt.ts';
 import { canonicalDigest } from '../../../model/evidence.ts';
 import type { MemberReading } from '../../../model/reading.ts';
 import type { Hopeless, Salvage } from '../../../model/salvage.ts';
+import { pathExists } from '../../../system/permission.ts';
 import { decodeAlarms } from '../disk/db/schema.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
 import { etcdReader, readParts } from '../disk/reader.ts';
@@ -18,10 +19,10 @@ import { buildRebuild, draftRebuild } from '../recover/rebuild.ts';
 import type { GivenBase } from '../recover/rebuild-base.ts';
 import { encodeUser } from '../users.ts';
 import { Salvager } from './choose.ts';
+import { LOG_USES } from './kept-log.ts';
 import { describeMember, isSalvageable, listChanged } from './member.ts';
 import { describeSalvage, holdsKubernetesRows } from './report.ts';
 import { listBuckets, type SalvagedDb } from './salvaged-db.ts';
-import { pathExists } from '../../../system/permission.ts';
 
 /** The parameters of `etcd-salvage`: those of a rebuild, and what makes its db. */
 const salvageSchema = rebuildSchema.extend({
@@ -29,6 +30,7 @@ const salvageSchema = rebuildSchema.extend({
     donors: z.array(donorSchema).max(100),
     /** The revisions whose rows differ from the log. Only a reading of the whole db finds them. */
     changed: z.array(z.int()).max(200_000).nullable(),
+    logUse: z.enum(LOG_USES).default('one-stretch'),
     /** The build repeats the search, and has to arrive at this digest. */
     digest: z.string().length(64),
     /** The user who replaces the lost administrators, with a bcrypt hash. */
@@ -63,7 +65,7 @@ export const etcdSalvageTarget: SalvageTarget = {
     const draft = draftRebuild(source, parts, { ...decision, newClusterId }, null, base);
     const { login } = inputs;
     const administrator = lacksAdministrator && login ? { name: login.name, hash: makeBcrypt(login.password) } : null;
-    const parameters = { ...draft.parameters, salvage: { donors, changed, digest, administrator } };
+    const parameters = { ...draft.parameters, salvage: { donors, changed, logUse: 'all-stretches', digest, administrator } };
     return { ...draft, kind: 'etcd-salvage', parameters };
   },
 
@@ -73,7 +75,7 @@ export const etcdSalvageTarget: SalvageTarget = {
     const parts = readParts(request.dataDir, { depth: 'log' });
     const missing = planned.donors.find((donor) => !pathExists(donor.path));
     if (missing !== undefined) throw sourceChangedError(missing.path, 0, 'the salvage needs it, and it is gone');
-    using salvager = new Salvager(describeMember(reading, parts, planned.changed), planned.donors);
+    using salvager = new Salvager(describeMember(reading, parts, planned.changed, planned.logUse), planned.donors);
     const db = salvager.choose();
     if (digestOf(db, salvager) !== planned.digest)
       throw sourceChangedError(parameters.db, 0, 'the salvage no longer gives the result that was planned');
@@ -148,6 +150,7 @@ function toBase({ applied, history, compacted, buckets }: SalvagedDb, name: stri
   };
 }
 
+/** It covers the sentences of the report, so a change to their wording would make stored plans fail. */
 function digestOf(db: SalvagedDb, { log }: Salvager): string {
   return canonicalDigest({ ...describeSalvage(db, log), applied: db.applied, revision: db.history.lastRevision() });
 }
