@@ -139,6 +139,8 @@ export interface RecoveryTarget {
  * the source, or keep less of it. `draft` is called with the inputs of an `examine` that was not hopeless.
  */
 export interface SalvageTarget extends RecoveryTarget {
+  /** Whether the other targets accept a source that this one serves, and only keep less of it. */
+  isOptional?(source: SourceDirectory): boolean;
   /** Finds the best result without writing anything. Equal files and inputs give an equal result. */
   examine(source: SourceDirectory, inputs: SalvageInputs): Promise<Salvage | Hopeless>;
 }

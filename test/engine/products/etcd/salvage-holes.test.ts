@@ -8,7 +8,7 @@ import { type EntryToWrite, type EtcdWalWriter, putRequest } from '../../../help
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { digestOf } from '../../../salvage/ledger.ts';
 import { FixtureMember, type Salvaged } from './salvage-member.ts';
-import { message, remove } from './salvage-requests.ts';
+import { by, message, remove } from './salvage-requests.ts';
 
 describe('the salvage of an etcd member with holes in its log', () => {
   let root: string;
@@ -166,6 +166,48 @@ describe('the salvage of an etcd member with holes in its log', () => {
       assert.ok(salvaged.buckets.get('lease')?.has(leaseKey('7')));
     });
 
+    /** Loses the first of these requests. */
+    function loseFirst(member: FixtureMember, requests: readonly Uint8Array[]): void {
+      const [first, ...later] = follow(member, requests);
+      member.rewriteLog((log, lose) => {
+        commit(log, member.entries);
+        lose(() => log.entry(first!));
+        log.state(3, '1', first!.index);
+        commit(log, later);
+      });
+    }
+
+    it('says that the hole may have turned authentication on', () => {
+      const member = open('kubernetes');
+      loseFirst(member, [message(1000), ...puts('a')]);
+      assert.match(member.salvage().losses.join(' '), /Authentication is off\. If a lost entry has turned it on/);
+    });
+
+    it('deletes a user although no key is written behind the hole', () => {
+      const member = open('authentication');
+      const listUsers = (): string[] => [...(member.salvage().buckets.get('authUsers')?.keys() ?? [])];
+      const [name = '', ...others] = listUsers().filter((each) => each !== 'root');
+      loseFirst(member, [...puts('a'), by('root', message(1101, bytesField(1, name)))]);
+      assert.deepEqual(listUsers().sort(), [...others, 'root'].sort());
+    });
+
+    it('joins the ranges of more holes than anyone could check', () => {
+      const member = open('kubernetes');
+      const later = follow(member, puts(...Array.from({ length: 600 }, (_, number) => `key ${number}`)));
+      const lost = later.filter((_, at) => at % 4 === 0);
+      member.rewriteLog((log, lose) => {
+        commit(log, member.entries);
+        for (const entry of later) {
+          if (lost.includes(entry)) lose(() => log.entry(entry));
+          else log.entry(entry);
+          log.state(3, '1', entry.index);
+        }
+      });
+      const ranges = member.salvage().ranges.flatMap((range) => (range.by === 'entry' ? range : []));
+      assert.ok(ranges.length <= 100, `${ranges.length} ranges`);
+      for (const { index } of lost) assert.ok(ranges.some(({ from, to }) => from <= index && index <= (to ?? 0)));
+    });
+
     it('leaves a member to the usual recovery if its db covers the hole', () => {
       const member = open('kubernetes');
       member.loseEntries(100, 110);
@@ -199,6 +241,24 @@ describe('the salvage of an etcd member with holes in its log', () => {
         at: revision + 2,
         stamp: `${revision + 2} 1 0`,
       });
+    });
+
+    it('announces a hole in that copy although no write follows it', () => {
+      const member = open('kubernetes');
+      const later = follow(member, [...puts('a'), new Uint8Array()]);
+      cutLog(member, [...member.entries, ...later], member.entries.length, []);
+      assert.deepEqual(member.salvage().ranges, [
+        { by: 'entry', from: later[0]?.index, to: later[0]?.index, risk: 'old' },
+      ]);
+    });
+
+    it('is not exact if etcd has cut the deletion of a user and has gone on without it', () => {
+      const member = open('authentication');
+      const later = follow(member, [...puts('a'), by('root', message(1101, bytesField(1, 'ann')))]);
+      cutLog(member, [...member.entries, ...later], member.entries.length, [{ index: later[0]!.index, term: 4 }]);
+      const { result, losses } = member.salvage();
+      assert.equal(result, 'partial');
+      assert.match(losses.join(' '), /may have changed users, roles or leases/);
     });
 
     it('only names those writes if the member has gone on without them', () => {

@@ -54,6 +54,10 @@ export class Doubts {
     this.others.push({ by: 'entry', from, to, risk: 'old' });
   }
 
+  addHoles(holes: readonly { readonly from: number; readonly to: number }[]): void {
+    this.others.push(...joinRanges(holes.map(({ from, to }) => ({ by: 'entry', from, to, risk: 'old' }))));
+  }
+
   addKeys(from: Key, end: Key): void {
     if (this.others.length < MAX_RANGES) this.others.push(keyRange(from, end));
     else this.others[MAX_RANGES] = keyRange('', AFTER_ALL_KEYS);

@@ -58,7 +58,7 @@ export function applyLaterEntries(db: SalvagedDb, log: LaterLog, reached: LogInd
     if (keys > 0) doubts.addLoss(`${counted(keys, 'key')} from those entries may have another revision than before.`);
     compacted = compactIncomplete(history, [gap], doubts);
   }
-  for (const { from, to } of holes) doubts.addEntries(from, to);
+  doubts.addHoles(holes);
   for (const loss of [describeSource(log, reached), ...losses]) doubts.addLoss(loss);
   grantMissingLeases(repaired, history.rows(gap.from), facts);
   recordProgress(repaired, log, compacted);
@@ -95,13 +95,10 @@ function recordProgress({ buckets }: RepairedBuckets, { last, lastTerm }: LaterL
 
 /** Their writes are not applied, because the member has gone on without them, and may hold newer ones. */
 export function nameCutWrites(cut: CutEntries, doubts: Doubts): void {
-  let writes = 0;
-  for (const { request } of readRequests(cut, cut.first, cut.last)) {
-    nameKeysOf(request, 'old', doubts);
-    writes += 1;
-  }
+  for (const { request } of readRequests(cut, cut.first, cut.last)) nameKeysOf(request, 'old', doubts);
   doubts.addLoss(
-    `etcd has cut ${counted(writes, 'write')} from its log and has gone on without them, although they may have been ` +
-      `acknowledged. They are not applied, and their keys are named. Their values are in ${cut.copy}.`,
+    'etcd has cut entries from its log and has gone on without them, although they may have been acknowledged. ' +
+      'They are not applied, and may have changed users, roles or leases too. The keys of those that can still be ' +
+      `read are named. Their values are in ${cut.copy}.`,
   );
 }

@@ -5,9 +5,10 @@ import type { LogIndex, Term } from '../../../model/raft.ts';
 import type { LogEntry } from '../../../model/reading.ts';
 import { type LogStretches, readStretches } from '../disk/log-stretches.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
+import { isV2 } from '../disk/member-writes.ts';
 import { listBroken, type WalSegment } from '../disk/wal-segments.ts';
 import type { KeptLog } from './kept-log.ts';
-import { type Hole, type IntactLog, readRequests } from './log-facts.ts';
+import { type Hole, type IntactLog, listHoles } from './log-facts.ts';
 import { findFirst } from './positions.ts';
 
 /** Intact entries that the server never reaches, because damage or a cut has ended its log before them. */
@@ -28,7 +29,7 @@ export interface LogRemains {
   readonly cut: readonly CutEntries[];
   /** The entries that a db at `applied` has applied, and those after them that the server is going to apply. */
   upTo(applied: LogIndex): IntactLog;
-  /** All entries after `applied`. Null if the server reaches every write among them by itself. */
+  /** All entries after `applied`. Null if the server reaches every request among them by itself. */
   after(applied: LogIndex): LaterLog | null;
 }
 
@@ -58,7 +59,9 @@ export function readLogRemains(parts: MemberParts, kept: KeptLog, applied: LogIn
       const reached = Math.max(index, kept.last);
       if (newest.finalTo <= reached) return null;
       const later = selectEntries(found, index + 1, newest.finalTo);
-      if (!hasWrite(later, reached + 1)) return null;
+      // The cut log does not show the holes of its copy, so nothing else would announce them.
+      const hasHiddenHole = original !== null && listHoles(later, reached + 1, later.last).length > 0;
+      if (!hasHiddenHole && !hasRequest(later, reached + 1)) return null;
       const lastTerm = termInRuns(newest.termRuns, later.last) ?? 0;
       return { ...later, lastTerm, isEndKnown: found.isEndKnown, copy: original?.name ?? null };
     },
@@ -85,21 +88,25 @@ function listCutEntries({ directory, broken }: MemberParts, original: WalSegment
     if (later == null || copy.name === original?.name) return [];
     const found = readStretches([copy], [], 0);
     const cut: CutEntries = { ...later, copy: copy.name, entries: (from, to) => found.entries(from, to) };
-    return hasWrite(cut, cut.first) ? [cut] : [];
+    return hasRequest(cut, cut.first) ? [cut] : [];
   });
 }
 
-function hasWrite(log: IntactLog, from: LogIndex): boolean {
-  // Destructuring ends the walk, and so closes its file.
-  const [first] = readRequests(log, from, log.last);
-  return first !== undefined;
+/** A request that writes no key counts too, because it may take a right away or turn authentication on. */
+function hasRequest(log: IntactLog, from: LogIndex): boolean {
+  for (const { kind, data } of log.entries(from, log.last))
+    if (kind === 'command' && !isV2(data, 0, data.length)) return true;
+  return false;
 }
 
 /** The final entries in a range. All others count as lost. */
 function selectEntries(found: LogStretches, first: LogIndex, last: LogIndex): IntactLog {
   const holes: Hole[] = [];
   const addHole = (from: LogIndex, to: LogIndex): void => {
-    if (from <= to) holes.push({ from, to, doubted: () => found.entries(from, to) });
+    const { stretches } = found;
+    // Reading a hole walks its segment from the start, which is too slow for many holes that hold nothing.
+    const isReadable = (stretches[findFirst(stretches, (stretch) => stretch.last >= from)]?.first ?? Infinity) <= to;
+    if (from <= to) holes.push({ from, to, doubted: () => (isReadable ? found.entries(from, to) : []) });
   };
   let next = first;
   for (const stretch of found.stretches) {

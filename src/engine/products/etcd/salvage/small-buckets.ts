@@ -163,6 +163,9 @@ export function advanceBuckets(
     ...(isEnabled && accounts.isEnabled === null && !wasEnabled
       ? ['Authentication is turned on, because the requests after the lost entries name a user.']
       : []),
+    ...(!isEnabled && accounts.isEnabled === null
+      ? ['Authentication is off. If a lost entry has turned it on, turn it on before clients can reach the server.']
+      : []),
   ];
   const lacksAdministrator = isEnabled && !hasAdministrator(accounts.authUsers);
   return { buckets, hasLostRights: base.hasLostRights, lacksAdministrator, losses };

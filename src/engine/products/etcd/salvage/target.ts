@@ -2,7 +2,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import type { Donor, SalvageInputs, SalvageTarget, SourceDirectory } from '../../../disk/recovery-target.ts';
 import { donorSchema } from '../../../disk/target-kit.ts';
-import { RefusedError } from '../../../errors.ts';
+import { RefusedError, UsageError } from '../../../errors.ts';
 import { writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import { makeBcrypt } from '../../../formats/bcrypt.ts';
 import { canonicalDigest } from '../../../model/evidence.ts';
@@ -16,7 +16,7 @@ import { checkEtcd } from '../recover/check.ts';
 import { isHousekeeping, sourceChangedError } from '../recover/outcome.ts';
 import { rebuildSchema } from '../recover/parameters.ts';
 import { buildRebuild, draftRebuild } from '../recover/rebuild.ts';
-import type { GivenBase } from '../recover/rebuild-base.ts';
+import { type GivenBase, needsSalvage } from '../recover/rebuild-base.ts';
 import { encodeUser } from '../users.ts';
 import { Salvager } from './choose.ts';
 import { LOG_USES } from './kept-log.ts';
@@ -47,25 +47,39 @@ interface Found {
   readonly changed: readonly number[] | null;
   readonly digest: string;
   readonly lacksAdministrator: boolean;
+  /** Whether the db has the writes of entries that no server is known to have applied. */
+  readonly isAheadOfServer: boolean;
 }
 
 /** Writes a new db from what is left of the old one, and a new log and snapshot around it as a rebuild does. */
 export const etcdSalvageTarget: SalvageTarget = {
   isHousekeeping,
   serves: isSalvageable,
+  isOptional: (source) => !needsSalvage(source),
   examine: async (source, inputs) => search(source, inputs).salvage,
 
   async draft(source, decision) {
     const { salvage: inputs = { donors: [], login: null } } = decision;
-    const { salvage, base, parts, donors, changed, digest, lacksAdministrator } = search(source, inputs);
+    const { salvage, base, parts, donors, changed, digest, lacksAdministrator, isAheadOfServer } = search(
+      source,
+      inputs,
+    );
     if (salvage.result === 'hopeless') throw new RefusedError('db-unusable', salvage.reason, 'Restore a backup');
+    if (isAheadOfServer && decision.keepTo < base.applied)
+      throw new UsageError(
+        `the salvage applies the entries up to ${base.applied} itself, and cannot drop those after ${decision.keepTo}`,
+        'Leave out --in-doubt drop',
+      );
     // Only a new cluster id keeps the other members from counting on data that may differ from theirs.
     const isAlone = source.reading.configurations.every(({ voters, learners }) => voters.length + learners.length <= 1);
     const newClusterId = isAlone ? decision.newClusterId : 'new';
     const draft = draftRebuild(source, parts, { ...decision, newClusterId }, null, base);
     const { login } = inputs;
     const administrator = lacksAdministrator && login ? { name: login.name, hash: makeBcrypt(login.password) } : null;
-    const parameters = { ...draft.parameters, salvage: { donors, changed, logUse: 'all-stretches', digest, administrator } };
+    const parameters = {
+      ...draft.parameters,
+      salvage: { donors, changed, logUse: 'all-stretches', digest, administrator },
+    };
     return { ...draft, kind: 'etcd-salvage', parameters };
   },
 
@@ -112,6 +126,7 @@ function search({ dataDir, reading }: SourceDirectory, { donors, login }: Salvag
     changed,
     digest: digestOf(db, salvager),
     lacksAdministrator: db.lacksAdministrator,
+    isAheadOfServer: db.advanced !== undefined || (db.label === null && salvager.log.last > 0),
   };
   searched.set(reading, { inputs, found });
   return found;
