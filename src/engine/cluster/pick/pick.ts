@@ -24,7 +24,7 @@ import { compareKeyrings } from './keyrings.ts';
 import { groupByLineage, rankEachCluster, candidateCondition } from './lineage.ts';
 import { clusterSurveys, type PickOutcome } from './pick-outcome.ts';
 import { chooseLastResort, assessResortLoss, rankResort, describeResort, assessLoss } from './loss.ts';
-import { assessSalvagedLoss, toLastResort } from './salvage-loss.ts';
+import { assessSalvagedLoss, toLastResort, withSalvagedEntries } from './salvage-loss.ts';
 import type { Salvage } from '../../model/salvage.ts';
 import { factFindings } from './check-facts.ts';
 import { type ProofReport, proveFrom } from './proof.ts';
@@ -148,7 +148,8 @@ function rankSurveys(
   const damaged = inCluster.find(({ member }) => member.label === salvaged?.label);
   const resort =
     damaged && salvaged ? toLastResort(damaged, salvaged.salvage) : chooseLastResort(inCluster, usual, pairs, facts);
-  return { ranking: resort === null ? usual : rankResort(usual, resort), resort };
+  const ranking = salvaged ? withSalvagedEntries(usual, salvaged) : usual;
+  return { ranking: resort === null ? ranking : rankResort(ranking, resort), resort };
 }
 
 function lossWithSource(

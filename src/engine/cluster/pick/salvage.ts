@@ -1,14 +1,15 @@
 // Looks for the best salvage among the members that a ranking cannot use as they are.
 import fs from 'node:fs';
 import type { Donor, SalvageInputs } from '../../disk/recovery-target.ts';
-import { counted } from '../../model/measure-words.ts';
+import { counted, showList } from '../../model/measure-words.ts';
 import type { Salvage } from '../../model/salvage.ts';
 import { storeNamed } from '../../products/index.ts';
-import { comparePositions } from '../../model/raft.ts';
+import { comparePositions, type LogPosition } from '../../model/raft.ts';
 import type { OperatorFacts } from './facts.ts';
 import { highestHeldIndex } from './loss.ts';
 import type { SurveyedDisk } from './open-survey.ts';
 import { clusterSurveys, type PickOutcome } from './pick-outcome.ts';
+import { lacksHeldEntries, listSkipped } from './salvage-loss.ts';
 import { isRunning, type Survey } from './survey.ts';
 
 /** The salvage of one member, and the inputs that give it. */
@@ -21,7 +22,7 @@ export interface Salvaged {
 export interface SalvageSearch {
   /** Null if no salvage keeps more than the source that the ranking has. */
   readonly best: Salvaged | null;
-  /** Why nothing can be saved of the members that were tried in vain, as sentences. */
+  /** Why the members that were tried in vain give no salvage that can be used, as sentences. */
   readonly hopeless: readonly string[];
 }
 
@@ -65,7 +66,7 @@ export async function searchSalvage(
     const { label } = survey.member;
     const target = await storeNamed(survey.evidence.report.store).recovery.salvage?.load();
     if (target?.serves(source) !== true) continue;
-    damaged.add(label);
+    if (target.isOptional?.(source) !== true) damaged.add(label);
     const others = members
       .map((other): Donor => ({ kind: 'member', label: other.survey.member.label, path: other.source.dataDir }))
       .filter((other) => other.label !== label && !transient.includes(other.label));
@@ -75,8 +76,12 @@ export async function searchSalvage(
       hopeless.push(`Nothing can be salvaged from ${label}, because ${salvage.reason}.`);
     else found.push({ label, salvage, inputs });
   }
-  const worthwhile = found.filter(({ salvage }) => keepsMore(salvage, outcome, damaged));
-  return { best: chooseBest(worthwhile, outcome.ranking.floor.index), hopeless };
+  const worthwhile = found.filter(({ label, salvage }) => keepsMore(salvage, outcome, new Set([...damaged, label])));
+  const barred = worthwhile.filter((each) => lacksHeldEntries(outcome.ranking, each));
+  hopeless.push(...barred.map(explainBarred));
+  const allowed = worthwhile.filter((each) => !barred.includes(each));
+  const best = chooseBest(allowed, outcome.ranking.floor.index);
+  return { best: best && withOtherHolders(best, clusterSurveys(outcome)), hopeless };
 }
 
 async function locateMembers(disks: readonly SurveyedDisk[], surveys: readonly Survey[]) {
@@ -99,15 +104,42 @@ function adviseOneDirectory({ member: { label } }: Survey): string {
   );
 }
 
+function explainBarred({ label, salvage: { lastEntry } }: Salvaged): string {
+  return (
+    `A salvage of ${label} would reach entry ${lastEntry.index}, but is not used, because it lacks committed entries ` +
+    `that another disk holds. Keep the data of ${label}: inspect log shows its later writes.`
+  );
+}
+
 function mayBeSource(survey: Survey, { allowLearner, allowRemoved }: OperatorFacts): boolean {
   const { role } = survey.member;
   if (isRunning(survey) || survey.assessment.isWhole) return false;
   return (role !== 'learner' || allowLearner === true) && (role !== 'none' || allowRemoved === true);
 }
 
-/** A member that needs no salvage is passed over only for one that holds later entries. */
-function keepsMore({ lastEntry }: Salvage, outcome: PickOutcome, damaged: ReadonlySet<string>): boolean {
+/** The end of a log without holes that has as many entries as a salvage keeps. */
+function findEquivalentEnd(salvage: Salvage): LogPosition {
+  const skipped = listSkipped(salvage).reduce((sum, { from, to }) => sum + to - from + 1, 0);
+  return { ...salvage.lastEntry, index: salvage.lastEntry.index - skipped };
+}
+
+/** Names the other members that may hold entries which the salvage skips, because its recovery gives those up. */
+function withOtherHolders(best: Salvaged, surveys: readonly Survey[]): Salvaged {
+  const { label, salvage } = best;
+  const first = Math.min(...listSkipped(salvage).map(({ from }) => from));
+  const holders = surveys.filter((other) => other.member.label !== label && highestHeldIndex(other) >= first);
+  if (holders.length === 0) return best;
+  const loss =
+    `Entries that ${label} has lost may be intact on ${showList(holders.map(({ member }) => member.label))}. ` +
+    'They are not taken from there, so keep that data. inspect log shows their keys, and kv restore --source can ' +
+    'put them back.';
+  return { ...best, salvage: { ...salvage, losses: [...salvage.losses, loss] } };
+}
+
+/** A member that needs no salvage is passed over only for one that keeps more entries. */
+function keepsMore(salvage: Salvage, outcome: PickOutcome, damaged: ReadonlySet<string>): boolean {
   const { resort } = outcome;
+  const lastEntry = findEquivalentEnd(salvage);
   if (resort !== null && lastEntry.index < resort.last.index) return false;
   return clusterSurveys(outcome)
     .filter(({ member }) => member.barred === null && !damaged.has(member.label))
@@ -120,7 +152,7 @@ function chooseBest(found: readonly Salvaged[], floor: number): Salvaged | null 
   const ordered = found.toSorted(
     ({ salvage: a }, { salvage: b }) =>
       isComplete(b) - isComplete(a) ||
-      comparePositions(b.lastEntry, a.lastEntry) ||
+      comparePositions(findEquivalentEnd(b), findEquivalentEnd(a)) ||
       Number(b.result === 'exact') - Number(a.result === 'exact') ||
       a.ranges.length - b.ranges.length ||
       a.keys.length - b.keys.length,
