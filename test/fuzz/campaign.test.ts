@@ -4,7 +4,7 @@ import path from 'node:path';
 import readline from 'node:readline';
 import type { Failure } from './campaign.ts';
 
-/** `npm test` damages 60 inputs per reader, the slow run 120; scripts/long.mjs asks for more through the environment. */
+/** The soak damages more inputs for each reader. */
 const COUNT = Number(process.env['RAFT_INSPECTOR_FUZZ_COUNT'] ?? 120);
 const SEED = Number(process.env['RAFT_INSPECTOR_FUZZ_SEED'] ?? 20261121);
 /** No single input may hold a reader up for this long. */
