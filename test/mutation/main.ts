@@ -1,5 +1,5 @@
 // npm run test:mutants -- [--seed 1] [--count 420] [--area cluster,salvage,history] [--file <pattern>]
-// [--mutant <id>,<id>] [--tests <pattern>] [--seconds 10]. See "Mutants" in CONTRIBUTING.md.
+// [--mutant <id>,<id>] [--tests <pattern>] [--seconds 60]. See "Mutants" in CONTRIBUTING.md.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -13,6 +13,8 @@ import { measureCoverage, Trials } from './trial.ts';
 import { parseHarmless, renderSummary, type Result } from './verdicts.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../..');
+/** A harmless mutant passes whether or not it is caught, so it is not worth the slower tests. */
+const HARMLESS_MS = 600;
 
 function refuse(problem: string): never {
   console.error(problem);
@@ -28,7 +30,7 @@ function parseOptions() {
       file: { type: 'string', default: '' },
       mutant: { type: 'string' },
       tests: { type: 'string', default: '' },
-      seconds: { type: 'string', default: '10' },
+      seconds: { type: 'string', default: '60' },
     },
   });
   const toNumber = (name: 'seed' | 'count' | 'seconds'): number =>
@@ -84,8 +86,7 @@ const trials = new Trials(sandbox);
 const results: Result[] = [];
 for (const mutant of sample) {
   const survival = harmless.has(mutant.id) ? 'harmless' : 'SURVIVED';
-  // A harmless mutant passes in either case, so it is not worth the slower tests.
-  const budgetMs = survival === 'harmless' ? options.budgetMs / 10 : options.budgetMs;
+  const budgetMs = survival === 'harmless' ? HARMLESS_MS : options.budgetMs;
   const { isCaught, detail } = await trials.run(mutant.id, planTrial(mutant.id, coverage, budgetMs));
   const verdict = isCaught ? 'caught' : survival;
   results.push({ mutant, verdict });

@@ -6,8 +6,7 @@ import { decideSituation } from '../../../src/engine/cluster/situation/decide.ts
 import type { Decision } from '../../../src/engine/cluster/situation/decision.ts';
 import { type CourseFacts, type DiskFacts, keyOf, type Question } from '../../../src/engine/cluster/situation/facts.ts';
 import { provenCluster } from '../../../src/engine/cluster/view.ts';
-import { productNamed } from '../../../src/engine/products/index.ts';
-import { member, type Stated } from './described-disks.ts';
+import { member } from './described-disks.ts';
 import { Described } from './described-hosts.ts';
 
 interface Changes {
@@ -186,16 +185,20 @@ describe('a course for a described host with damaged data', () => {
 });
 
 describe('the rankings of described disks', () => {
-  class OfOne extends Rankings<RankedDisk> {
-    constructor(label: string, log: string, stated?: Stated) {
-      super(productNamed('etcd'));
+  class DescribedRankings extends Rankings<RankedDisk> {
+    constructor(label: string, log: string) {
+      super({ recovery: {} } as never);
+      this.add(label, log);
+    }
+
+    add(label: string, log: string): void {
       const host = { name: label, identity: { id: null, name: null, address: null } };
-      this.disks.set(label, { ...member(label, log, stated), fault: null, host } as never);
+      this.disks.set(label, { ...member(label, log), fault: null, host } as never);
     }
   }
 
   it('take a member without a vote for the source only on request', async () => {
-    const rankings = new OfOne('X', '2:1-20');
+    const rankings = new DescribedRankings('X', '2:1-20');
     const sources = [
       await rankings.ranking({ hosts: ['X'] }),
       await rankings.ranking({ hosts: ['X'], admitsNonVoters: true }),
@@ -206,8 +209,15 @@ describe('the rankings of described disks', () => {
     );
   });
 
+  it("take every command for a client's write if the product cannot tell its own", async () => {
+    const rankings = new DescribedRankings('B', '2:1-18');
+    rankings.add('A', '2:1-20');
+    const { unshared } = await rankings.history({ host: 'A', survivor: 'B' });
+    assert.deepEqual(unshared, observed({ from: 19, to: 20, count: 2, isCommitted: true }));
+  });
+
   it('call entries safe only if there are any', async () => {
-    const lossOf = async (log: string) => (await new OfOne('A', log).ranking({ hosts: ['A'] })).loss;
+    const lossOf = async (log: string) => (await new DescribedRankings('A', log).ranking({ hosts: ['A'] })).loss;
     assert.match((await lossOf('2:1-20')).lines[0]!, /^Entries up to 20 are safe/);
     assert.doesNotMatch((await lossOf('')).lines[0]!, /safe/);
   });

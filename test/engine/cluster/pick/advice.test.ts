@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { checkDead } from '../../../../src/engine/cluster/pick/check-facts.ts';
 import type { OperatorFacts } from '../../../../src/engine/cluster/pick/facts.ts';
 import {
   type DescribedDisk,
@@ -167,6 +168,10 @@ describe("the operator's facts about described members", () => {
     it(`get ${rule ?? 'no warning'} if ${title}`, () => {
       assert.deepEqual(listRules(pickFrom(disks, facts)), rule === undefined ? [] : [rule]);
     });
+
+  it('are refused by a rule that scripts can match', () => {
+    assert.throws(() => checkDead(['X'], [], [], null), { rule: 'dead-mismatch' });
+  });
 
   it('are corrected with a flag that can be typed', () => {
     assert.match(pickFrom([A], { dead: ['B'] }).findings[0]!.fix!, /--dead B,C$/);

@@ -305,6 +305,28 @@ describeCases('the last resort among described members', [
   ],
 ]);
 
+describe('the entries that a described member cannot vouch for', () => {
+  it('are cut from a last resort where a later term has committed others', () => {
+    const beside = (commit: number) =>
+      pickFrom([member('A', LOG, keeping(2, 20, 10)), member('B', '2:1-12 3:13-14', { ...UNSTARTABLE, commit })]).resort
+        ?.last;
+    assert.deepEqual(
+      [beside(13), beside(12)],
+      [
+        { term: 2, index: 12 },
+        { term: 2, index: 20 },
+      ],
+    );
+  });
+
+  it('include those of the old voters, if it was forced to be alone and has compacted its log since', () => {
+    const forced = member('A', '3:31-35', { configurations: [[15, 'A']], snapshots: [snapshotAt(3, 30, ['A'])] });
+    const beside = (index: number) =>
+      summarize(pickFrom([forced, member('B', LOG, { commit: 10, configurations: [[index, 'A', 'B', 'C']] })]));
+    assert.deepEqual([beside(15), beside(14)], ['A best-effort 36-', 'A proven, start A']);
+  });
+});
+
 describe('the source among described members with the same last entry', () => {
   const odd = finding('odd', 'warn', 'something is odd');
   const CASES: [title: string, worse: Stated, better: Stated, reason: RegExp][] = [

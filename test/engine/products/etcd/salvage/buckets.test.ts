@@ -3,12 +3,16 @@ import { bytesField, varintField } from '../../../../../src/engine/formats/proto
 import { Doubts } from '../../../../../src/engine/products/etcd/salvage/doubts.ts';
 import { type LogFacts, readLogFacts } from '../../../../../src/engine/products/etcd/salvage/log-facts.ts';
 import type { Row } from '../../../../../src/engine/products/etcd/salvage/rows.ts';
-import { checkBuckets, repairBuckets } from '../../../../../src/engine/products/etcd/salvage/small-buckets.ts';
+import {
+  advanceBuckets,
+  checkBuckets,
+  repairBuckets,
+} from '../../../../../src/engine/products/etcd/salvage/small-buckets.ts';
 import { describeSurroundings, leaseKey } from '../../../../../src/engine/products/etcd/salvage/surroundings.ts';
 import type { Schema, SmallBucket } from '../../../../../src/engine/products/etcd/salvage/view.ts';
 import { encodeUser } from '../../../../../src/engine/products/etcd/users.ts';
 import { by, logOf, message, put } from '../salvage-requests.ts';
-import { historyOf, listDoubts, request, rowAt } from './described.ts';
+import { historyOf, HOLE, listDoubts, logWithHoles, request, rowAt } from './described.ts';
 
 const grant = (id: number, seconds = 30) => message(8, varintField(1, seconds), varintField(2, id));
 const revoke = (id: number) => message(9, varintField(1, id));
@@ -127,6 +131,26 @@ describe('the repair of described buckets', () => {
     const off = repair({ auth: LOST, authUsers: LOST });
     assert.deepEqual([off.rowsOf('auth'), off.hasLostRights], [{}, false]);
     assert.match(off.losses, /^The setting for authentication is lost, with any users.*reach the server\.$/);
+  });
+
+  it('turns authentication on if requests behind a hole name a user, and says so', () => {
+    const after = (isEnabled: boolean, ...requests: Uint8Array[]) => {
+      const { buckets, losses } = advanceBuckets(
+        repair({ auth: auth(isEnabled) }),
+        readLogFacts(logWithHoles(requests), 9, new Map()),
+      );
+      return [buckets.get('auth')!.get('authEnabled')![0], ...losses.map((sentence) => sentence.slice(0, 16))];
+    };
+    const named = by('guest', put('a'));
+    assert.deepEqual(after(false, HOLE, named), [1, 'The lost entries', 'Authentication i']);
+    assert.deepEqual(
+      [after(true, HOLE, named), after(false, HOLE, put('a'))],
+      [
+        [1, 'The lost entries'],
+        [0, 'The lost entries'],
+      ],
+    );
+    assert.deepEqual(after(false, named), [0]);
   });
 
   it('takes lost users only from a whole copy of the same revision', () => {

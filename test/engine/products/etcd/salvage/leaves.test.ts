@@ -10,8 +10,8 @@ import { type Span, startOf } from '../../../../../src/engine/products/etcd/salv
 import { encodePosition, keyOfRow, type Run, toRun } from '../../../../../src/engine/products/etcd/salvage/rows.ts';
 import { openView, type Scanned, scanKeys, type View } from '../../../../../src/engine/products/etcd/salvage/view.ts';
 import { leafOf } from '../../described-leaves.ts';
-import { by, logOf, message, put, remove, revisionIs, thenPut, txn } from '../salvage-requests.ts';
-import { gap, listDoubts, rowAt, showSpans } from './described.ts';
+import { by, message, put, remove, revisionIs, thenPut, txn } from '../salvage-requests.ts';
+import { gap, HOLE, listDoubts, logWithHoles, rowAt, showSpans } from './described.ts';
 
 const pages = new Map<number, SoundLeaf>();
 const file = { leafReader: () => (id: number) => pages.get(id) } as unknown as BoltRemains;
@@ -52,7 +52,9 @@ function complete(
   { compacted = 0, supplies = [], unapplied = 0 }: Setting = {},
 ) {
   const isGuest = (request: Uint8Array): boolean => Buffer.from(request).includes('guest');
-  const log = logOf(requests.map((request) => (isGuest(request) ? request : by('root', request))));
+  const log = logWithHoles(
+    requests.map((request) => (request === HOLE || isGuest(request) ? request : by('root', request))),
+  );
   const auth = {
     rows: new Map([
       ['authEnabled', Buffer.of(1)],
@@ -113,6 +115,15 @@ describe('a gap in described leaves that the log cannot prove', () => {
       put('z'),
     ];
     assert.deepEqual(complete(['2a 3b', '6y 7z'], [gap(4, 6)], requests).found, ['abcdeyz', 'c damaged', 'd damaged']);
+  });
+
+  it('does not guess a write that is too far from the gap, although a hole in the log hides the rows between', () => {
+    const near = [...puts('ab'), asGuest(put('x')), HOLE, HOLE, ...puts('yz')];
+    assert.deepEqual(complete(['2a 3b 4h', '6y 7z'], [gap(5, 6)], near).found, ['abhyz', 'revision 5-5 old']);
+    // Here the hole has written so many rows that no entry before the gap is found to start from.
+    const rows = Array.from({ length: 48 }, (_, n) => `${n + 3}h`).join(' ');
+    const far = [asGuest(put('x')), put('a'), ...Array<Uint8Array>(49).fill(HOLE), ...puts('yz')];
+    assert.deepEqual(complete([`2a ${rows}`, '52y 53z'], [gap(51, 52)], far).found, ['ahyz', 'revision 51-51 old']);
   });
 
   it('stays a range if the log begins inside it', () => {

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { Donor } from '../../../../../src/engine/disk/recovery-target.ts';
 import { etcdReader, readParts } from '../../../../../src/engine/products/etcd/disk/reader.ts';
 import { Salvager } from '../../../../../src/engine/products/etcd/salvage/choose.ts';
-import { describeMember, listChanged } from '../../../../../src/engine/products/etcd/salvage/member.ts';
+import { describeFile, describeMember, listChanged } from '../../../../../src/engine/products/etcd/salvage/member.ts';
 import { describeSalvage } from '../../../../../src/engine/products/etcd/salvage/report.ts';
 import { decodeRow } from '../../../../../src/engine/products/etcd/salvage/rows.ts';
 import { listLeaves, overwrite, zeroPages } from '../../../../helpers/bolt-damage.ts';
@@ -103,6 +103,26 @@ describe('the salvage of etcd, judged by the ledger', () => {
       assert.equal(judge(base).outcome, expected);
     });
 
+  it('reads the copy of the newest cut segment as the log, also if an older segment has a copy', () => {
+    const cut = new FixtureMember('etcd-kubernetes', temporaryDirectory('cut-', cache));
+    let older = '';
+    const writeUpTo = (end: number, lost = -1): string =>
+      cut.rewriteLog((log, lose) => {
+        older = log.file;
+        for (const [n, entry] of cut.entries.slice(0, end).entries()) {
+          if (n === 100) log.cut(entry.index);
+          if (n === lost) lose(() => log.entry(entry));
+          else log.entry(entry);
+          log.state(entry.term, '1', entry.index);
+        }
+      });
+    const copy = fs.readFileSync(writeUpTo(cut.entries.length, 200));
+    fs.writeFileSync(`${writeUpTo(200)}.broken`, copy);
+    fs.copyFileSync(older, `${older}.broken`);
+    const { keys, ranges } = cut.salvage();
+    assert.deepEqual([keys, ranges], [[], []]);
+  });
+
   describe('with chosen damage', () => {
     const backupOf = ({ db: file }: FixtureMember): Donor => ({ kind: 'backup', label: 'night.db', path: file });
     beforeEach(() => copyMember(member));
@@ -125,6 +145,19 @@ describe('the salvage of etcd, judged by the ledger', () => {
       zeroPages(db, 0, 1);
       const { base, losses } = judge(member);
       assert.deepEqual([base, losses.length], ['partial loose', 1]);
+    });
+
+    it('keeps the members from a root page that it cannot start from, and makes up no term without a log', () => {
+      zeroPages(db, 0, 1, ...(['newest', 'previous'] as const).map((each) => listLeaves(db, 'key', each).at(-1)!.id));
+      using salvager = new Salvager(describeFile(db), []);
+      const { origin, buckets } = salvager.choose();
+      assert.deepEqual([origin, buckets.get('members')?.size, buckets.get('meta')?.has('term')], [null, 1, false]);
+    });
+
+    it('does not go back to an intact transaction if the log cannot repeat the writes of the newer one', () => {
+      zeroPages(db, listLeaves(db, 'key').at(-1)!.id);
+      using salvager = new Salvager(describeFile(db), []);
+      assert.equal(salvager.choose().origin, 'newest');
     });
 
     it('takes a value from the log if the db holds other bytes', () => {

@@ -308,6 +308,13 @@ describe('the losses of a described patchwork of Vault', () => {
     assert.deepEqual(named.slice(-2), ['x/19999 damaged', 'x/20000..x/20001  old']);
   });
 
+  it('are not worked out from a log that has changed since it was read', async () => {
+    const logged = logOf(...VITAL);
+    Object.assign(logged.log, { entries: () => [] });
+    const patchwork = { base: logged.last, proven: [], open: [], slices: [], suppliers: [], refusals: [] };
+    await assert.rejects(findStateLosses({ patchwork, logged, progress: undefined }), /no longer holds its value/);
+  });
+
   it('withhold only unproven rows that grant access, and leases that may be damaged', () => {
     const withheldAt = (key: string): string =>
       ([null, 'old', 'damaged'] as const).map((risk) => Number(isWithheld({ key, risk } as never))).join('');

@@ -91,6 +91,11 @@ describe('the choice of a restore from a described repository', () => {
     assert.equal(choose(holed, { until: 99, hasOtherLogs: true }), 'snapshot-too-late, --until 100');
   });
 
+  it('names the entry or the time that it does not hold', () => {
+    assert.throws(() => chooseRestore(holed, { until: 250 }), /does not hold entry 250\./);
+    assert.throws(() => chooseRestore(holed, { beforeMs: at(40) }), /does not hold the state at /);
+  });
+
   it('refuses if no snapshot is left', () => {
     assert.equal(choose(catalogOf([], { logs })), 'no-good-backup');
     assert.equal(choose(catalogOf([], { logs }), { until: 150 }), 'no-good-backup');
