@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { ClusterAnswers } from '../../../src/engine/cluster/answers.ts';
 import { findStateDifference } from '../../../src/engine/cluster/compare-states.ts';
 import { type DiskOn, DiskReader, type DiskRequest, examineDisk } from '../../../src/engine/cluster/disks/reader.ts';
-import { lookAt } from '../../../src/engine/cluster/endpoints.ts';
+import { lookAt, withRows } from '../../../src/engine/cluster/endpoints.ts';
 import { observed } from '../../../src/engine/cluster/fact.ts';
 import { UnreachableError } from '../../../src/engine/errors.ts';
 import { endpointState } from '../../../src/engine/live/endpoint-state.ts';
@@ -176,6 +176,38 @@ describe('a stand-in cluster', () => {
     const ask = async (id: string) => endpointState(id, { memberId: id, state: id === 'b' ? 'no-leader' : 'serving' });
     await lookAt(cluster as never, { endpoints: ['a', 'b'], ask, hosts: null }, 5000);
     assert.deepEqual(serving, ['a']);
+  });
+
+  it('counts a member of unknown health as up only if it serves, while there is a leader', () => {
+    const list = {
+      leader: 'a',
+      members: [voter('a'), voter('b', { healthy: false, isUnknown: true })],
+      failuresTolerated: 0,
+    };
+    const healthy = (['serving', 'no-leader', 'silent'] as const).map((state) => {
+      const row = { ...endpointState('b:1', { memberId: 'b', state }), host: null };
+      return withRows(list as never, [row]).members[1]!.healthy;
+    });
+    assert.deepEqual(healthy, [true, false, false]);
+  });
+
+  it('is shown with the host of each endpoint if it gives no list', async () => {
+    const servers = ['a', 'b'].map((name) => ({ host: { name }, facts: { name } }));
+    const hosts = {
+      servers,
+      unusable: [],
+      access: { endpoint: ({ host }: { host: { name: string } }) => `${host.name}:1` },
+    };
+    const ask = async (endpoint: string) => endpointState(endpoint, { state: 'no-leader' });
+    const { rows } = await lookAt(
+      { memberList: async () => unreadable() } as never,
+      { endpoints: ['b:1'], ask, hosts },
+      5000,
+    );
+    assert.deepEqual(
+      rows.map(({ host, name }) => [host, name]),
+      [['b', 'b']],
+    );
   });
 
   it('has equal states only if every voter has given the same hash of the same moment', async () => {

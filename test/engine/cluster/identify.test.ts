@@ -63,3 +63,9 @@ describe('which member is on which host', () => {
     assert.equal(findNamedHost(hosts.slice(0, 2), 'c', undefined).isKnown, false);
   });
 });
+
+describe('a server that has told its id', () => {
+  it('is not taken for the member whose address and name it has', () => {
+    assert.deepEqual(identify(MEMBERS, host('b', { name: 'two' }, 'other')), { isKnown: true, value: null });
+  });
+});

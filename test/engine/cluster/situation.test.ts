@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { observed } from '../../../src/engine/cluster/fact.ts';
 import { describeLoss, pickAmong, type RankedDisk, Rankings } from '../../../src/engine/cluster/rankings.ts';
-import { decideSituation } from '../../../src/engine/cluster/situation/decide.ts';
+import { decideCourse } from '../../../src/engine/cluster/situation/decide.ts';
 import type { Decision } from '../../../src/engine/cluster/situation/decision.ts';
 import { type CourseFacts, type DiskFacts, keyOf, type Question } from '../../../src/engine/cluster/situation/facts.ts';
 import { provenCluster } from '../../../src/engine/cluster/view.ts';
@@ -20,7 +20,7 @@ function decide(lines: readonly string[], changes: Changes = {}): Decision {
   const facts = { ...described.facts, ...changes.facts?.(described.facts) };
   const answers = new Map<string, unknown>();
   for (;;) {
-    const result = decideSituation(facts, answers);
+    const result = decideCourse(facts, answers);
     if (!('questions' in result)) return result.decision;
     for (const question of result.questions)
       answers.set(keyOf(question), changes.answer?.(question, described) ?? described.answer(question));
@@ -80,6 +80,38 @@ describe('a course for described hosts', () => {
       [[], ['product consul']].map((product) => show(decide([...product, ...hosts], { facts }))),
       ['replace: keep keep rejoin', 'healthy: keep keep keep'],
     );
+  });
+
+  it('does not call a cluster healthy if only a follower reports that the states differ', () => {
+    assert.equal(
+      decide(['host a state=serving leader', 'host b state=serving diverged', 'host c state=serving']).dispute?.about,
+      'states',
+    );
+  });
+
+  it('restores with the logs of all hosts, and names the old voters of the newest configuration that is known', () => {
+    const asked: unknown[] = [];
+    const answer: Changes['answer'] = (question, described) => {
+      if (question.kind === 'restore') asked.push(question.about);
+      if (question.kind !== 'disk' || question.about.host !== 'a') return undefined;
+      const disk = described.answer(question) as DiskFacts;
+      disk.evidence.report.confState = null;
+      return disk;
+    };
+    const { oldVoters } = decide(
+      ['host a log=2:1-40 damaged', 'host b log=2:1-40 voters=a,b,d index=0 damaged', 'snapshot index=40'],
+      { answer },
+    );
+    assert.deepEqual([oldVoters?.rebuild, oldVoters?.voters.map(({ id }) => id)], ['restore', ['d']]);
+    assert.deepEqual(asked, [{ hosts: ['a', 'b'], rival: null }]);
+  });
+
+  it('names the old voters of the source, and not those of a change that another disk has never committed', () => {
+    const { source, oldVoters } = decide([
+      'host a log=2:1-30,3:31-40 voters=a,b,c,d,e',
+      'host b log=2:1-35 commit=30 voters=a,b,c,d,e,f index=35',
+    ]);
+    assert.deepEqual([source, oldVoters?.voters.map(({ id }) => id)], ['a', ['c', 'd', 'e']]);
   });
 
   it('replaces a server on deleted files only if it is proven to hold what the others do', () => {
@@ -191,9 +223,9 @@ describe('the rankings of described disks', () => {
       this.add(label, log);
     }
 
-    add(label: string, log: string): void {
+    add(label: string, log: string, lastWritten: string | null = null): void {
       const host = { name: label, identity: { id: null, name: null, address: null } };
-      this.disks.set(label, { ...member(label, log), fault: null, host } as never);
+      this.disks.set(label, { ...member(label, log, { lastWritten }), fault: null, host } as never);
     }
   }
 
@@ -214,6 +246,12 @@ describe('the rankings of described disks', () => {
     rankings.add('A', '2:1-20');
     const { unshared } = await rankings.history({ host: 'A', survivor: 'B' });
     assert.deepEqual(unshared, observed({ from: 19, to: 20, count: 2, isCommitted: true }));
+  });
+
+  it('say from which time on writes may be lost', async () => {
+    const rankings = new DescribedRankings('B', '');
+    rankings.add('A', '2:1-20', '2026-01-01T10:00:00Z');
+    assert.match((await rankings.ranking({ hosts: ['A'] })).loss.lines[1]!, /^Writes made after .* are not on A/);
   });
 
   it('call entries safe only if there are any', async () => {

@@ -138,7 +138,14 @@ describe('the advice about described members', () => {
 
 describe('described members whose gossip keys differ', () => {
   it('are not started as they are if the majority needs them', () => {
-    const { nothingToRecover } = pickFrom([withKey('A', 'k'), withKey('B', 'x')]).report;
+    const {
+      report: { nothingToRecover },
+      findings,
+    } = pickFrom([withKey('A', 'k'), withKey('B', 'x')]);
+    assert.deepEqual(
+      findings.map(({ severity }) => severity),
+      ['error', 'error'],
+    );
     assert.match(nothingToRecover!.statement, /correct the gossip keys of A and B/);
   });
 });

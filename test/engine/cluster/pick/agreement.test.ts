@@ -173,6 +173,11 @@ describe('the agreement of described members', () => {
     );
   });
 
+  it('tells clusters without an id apart by their servers', () => {
+    const other = member('X', LOG, { ...HASHICORP, configurations: [[0, 'X', 'Y']] });
+    assert.deepEqual(check(member('A', LOG, HASHICORP), member('B', LOG, HASHICORP), other).rules, ['foreign-cluster']);
+  });
+
   it('compares a member that names no cluster with all others', () => {
     const found = [
       ['A', 'X'],
@@ -203,7 +208,14 @@ describe('two winners of one term', () => {
   });
 
   it('need a majority of different members each, in one term of one generation', () => {
-    for (const ofD of [voted(14, 'C'), voted(13, 'D'), { memberId: 'C' }, { generation: 2 }, { clusterId: 'c2' }])
+    for (const ofD of [
+      voted(14, 'C'),
+      voted(13, 'D'),
+      { memberId: 'C' },
+      { memberId: 'C', confState: null },
+      { generation: 2 },
+      { clusterId: 'c2' },
+    ])
       assert.deepEqual(find(ofD), []);
   });
 });

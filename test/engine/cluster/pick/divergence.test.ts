@@ -97,6 +97,11 @@ describe('the comparison of two described logs', () => {
     assert.deepEqual(kinships, ['refuted', 'shown', 'shown', 'shown']);
   });
 
+  it('does not call two generations of a cluster unrelated', () => {
+    const [old, next] = [member('A', '2:1-30x', { generation: 1 }), member('B', '2:1-30', { generation: 2 })];
+    assert.equal(byEntries(old, next).kinship, 'open');
+  });
+
   it('compares no entry of which one side has no digest', () => {
     const [holed, whole] = [member('A', '2:1-30'), member('B', '2:1-30')];
     const { tail } = holed.evidence.log;

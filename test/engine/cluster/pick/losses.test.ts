@@ -319,6 +319,14 @@ describe('the entries that a described member cannot vouch for', () => {
     );
   });
 
+  it('are not cut for a damaged member that has an earlier term there', () => {
+    const disks = [
+      member('A', '2:1-12 3:13-20', keeping(3, 20, 10)),
+      member('B', '2:1-14', { ...UNSTARTABLE, commit: 10 }),
+    ];
+    assert.deepEqual(pickFrom(disks).resort?.last, { term: 3, index: 20 });
+  });
+
   it('include those of the old voters, if it was forced to be alone and has compacted its log since', () => {
     const forced = member('A', '3:31-35', { configurations: [[15, 'A']], snapshots: [snapshotAt(3, 30, ['A'])] });
     const beside = (index: number) =>

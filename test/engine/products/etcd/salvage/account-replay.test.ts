@@ -123,6 +123,10 @@ describe('the replay of described changes to users and roles', () => {
     );
   });
 
+  it('deletes the root role while authentication is off', () => {
+    assert.equal(changesOf([addRole('root'), deleteRole('root')], OFF), 'root:h: boss:h: @12');
+  });
+
   it('does not assume after a hole that authentication is still off, or that no account has changed', () => {
     assert.deepEqual([changesOf([HOLE], OFF), changesOf([HOLE])], ['maybe incomplete', 'incomplete']);
     for (const request of [LOG_IN, ENABLE]) assert.equal(changesOf([HOLE, request], OFF), 'on incomplete');

@@ -14,12 +14,22 @@ import {
   startOf,
 } from '../../../../../src/engine/products/etcd/salvage/positions.ts';
 import type { Row, Run } from '../../../../../src/engine/products/etcd/salvage/rows.ts';
-import { doubtLaterEntries } from '../../../../../src/engine/products/etcd/salvage/salvaged-db.ts';
+import { doubtLaterEntries, nameKeysOf } from '../../../../../src/engine/products/etcd/salvage/salvaged-db.ts';
 import { type ViewKeys, withLostEdges, withLostEnd } from '../../../../../src/engine/products/etcd/salvage/view.ts';
 import { WatchedKeys } from '../../../../../src/engine/products/etcd/salvage/watched-keys.ts';
 import { findNeighbours, findWindows, listDigests } from '../../../../../src/engine/products/etcd/salvage/windows.ts';
 import { by, elsePut, logOf, message, put, remove, revisionIs, thenPut, txn } from '../salvage-requests.ts';
-import { gap, historyOf, HOLE, listDoubts, logWithHoles, rowAt, showSpans, SURROUNDINGS } from './described.ts';
+import {
+  gap,
+  historyOf,
+  HOLE,
+  listDoubts,
+  logWithHoles,
+  request,
+  rowAt,
+  showSpans,
+  SURROUNDINGS,
+} from './described.ts';
 
 const removeRange = (from: string, end: string) => message(5, bytesField(1, from), bytesField(2, end));
 const runOf = (first: number, last: number) => ({ first: startOf(first), last: startOf(last) }) as Run;
@@ -298,6 +308,19 @@ describe('the doubts about a described history', () => {
     };
     assert.deepEqual(doubted(false, 'z'), ['b damaged', 'c damaged', 'z missing']);
     assert.deepEqual(doubted(true), ['a old', 'b damaged', 'c damaged', 'key d-e old']);
+  });
+
+  it('name no key for the end of a lease, which has none', () => {
+    const doubts = new Doubts();
+    nameKeysOf(
+      request([
+        { kind: 'end-lease', lease: '1' },
+        { kind: 'delete', key: 'a' },
+      ]),
+      'old',
+      doubts,
+    );
+    assert.deepEqual(listDoubts(doubts), ['a old']);
   });
 
   it('include the key of each torn row that is the newest of its key', () => {

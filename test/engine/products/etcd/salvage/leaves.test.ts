@@ -183,6 +183,10 @@ describe('the rows from other copies of described leaves', () => {
     assert.deepEqual(patch([freed('3b 4c 5-c 6x')]).found, ['abz']);
   });
 
+  it('are named if a hole after their last write may hide a deletion', () => {
+    assert.deepEqual(patch([older()], [put('c'), HOLE, put('d')]).found, ['abcdz', 'c old']);
+  });
+
   it('need no doubt if the key has a later row, or the log ends with that very write', () => {
     assert.deepEqual(patch([older()], [], '10c').found, ['abcd', 'd old']);
     assert.deepEqual(patch([older()], [txn(revisionIs('c', 0), thenPut('c'))]).found, ['abcdz', 'd old']);
