@@ -49,20 +49,24 @@ export const AREAS: Readonly<Record<AreaName, Area>> = {
     weight: 5,
     sources: /^src\/engine\/workflows\/repository\/history\//,
     tests: [
-      /^test\/repository\/(join|model)\./,
+      /^test\/repository\/(admission|join|model)\./,
       /^test\/commands\/repository/,
       /^test\/engine\/workflows\/repository\/history\//,
     ],
   },
 };
 
-/** Tests that plant faults of their own, or that reach none of the decisions. */
+/** Tests that plant faults of their own, that reach none of the decisions, or that repeat a quicker one. */
 export const LEFT_OUT_TESTS = new RegExp(
-  ['^(simulated outages|a backup repository, in random sequences.*) notices ', '^golden screens help$'].join('|'),
+  [
+    '^(simulated outages|a backup repository, in random sequences.*) notices ',
+    '^golden screens (help$|of fixtures (?!(consul/quorum-loss-187|etcd/quorum-loss-3516|native/v3-killed)$))',
+    '86400 s of log',
+  ].join('|'),
 );
 
-/** Makes the tests take the cases of `npm test`, and few seeds. */
-export const TEST_SETTINGS = { RAFT_INSPECTOR_SCOPE: 'quick', RAFT_INSPECTOR_REPOSITORY_SEEDS: '1-60' };
+/** Makes the tests take few seeds. */
+export const TEST_SETTINGS = { RAFT_INSPECTOR_REPOSITORY_SEEDS: '1-60' };
 
 function listFiles(root: string, folder: string): string[] {
   return fs
