@@ -6,7 +6,7 @@ import { formatPeer, listMembers, readServedKeys, writeKey } from '../../outages
 import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
 import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
 import { isPassed } from '../../outages/real/judge.ts';
-import { observeUntil } from '../../outages/real/observe.ts';
+import { observeUntil, renderObservation } from '../../outages/real/observe.ts';
 import { repairAndJudge } from '../../outages/real/play.ts';
 import { killServer } from '../../outages/real/servers.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
@@ -120,11 +120,17 @@ itAfter(
   },
 );
 
-itAfter({ product: 'nomad' }, '3/restore:2', 'finds different data when all members look well', async (stage) => {
-  const allVote = async () => (await listMembers(stage, 2)).filter(({ isVoter }) => isVoter).length === 3;
-  await waitFor('autopilot to promote the others', allVote, 90_000);
-  assert.ok((await observeUntil(stage, 20_000, ({ differs }) => differs)).differs);
-  assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
+itAfter({ product: 'nomad' }, '3/lag:2,lag:3', 'finds different data when all members look well', async (stage) => {
+  // Without a majority, the member that has applied the later writes cannot win against the restored one.
+  await playEvents(stage, 'restore:2');
+  const hasJoined = async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1));
+  await waitFor('the follower to join it', hasJoined, 90_000);
+  await playEvents(stage, 'busy,wipe:3,start:3');
+  await stage.bed.waitHealthy();
+  const seen = await observeUntil(stage, 20_000, ({ differs }) => differs);
+  assert.ok(seen.differs, `The story has not made the members differ: ${renderObservation(seen)}`);
+  const doctor = await typeOnHosts(stage, 'doctor');
+  assert.equal(doctor.data?.diagnosis?.cause, 'diverged', doctor.said);
 });
 
 itAfter(
@@ -190,7 +196,7 @@ for (const [product, story] of [
   ['consul', '3/off:3,cut:1,force:1,busy'],
   ['nomad', '3/off:3,wipe:2,start:2,cut:1,nolog:1'],
   ['etcd', '3/remove:2,wipe:1,wipe:3'],
-  ['vault', '3/remove:2,wipe:1,wipe:3'],
+  ['consul', '3/remove:2,wipe:1,wipe:3'],
   ['nomad', '3/crash:1,write,lag:2,cut:3,force:1'],
   ['vault', '3/lag:3,force:3'],
   ['vault', '3/baddb:1,baddb:2,wipe:3'],
