@@ -1,6 +1,6 @@
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import type { ChildServer } from '../../src/engine/live/servers/child-server.ts';
+import { copyTree } from '../helpers/copy-tree.ts';
 import { pause } from '../helpers/pause.ts';
 import type { Content, Ledger } from './ledger.ts';
 
@@ -81,7 +81,7 @@ export async function servedBy(server: ChildServer, work: () => Promise<Content>
 /** The servers allocate their files far ahead, so the copy is sparse. */
 export function copyData(from: string, to: string): string {
   fs.rmSync(to, { recursive: true, force: true });
-  execFileSync('cp', ['-a', '--sparse=always', from, to]);
+  copyTree(from, to);
   return to;
 }
 

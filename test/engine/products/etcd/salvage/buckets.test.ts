@@ -147,7 +147,7 @@ describe('the repair of described buckets', () => {
       [after(true, HOLE, named), after(false, HOLE, put('a'))],
       [
         [1, 'The lost entries'],
-        [0, 'The lost entries'],
+        [0, 'The lost entries', 'Authentication i'],
       ],
     );
     assert.deepEqual(after(false, named), [0]);
