@@ -53,25 +53,31 @@ export function findAuditFault({ server, auditFile, failsRequests, brokenLinks }
   const [seen] = server?.isRunning === true ? auditSightings(server) : [];
   const state = server?.state?.state;
   if (seen === undefined || !failsClients(state, failsRequests)) return null;
-  const { path = 'its audit device', volume = null, reopen = null } = auditFile ?? {};
+  const { volume = null, reopen = null } = auditFile ?? {};
   const isFull = volume !== null && volume.freeBytes < FULL_BYTES;
   if (volume !== null && !isFull && seen.line.includes('no space left on device')) return null;
   // A broken link was seen just now, and the error in the log may have been repaired long ago.
   if (!isFull && brokenLinks.length > 0) return null;
-  const step = isFull
-    ? `Free space on the volume ${volume.mountPoint}, or enlarge it. Audit records may have to be kept, so move them elsewhere`
-    : `Correct what its log says about ${path}`;
+  return {
+    cause: AUDIT_BLOCKED,
+    evidence: auditFile === undefined ? [] : [describeFile(auditFile)],
+    repair: describeRepair(auditFile, isFull),
+    command: reopen,
+    ...(!(isFull && state === 'serving') && { unconfirmed: ['Only the log shows this cause.'] }),
+  };
+}
+
+function describeRepair(auditFile: AuditFile | undefined, isFull: boolean): string {
+  const { path = 'its audit device', volume = null, reopen = null } = auditFile ?? {};
+  const step =
+    isFull && volume !== null
+      ? `Free space on the volume ${volume.mountPoint}, or enlarge it. Audit records may have to be kept, so move them elsewhere`
+      : `Correct what its log says about ${path}`;
   const then =
     reopen === null
       ? 'If you move or replace an audit file, send the server SIGHUP'
       : 'Then let the server open the file again';
-  return {
-    cause: AUDIT_BLOCKED,
-    evidence: auditFile === undefined ? [] : [describeFile(auditFile)],
-    repair: `${step}. ${then}. A restart does not help, and seals the server`,
-    command: reopen,
-    ...(!(isFull && state === 'serving') && { unconfirmed: ['Only the log shows this cause.'] }),
-  };
+  return `${step}. ${then}. A restart does not help, and seals the server`;
 }
 
 function failsClients(
