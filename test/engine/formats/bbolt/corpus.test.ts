@@ -52,10 +52,10 @@ function countsOf(bolt: BoltFile): Record<string, number> {
 }
 
 describe('bbolt files of the corpus', () => {
-  let seen = 0;
-  const cases = corpusCases();
-  for (const name of cases) {
+  let [seen, cases] = [0, 0];
+  for (const name of corpusCases()) {
     it(`${name}: transaction, rows of each bucket, check`, () => {
+      cases += 1;
       for (const truth of boltFiles(name)) {
         seen += 1;
         if (truth.error !== null) {
@@ -77,7 +77,7 @@ describe('bbolt files of the corpus', () => {
       }
     }).timeout(60_000);
   }
-  after(() => assert.ok(seen > 2 * cases.length, `only ${seen} files were compared`));
+  after(() => assert.ok(seen > 2 * cases, `only ${seen} files were compared`));
 });
 
 describe('damaged bbolt files of the corpus', () => {
