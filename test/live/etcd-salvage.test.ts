@@ -403,10 +403,11 @@ describe('live: the salvage of the only etcd member, whose first log entries are
     assert.deepEqual(await readKeys(), new Map([...written, ...keys.map((key) => [key, valueOf(key)] as const)]));
   });
 
-  async function loseUsers(): Promise<void> {
+  async function loseUsers(...more: string[]): Promise<void> {
     await start(path.basename(copyData(place('original'), place('guarded'))));
     // With this many, the users and the roles no longer fit into the root page.
-    for (const name of ['root', ...numbered('user', 20)]) await post('auth/user/add', { name, password: PASSWORD });
+    for (const name of ['root', ...numbered('user', 20), ...more])
+      await post('auth/user/add', { name, password: PASSWORD });
     await post('auth/user/delete', { name: '/user/002' });
     await post('auth/user/changepw', { name: '/user/003', password: 'changed' });
     await post('auth/user/add', { name: 'certificate', options: { no_password: true } });
@@ -455,8 +456,10 @@ describe('live: the salvage of the only etcd member, whose first log entries are
   });
 
   it('keeps a cluster closed that has lost its users and their entries, and lets the operator in', async () => {
-    await loseUsers();
-    loseSector('damaged', '/user/005');
+    // A sector begins inside this name, wherever the record lies.
+    const long = 'a-long-name-'.repeat(100);
+    await loseUsers(long);
+    loseSector('damaged', long);
     const { envelope } = tool('recover', 'plan', 'damaged', '--salvage', '-o', 'refused.json');
     assert.equal(envelope.exit.code, 4);
     assert.match(envelope.error?.hint ?? '', /ETCDCTL_USER=root:<new password>/);
