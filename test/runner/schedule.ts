@@ -22,7 +22,8 @@ const longestFirst = (rows: readonly Row[]): Row[] => rows.toSorted((a, b) => b.
  * them. Most tests of servers wait much of the time, so further rows start as long as the processor is idle.
  */
 export function chooseNext(waiting: readonly Row[], running: readonly Row[], machine: Machine): Row | undefined {
-  const ordered = longestFirst(waiting);
+  // A row that has not been measured may be the longest.
+  const ordered = longestFirst(waiting).toSorted((a, b) => Number(a.seconds > 0) - Number(b.seconds > 0));
   const beds = running.filter(needsBed).length;
   const bed = ordered.find(needsBed);
   if (bed !== undefined && beds < BEDS_AT_A_TIME) return bed;
