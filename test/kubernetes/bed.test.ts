@@ -2,55 +2,13 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import path from 'node:path';
-import { skipWithout } from '../helpers/skip-without.ts';
-import {
-  BED_VARIABLE,
-  IMAGES,
-  KubernetesBed,
-  kubernetesMissing,
-  LIMITED_USER,
-  type ProductName,
-  useKubernetes,
-  waitFor,
-  type WorkloadOptions,
-} from './bed/bed.ts';
+import { BED_VARIABLE, IMAGES, KubernetesBed, LIMITED_USER, useKubernetes, waitFor } from './bed/bed.ts';
 import { NODE_ADDRESS } from './bed/settings.ts';
-
-const WORKLOADS: [ProductName, WorkloadOptions][] = [
-  ['etcd', {}],
-  ['etcd', { tls: true, orderedReady: true, walDir: false, image: IMAGES.laterEtcd }],
-  ['vault', {}],
-  ['vault', { tls: true, retryJoin: true, setNodeId: true, image: IMAGES.olderVault }],
-  ['consul', {}],
-  ['consul', { acl: true, image: IMAGES.olderConsul }],
-  ['bitnami', {}],
-];
 
 describe('the Kubernetes bed', function () {
   this.timeout(400_000);
   const bed = useKubernetes();
   afterEach(() => bed()?.removeWorkloads());
-
-  for (const [product, options] of WORKLOADS) {
-    const title = [product, ...Object.entries(options).map(([name, value]) => `${name}=${String(value)}`)].join(' ');
-    it(`runs ${title}, which keeps its data when a pod is deleted`, async function () {
-      skipWithout(this, kubernetesMissing(product));
-      const workload = await bed().deploy(product, options);
-      await workload.write(120);
-      const [spec, pod] = [await workload.spec(), await workload.pod(1)];
-      await workload.deletePod(1);
-      await workload.waitHealthy();
-      assert.notEqual((await workload.pod(1)).status.podIP, pod.status.podIP);
-      assert.equal(await workload.count(1), 120);
-      assert.deepEqual(
-        await workload.voters(),
-        [0, 1, 2].map((n) => workload.podName(n)),
-      );
-      assert.deepEqual(await workload.spec(), spec);
-      assert.equal(spec.spec['podManagementPolicy'], options.orderedReady ? 'OrderedReady' : 'Parallel');
-    });
-  }
 
   it('gives the laptop the API server, and neither the pods nor their names or volumes', async () => {
     const workload = await bed().deploy('etcd');
@@ -73,22 +31,6 @@ describe('the Kubernetes bed', function () {
 
     const unrestricted = await bed().laptop(`${kubectl} run helper --image ${IMAGES.defaultHelper}`);
     assert.match(unrestricted.stderr, /violates PodSecurity "restricted/);
-  });
-
-  it('loses the disks of two pods, which come back without data', async () => {
-    const workload = await bed().deploy('etcd');
-    await workload.write(10);
-    await workload.waitHealthy();
-    const volumes = await Promise.all([0, 1, 2].map((n) => workload.volumePath(n)));
-    for (const volume of volumes) fs.writeFileSync(path.join(volume, 'mark'), '');
-    await workload.emptyClaims([0, 1]);
-    assert.deepEqual(
-      volumes.map((volume) => fs.existsSync(path.join(volume, 'mark'))),
-      [false, false, true],
-    );
-    assert.equal(await workload.count(2), 10);
-    assert.deepEqual(await workload.voters(2), ['etcd-0', 'etcd-1', 'etcd-2']);
-    await assert.rejects(workload.waitHealthy({ withinMs: 3000 }), /etcd-0 is not ready/);
   });
 
   it('ends with the process that started it, also after kill -9', async () => {

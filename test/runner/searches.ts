@@ -41,6 +41,7 @@ export function listSearches(turn: number): Search[] {
     tests('replays', ['live/data/replay-etcd', 'live/data/products'], { REPLAY_SEEDS: range(2) }),
     tests('damaged-inputs', ['fuzz/campaign'], { FUZZ_COUNT: 1000, FUZZ_SEED: from(1) }),
     tests('interruptions-on-hosts', ['hosts/campaigns/interruptions'], { SHARD: `${(turn % SHARDS) + 1}/${SHARDS}` }),
+    tests('interruptions-in-pods', ['kubernetes/campaigns/interruptions'], { CRASH: 'long' }),
     tests('interruptions-of-files', [stopped[turn % stopped.length]!], { CRASH: 'long' }),
     tests('live-etcd', ['live/etcd', 'live/etcd-recovery'], { LIVE_ROUNDS: 60, RECOVERY_ROUNDS: 10 }),
     tests('engine-simulator', ['sim/long/campaign'], { SIM_SEEDS: 400, SIM_FROM: from(400) }),

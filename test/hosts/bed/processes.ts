@@ -81,15 +81,18 @@ export function outputOf(what: string, result: Result): string {
 /**
  * Repeats `attempt` until it returns something other than false. An error counts as false, and the last one is
  * reported.
+ * @param everyMs By default the pauses grow with the wait, because most attempts start a program.
  */
 export async function waitFor<T>(
   what: string,
   attempt: () => T | false | Promise<T | false>,
   withinMs = 90_000,
-  everyMs = 100,
+  everyMs?: number,
 ): Promise<T> {
-  const deadline = performance.now() + withinMs;
-  for (let problem = ''; ; await pause(everyMs)) {
+  const startedAt = performance.now();
+  const deadline = startedAt + withinMs;
+  const pauseMs = (): number => everyMs ?? Math.min(600, 100 + (performance.now() - startedAt) / 10);
+  for (let problem = ''; ; await pause(pauseMs())) {
     try {
       const result = await attempt();
       if (result !== false) return result;

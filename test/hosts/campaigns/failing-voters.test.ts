@@ -6,12 +6,6 @@ import { type Bed, waitFor } from '../bed/bed.ts';
 import { cutPeerPort, makeFollower, MOVE_VAULT, onHost } from '../troubles/breakages.ts';
 import { useHealingBed } from '../troubles/follow-doctor.ts';
 
-const NEW_ADDRESS = '10.77.0.99';
-
-function swapAddress(bed: Bed, from: string, to: string): Promise<string> {
-  return bed.root(3, `ip address del ${from}/24 dev eth0; ip address add ${to}/24 dev eth0`);
-}
-
 /** Each is done to host 3, and returns the function that ends it. No client writes, so that no lag gives it away. */
 const FAULTS: Record<string, (bed: Bed) => Promise<() => Promise<unknown>>> = {
   async frozen(bed) {
@@ -23,11 +17,7 @@ const FAULTS: Record<string, (bed: Bed) => Promise<() => Promise<unknown>>> = {
     return () => cutPeerPort(bed, 'del');
   },
   async moved(bed) {
-    if (bed.installer.name !== 'vault') {
-      await swapAddress(bed, bed.address(3), NEW_ADDRESS);
-      return () => swapAddress(bed, NEW_ADDRESS, bed.address(3));
-    }
-    // Vault goes on sending heartbeats from its new address.
+    // Vault goes on sending heartbeats from its new address. Any other server is then merely cut off.
     await onHost(bed, `cp $settings/vault.hcl /run; ${MOVE_VAULT}`);
     await bed.restart(3);
     await bed.waitHealthy();
@@ -44,7 +34,7 @@ for (const product of ['vault', 'etcd', 'consul', 'nomad', 'native'] as const)
     this.timeout(900_000);
     const theBed = useHealingBed(product);
 
-    for (const [name, begin] of Object.entries(FAULTS))
+    for (const [name, begin] of Object.entries(FAULTS).filter(([fault]) => fault !== 'moved' || product === 'vault'))
       it(`does not count for member remove, member replace or upgrade run when it is ${name}`, async () => {
         const bed = theBed();
         await makeFollower(bed);

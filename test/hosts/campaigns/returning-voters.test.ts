@@ -88,6 +88,17 @@ class NewCluster {
     assert.deepEqual(await this.disturbances(), []);
   }
 
+  /** Lifts these blocks while the old majority serves. */
+  async assertDisturbed(blocks: readonly string[]): Promise<void> {
+    await this.type(blocks.map((line) => line.replace(' add ', ' del ')));
+    await pause(WATCH_MS);
+    const found = await waitFor('a disturbance', async () => {
+      const now = await this.disturbances();
+      return now.length > 0 && now;
+    });
+    console.log(found.map((line) => `      ${line}`).join('\n'));
+  }
+
   /** Adds the old hosts again, whose servers are stopped. They hold writes of their own, which may be a conflict. */
   async takeBack(): Promise<void> {
     const { bed } = this;
@@ -105,77 +116,75 @@ async function switchOn(bed: Bed, n: number): Promise<void> {
 }
 
 for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
-  for (const rebuild of ['recover', 'restore'] as const)
-    for (const hosts of [[3], [3, 4, 5]]) {
-      const product = productNamed(name);
-      const { areIgnored } = product.recovery.returningVoters[rebuild];
+  for (const [rebuild, hosts] of [
+    ['recover', [3]],
+    ['restore', [3, 4, 5]],
+  ] as const) {
+    const product = productNamed(name);
+    const { areIgnored } = product.recovery.returningVoters[rebuild];
 
-      /** The commands are those that a recovery prints. After a restore, they are those for voters with host names. */
-      const useCluster = (): (() => { bed: Bed; cluster: NewCluster; commands: string[] }) => {
-        const getBed = useBed({ product: name, spares: hosts.length - 1 });
-        let cluster: NewCluster;
-        before(() => (cluster = new NewCluster(getBed(), hosts)).rebuild(rebuild));
-        return () => {
-          const bed = getBed();
-          const voters = [bed.name(1), bed.name(2)].map((id) => ({ id, name: null, addresses: [`${id}:8300`] }));
-          const advice =
-            rebuild === 'recover'
-              ? cluster.notes
-              : describeReturningVoters({ product, voters, formerVoterCount: 3, rebuild });
-          return { bed, cluster, commands: advice.filter(isBlockCommand) };
-        };
+    /** The commands are those that a recovery prints. After a restore, they are those for voters with host names. */
+    const useCluster = (): (() => { bed: Bed; cluster: NewCluster; commands: string[] }) => {
+      const getBed = useBed({ product: name, spares: hosts.length - 1 });
+      let cluster: NewCluster;
+      before(() => (cluster = new NewCluster(getBed(), hosts)).rebuild(rebuild));
+      return () => {
+        const bed = getBed();
+        const voters = [bed.name(1), bed.name(2)].map((id) => ({ id, name: null, addresses: [`${id}:8300`] }));
+        const advice =
+          rebuild === 'recover'
+            ? cluster.notes
+            : describeReturningVoters({ product, voters, formerVoterCount: 3, rebuild });
+        return { bed, cluster, commands: advice.filter(isBlockCommand) };
       };
+    };
 
-      describe(`${name} after ${rebuild} with ${hosts.length} of its own, following the advice`, function () {
+    describe(`${name} after ${rebuild} with ${hosts.length} of its own, following the advice`, function () {
+      this.timeout(900_000);
+      const get = useCluster();
+
+      it('is not disturbed by one old voter', async () => {
+        const { bed, cluster, commands } = get();
+        assert.equal(commands.length, areIgnored ? 0 : 2);
+        await cluster.type(commands);
+        await switchOn(bed, 1);
+        await cluster.assertUndisturbed('one');
+      });
+
+      it('is not disturbed by an old majority', async () => {
+        const { bed, cluster } = get();
+        await switchOn(bed, 2);
+        // Old members of etcd stop when the recovered member tells them that they were removed.
+        if (name !== 'etcd' || rebuild === 'restore') await bed.put('old', 'the old cluster serves', 1);
+        await cluster.assertUndisturbed('two');
+      });
+
+      if (rebuild === 'recover')
+        it('takes the old hosts back, after the advised lifting of blocks', async () => {
+          const { bed, cluster, commands } = get();
+          await Promise.all([bed.stopService(1), bed.stopService(2)]);
+          await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
+          await cluster.takeBack();
+          assert.doesNotMatch(await bed.root(3, 'ip rule'), /unreachable/);
+        });
+      else if (!areIgnored)
+        it('is disturbed once the blocks are lifted', () => get().cluster.assertDisturbed(get().commands));
+    });
+
+    if (!areIgnored && rebuild === 'recover')
+      describe(`${name} after ${rebuild} with ${hosts.length} of its own, against the advice`, function () {
         this.timeout(900_000);
         const get = useCluster();
 
-        it('is not disturbed by one old voter', async () => {
+        it('is disturbed by an old majority that has taken writes', async () => {
           const { bed, cluster, commands } = get();
-          assert.equal(commands.length, areIgnored ? 0 : 2);
           await cluster.type(commands);
-          await switchOn(bed, 1);
-          await cluster.assertUndisturbed('one');
+          await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
+          await bed.put('old', 'the old cluster serves', 1);
+          await cluster.assertDisturbed(commands);
         });
-
-        it('is not disturbed by an old majority', async () => {
-          const { bed, cluster } = get();
-          await switchOn(bed, 2);
-          // Old members of etcd stop when the recovered member tells them that they were removed.
-          if (name !== 'etcd' || rebuild === 'restore') await bed.put('old', 'the old cluster serves', 1);
-          await cluster.assertUndisturbed('two');
-        });
-
-        if (hosts.length === 1)
-          it(`takes the old hosts back, ${rebuild === 'recover' ? 'after the advised' : 'without a'} lifting of blocks`, async () => {
-            const { bed, cluster, commands } = get();
-            await Promise.all([bed.stopService(1), bed.stopService(2)]);
-            if (rebuild === 'recover') await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
-            await cluster.takeBack();
-            assert.doesNotMatch(await bed.root(3, 'ip rule'), /unreachable/);
-          });
       });
-
-      if (!areIgnored && hosts.length === (rebuild === 'recover' ? 1 : 3))
-        describe(`${name} after ${rebuild} with ${hosts.length} of its own, against the advice`, function () {
-          this.timeout(900_000);
-          const get = useCluster();
-
-          it('is disturbed by an old majority that has taken writes', async () => {
-            const { bed, cluster, commands } = get();
-            await cluster.type(commands);
-            await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
-            await bed.put('old', 'the old cluster serves', 1);
-            await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
-            await pause(WATCH_MS);
-            const found = await waitFor('a disturbance', async () => {
-              const now = await cluster.disturbances();
-              return now.length > 0 && now;
-            });
-            console.log(found.map((line) => `      ${line}`).join('\n'));
-          });
-        });
-    }
+  }
 
 describe('blocks of old voters that the operator has left in place', function () {
   this.timeout(900_000);

@@ -8,6 +8,8 @@ import { kubernetesMissing, useKubernetes, waitFor } from '../bed/bed.ts';
 import { Operator } from '../operator.ts';
 
 const STEPS = ['stop', 'backup', 'plan', 'rehearse', 'apply', 'start', 'verify', 'set-aside', 'join', 'check'];
+/** The other steps are the same for every product. The soak interrupts those too. */
+const OWN_STEPS = process.env['RAFT_INSPECTOR_CRASH'] === 'long' ? STEPS : ['start', 'join'];
 /** Long steps are also killed after this time. */
 const LATER_MS: Readonly<Record<string, number>> = { stop: 700, apply: 900, start: 900, 'set-aside': 700, join: 2000 };
 
@@ -34,14 +36,18 @@ describe('recover run --statefulset, killed with SIGKILL', function () {
   const bed = useKubernetes();
   afterEach(() => bed()?.removeWorkloads());
 
-  for (const product of ['etcd', 'vault', 'consul'] as const)
-    it(`is finished by the same command after a kill in each step: ${product}`, async function () {
+  for (const [product, steps] of [
+    ['etcd', STEPS],
+    ['vault', OWN_STEPS],
+    ['consul', OWN_STEPS],
+  ] as const)
+    it(`finishes ${product} with the same command after a kill in ${steps.join(', ')}`, async function () {
       skipWithout(this, kubernetesMissing(product));
       const operator = await Operator.deploy(bed(), product);
       await operator.loseMajority();
       const spec = await operator.workload.spec();
       const execute = await operator.preview('recover');
-      for (const step of STEPS) {
+      for (const step of steps) {
         assert.ok(await killIn(operator, execute, step, 0), `the run has no step ${step}`);
         if (step in LATER_MS) await killIn(operator, execute, step, LATER_MS[step]!);
       }

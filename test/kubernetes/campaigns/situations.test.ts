@@ -12,6 +12,11 @@ import { Operator } from '../operator.ts';
 const LENIENT =
   'load: {warmupMs: 500, clients: 2, rate: 4, minRate: 1, timeoutMs: 5000}\nobjectives: {rtoMs: 900000, electionMs: 900000}\n';
 
+const SNAPSHOT = { title: 'snapshot', target: ['--output', 'backup.snap'], source: ['--snapshot', 'backup.snap'] };
+const REPOSITORY = { title: 'repository', target: ['--repo', 'repo'], source: ['--repo', 'repo'] };
+/** protect.test.ts restores Vault from a repository, and bitnami.test.ts restores etcd from a snapshot. */
+const BACKUPS = { etcd: REPOSITORY, vault: SNAPSHOT, consul: SNAPSHOT };
+
 const UPGRADES = {
   etcd: { from: IMAGES.etcd, to: IMAGES.laterEtcd, version: ['etcd', '--version'] },
   vault: { from: IMAGES.olderVault, to: IMAGES.vault, version: ['vault', 'version'] },
@@ -32,27 +37,15 @@ describe('operations on a StatefulSet', function () {
         skipWithout(this, kubernetesMissing(product));
       });
 
-      it('is restored from a snapshot, and from a repository, after all claims were emptied', async () => {
+      it(`is restored from a ${BACKUPS[product].title} after all claims were emptied`, async () => {
+        const { target, source } = BACKUPS[product];
         const operator = await Operator.deploy(bed(), product);
         const spec = await operator.workload.spec();
-        for (const [target, source] of [
-          [
-            ['--output', 'backup.snap'],
-            ['--snapshot', 'backup.snap'],
-          ],
-          [
-            ['--repo', 'repo'],
-            ['--repo', 'repo'],
-          ],
-        ] as const) {
-          await operator.succeed('snapshot save', ...target);
-          await operator.workload.emptyClaims([0, 1, 2]);
-          const { situation, summary } = await operator.succeed('recover run', ...source);
-          assert.equal(situation, 'restore', summary);
-          await operator.recover('restore', ...source);
-          await operator.workload.write(10);
-          await operator.workload.waitHealthy();
-        }
+        await operator.succeed('snapshot save', ...target);
+        await operator.workload.emptyClaims([0, 1, 2]);
+        await operator.recover('restore', ...source);
+        await operator.workload.write(10);
+        await operator.workload.waitHealthy();
         assert.deepEqual(await operator.workload.spec(), spec);
       });
 
