@@ -11,6 +11,11 @@ const RECHECK_MS = 500;
 /** A Vault standby reports every 5 s, and autopilot shows that up to 2 s later. */
 const HEARD_WITHIN_MS = 10_000;
 
+/** The leader always reports 0 for itself. */
+function showsContact({ contact }: Pick<ServerHealth, 'contact'>): boolean {
+  return contact !== null && !/^0(?:s|$)/.test(contact);
+}
+
 /** Until a node reports, a new active node of Vault lists it with term 0, as last heard at the change. */
 export function isUnreported(health: ServerHealth | undefined, leader: ServerHealth): boolean {
   if (health === undefined || health.id === leader.id || health.healthy || health.term > 0) return false;
@@ -18,23 +23,24 @@ export function isUnreported(health: ServerHealth | undefined, leader: ServerHea
 }
 
 /**
- * Finds out whether a server is running. Autopilot's verdict is not enough, because a new leader reports all others as
- * unhealthy for some seconds. A running server either becomes healthy or gets a new contact time. That of a stopped
- * server stays the same until gossip notices.
+ * Finds out whether a server is running. Autopilot's verdict is not enough: a new leader reports all others as
+ * unhealthy for some seconds, and a stopped server stays healthy until gossip notices. A running server gets a new
+ * contact time, and that of a stopped one stays the same.
  * @param readHealth Returns undefined once the server is no longer listed.
  */
 export async function isRunning(
   readHealth: () => Promise<ServerHealth | undefined>,
   { nowMs, pause }: Clock = REAL_CLOCK,
 ): Promise<boolean> {
-  const endsAt = nowMs() + SILENT_MS;
+  const startedAt = nowMs();
   let before: string | null = null;
   for (;;) {
     const health = await readHealth();
     if (health === undefined || !health.isInGossip) return false;
-    if (health.healthy || (health.isAlive && before !== null && health.contact !== before)) return true;
+    if (health.healthy && !showsContact(health)) return true;
+    if (health.isAlive && before !== null && health.contact !== before) return true;
     if (health.isAlive) before = health.contact;
-    if (nowMs() >= endsAt) return false;
+    if (nowMs() - startedAt >= (health.healthy ? HEARD_WITHIN_MS : SILENT_MS)) return false;
     await pause(RECHECK_MS);
   }
 }
@@ -95,8 +101,7 @@ export class Contacts {
   silentMs({ id, contact }: Pick<ServerHealth, 'id' | 'contact'>): number | null {
     const before = this.seen.get(id);
     const now = this.nowMs();
-    // The leader always reports 0 for itself.
-    if (contact === null || /^0(?:s|$)/.test(contact)) this.seen.delete(id);
+    if (contact === null || !showsContact({ contact })) this.seen.delete(id);
     else if (before?.contact !== contact) this.seen.set(id, { contact, at: now });
     else if (now - before.at > SILENT_MS) return Math.round(now - before.at);
     return null;

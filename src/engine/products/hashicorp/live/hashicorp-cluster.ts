@@ -209,11 +209,7 @@ export class HashicorpCluster implements LiveCluster {
     const what = `remove ${nameOf(list, change.id)}`;
     const readHealth = async (): Promise<ServerHealth | undefined> => (await this.healths(left())).get(change.id);
     const { beforeRemoval } = membership[this.kind];
-    if (
-      beforeRemoval !== null &&
-      controlsServer !== true &&
-      (member?.healthy === true || (await isRunning(readHealth)))
-    )
+    if (beforeRemoval !== null && controlsServer !== true && (await isRunning(readHealth)))
       throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
     await this.change(what, path, { ...call, ...left() }).catch((error: unknown) => {

@@ -71,7 +71,9 @@ describe('contacts of Consul, Nomad and Vault', () => {
       return isRunning(look, { nowMs: () => now, pause: async (ms) => void (now += ms) });
     };
     const unasked = { isAlive: false, contact: '0s' };
-    assert.equal(await told(unasked, unasked, { healthy: true }), true);
+    assert.equal(await told(unasked, unasked, { healthy: true }, { healthy: true, contact: '3ms' }), true);
+    assert.equal(await told({ healthy: true, contact: '0s' }), true, 'it leads');
+    assert.equal(await told({ healthy: true }), false, 'gossip has not noticed its end yet');
     assert.equal(await told(unasked, {}, { contact: '2.8ms' }), true);
     assert.equal(await told(unasked, {}), false, 'its figures stand still');
     assert.equal(await told({}, { isInGossip: false }), false);
