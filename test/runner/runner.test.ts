@@ -128,7 +128,7 @@ describe('the runner of the tests', () => {
     // These have no seed: the timing of real processes differs in each turn.
     assert.deepEqual(
       repeated.map(({ name }) => name),
-      ['live-etcd', 'engine-failovers', 'drills'],
+      ['interruptions-in-pods', 'live-etcd', 'engine-failovers', 'drills'],
     );
   });
 });
