@@ -9,6 +9,7 @@ import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../sites/paths/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
+import { orElse } from '../../system/or-else.ts';
 import { permissionError, readPermitted } from '../../system/permission.ts';
 import { recordedAge } from './age.ts';
 import { skippedFiles, SnapshotFinder } from './find.ts';
@@ -86,7 +87,7 @@ function withPaths(verification: Verification, copy: string, given: string): Ver
 
 function withFileTime(report: SnapshotFileReport, file: string): SnapshotFileReport {
   if (recordedAge(report, Date.now()) !== null) return report;
-  const fileTime = fs.statSync(file, { throwIfNoEntry: false })?.mtime.toISOString();
+  const fileTime = orElse(() => fs.statSync(file).mtime.toISOString(), undefined);
   return fileTime === undefined ? report : { ...report, fileTime };
 }
 

@@ -342,4 +342,11 @@ describe('backups as they lie around', () => {
     fs.appendFileSync(path.join(place, 'meta.json'), ' ');
     assert.deepEqual(await verdicts(place), { '': 'bad', 'repacked.snap': 'verified' });
   });
+
+  it('reports a link that leads to itself, and verifies the file beside it', async () => {
+    write('good.db', plain);
+    const name = '0000000000000002-00000000000004ca.snap';
+    fs.symlinkSync(name, path.join(place, name));
+    assert.deepEqual(await verdicts(place), { [name]: 'bad', 'good.db': 'verified' });
+  });
 });
