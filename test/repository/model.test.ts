@@ -4,6 +4,8 @@ import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
 const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 2000];
+/** The seeds of the soak that have failed. */
+const FAILED_SEEDS = [104_438];
 
 describe('a backup repository, in random sequences on a simulated cluster', function () {
   this.timeout(300_000 + (LAST - FIRST) * 300);
@@ -15,6 +17,10 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     const promises = ['complete restores', 'restores that say what is missing', 'states that prune kept', 'refusals'];
     if (SEEDS === undefined) for (const name of promises) assert.ok(counts[name]! > 100, name);
   });
+
+  for (const seed of SEEDS === undefined ? FAILED_SEEDS : [])
+    it(`keeps its promises for seed ${seed}`, async () =>
+      assert.deepEqual((await runSimulated(seed, seed)).failures, []));
 
   for (const [fault, edits] of SEEDS === undefined ? Object.entries(PLANTED_FAULTS) : [])
     it(`notices when ${fault}`, async () => {

@@ -215,6 +215,8 @@ class Judge {
     const findings = await this.world.saveLagging(() => this.write(count).then(() => this.catchUp()));
     assert.notDeepEqual(findings, [], 'the snapshot of a member without a majority has no warning');
     const isCounted = findings?.every(({ rule }) => rule !== 'snapshot-unplaced') === true;
+    const wasReplaced = this.earlierClusters.length > this.replacementsSeen;
+    this.hadTwin ||= isCounted && wasReplaced && frozen.index === this.acknowledged?.index;
     if (isCounted && !isPrefix(frozen.keys, this.acknowledged?.keys ?? [])) this.acknowledged = frozen;
     // In a disaster, no shipper is left to take a better snapshot afterwards.
     await this.checkNewest();
@@ -264,7 +266,7 @@ class Judge {
     if (range === undefined) return;
     const until = range.to.index - Math.floor(Math.max(0, share - 0.3) * (range.to.index - range.from.index));
     const restored = await this.world.restore({ until });
-    assert.ok(restored.keys !== null, `entry ${until} is listed, and cannot be restored`);
+    if (restored.keys === null) assert.fail(`entry ${until} is listed, and cannot be restored: ${restored.error}`);
     this.assertOnceHeld(restored.keys);
     await this.world.replaceCluster('restored', movesHost && this.isShipping);
     this.replaceKeys(restored.keys);
