@@ -30,6 +30,16 @@ async function breakDatabases(bed: Bed): Promise<void> {
     await bed.root(n, 'cd /var/lib/etcd/member; truncate -s 5000 snap/db; rm wal/0000000000000000-*.wal');
 }
 
+/** Returns the keys from before and after the snapshot. */
+async function breakAfterSnapshot(bed: Bed): Promise<Record<string, string>> {
+  await fillFirstSegment(bed);
+  const before = await writeKeys(bed, 'before', 1);
+  await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'night.db']);
+  const keys = { ...before, ...(await writeKeys(bed, 'after', 1)) };
+  await breakDatabases(bed);
+  return keys;
+}
+
 describe('recover run with a replay, on three hosts with etcd', function () {
   this.timeout(400_000);
   const theBed = useBed({ product: 'etcd', electionMs: 500 });
@@ -41,15 +51,9 @@ describe('recover run with a replay, on three hosts with etcd', function () {
 
   it('keeps the writes after the snapshot when all databases are broken, and can be continued and undone', async () => {
     const bed = theBed();
-    await fillFirstSegment(bed);
-    const before = await writeKeys(bed, 'before', 1);
-    await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'night.db']);
-    const keys = { ...before, ...(await writeKeys(bed, 'after', 1)) };
-    await breakDatabases(bed);
+    const keys = await breakAfterSnapshot(bed);
     const digests = await bed.root(1, DIGESTS);
 
-    const refused = await recoverRun(bed, [...SNAPSHOT, '--binary', './missing']);
-    assert.deepEqual([refused.code, refused.data.situation], [4, 'conflict'], refused.said);
     const back = await recoverRun(bed, [...SNAPSHOT, '--replace', 'etcd-1,etcd-2,etcd-3']);
     assert.equal(back.data.situation, 'restore', back.said);
     assert.doesNotMatch(back.data.summary, /replay/);
@@ -64,6 +68,14 @@ describe('recover run with a replay, on three hosts with etcd', function () {
     const undone = await bed.cli(undo);
     assert.equal(undone.code, 0, undone.stdout + undone.stderr);
     assert.equal(await bed.root(1, DIGESTS), digests);
+  });
+
+  it('salvages those writes if this machine has no etcd, although no file has the address of the member', async () => {
+    const bed = theBed();
+    const keys = await breakAfterSnapshot(bed);
+    const result = await previewAndExecute(bed, 'recover', [...SNAPSHOT, '--binary', './missing', '--skip-rehearsal']);
+    await assertFullStrength(bed, result, keys);
+    assert.deepEqual([result.data.salvage?.result, result.data.oldVoters], ['exact', null]);
   });
 
   it('brings back a cluster that has lost all disks from an encrypted repository', async () => {

@@ -46,7 +46,7 @@ export function noteMoves(notes: Deliberation, placements: readonly Placement[],
   }
 }
 
-/** A server that its own configuration does not list has no recorded address, so it gets the one in its settings. */
+/** A server has no recorded address if it was removed, or its database is lost. It gets the one in its settings. */
 export function noteUnlistedAddress(notes: Deliberation, host: HostFacts): void {
   const [present] = presentAddress(host)?.split(',') ?? [];
   if (present !== undefined && !isLoopback(hostOf(present))) notes.moves.set(host, { from: present, to: present });

@@ -218,7 +218,6 @@ function fromNonVoter(notes: Deliberation, { disks, outcome }: Ranking): Draft |
     const conflict = notes.conflict(new NoSourceError(`no voter has usable data, and ${doubt}`, hint));
     return { ...conflict, dispute: { about: 'loss', hosts: [name] } };
   }
-  if (recordedMember(source) === undefined) noteUnlistedAddress(notes, source.host);
   const draft = recover(notes, ranking, source, `No voter has usable data, and ${name} holds the last copy.`);
   const risk: RunReport['loss'] = { verdict: 'possible', lines: [`${doubt}.`] };
   return {
@@ -366,7 +365,7 @@ function whyRecover(notes: Deliberation, { disks, outcome }: Ranking, source: Re
 
 /** The proof that nothing is lost assumes that each disk holds what its member last wrote. */
 function findDoubts(notes: Deliberation, { disks }: Ranking, source: ReadDisk): RunReport['loss'] {
-  const moved = disks.filter(({ host }) => notes.moves.has(host));
+  const moved = disks.filter(({ host }) => notes.moves.get(host)?.from !== notes.moves.get(host)?.to);
   const isCopy = findOriginals(notes, source).length > 0;
   const isStale = isOutvoted(disks, votersOn(source));
   const lines = [
@@ -422,6 +421,8 @@ function checkSourceIdentity(notes: Deliberation, source: ReadDisk): void {
   const { host, evidence } = source;
   const members = evidence.report.confState?.members ?? [];
   const { selfAddress } = notes.facts.flags;
+  if (evidence.report.memberId !== null && recordedAddresses(source, source).length === 0)
+    noteUnlistedAddress(notes, host);
   if (selfAddress !== null)
     notes.moves.set(host, { from: recordedAddresses(source, source)[0] ?? '', to: selfAddress });
   if (notes.moves.get(host)?.to === null)

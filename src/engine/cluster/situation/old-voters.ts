@@ -70,7 +70,9 @@ export function findOldVoters(notes: Deliberation, decision: Decision): OldVoter
   const disks = [...notes.disks.values()].filter((disk) => !isBlank(disk));
   const source = decision.situation === 'recover' ? disks.find(({ host }) => host.name === decision.source) : undefined;
   const originals = source === undefined || decision.ranked === null ? [] : findOriginals(notes, source);
-  const held = disks.map((disk) => recordedMember(disk)?.id).filter((id) => !originals.includes(id ?? ''));
+  const held = disks
+    .map((disk) => recordedMember(disk)?.id ?? disk.evidence.report.memberId)
+    .filter((id) => !originals.includes(id ?? ''));
   const elsewhere = former.voters.filter(({ id }) => !held.includes(id));
   const voters = withoutHost(notes, elsewhere);
   return voters.length === 0 ? null : { ...former, voters };
