@@ -78,7 +78,7 @@ export abstract class ContainerCluster {
 
 /** Three containers on one network of a machine, which know each other by name, as those of a compose file do. */
 export async function onOneMachine(machine: Machine, stem: string, port: number): Promise<Member[]> {
-  await machine.engine('network', 'create', stem);
+  await machine.engine('network', 'inspect', stem).catch(() => machine.engine('network', 'create', stem));
   return [1, 2, 3].map((n) => ({
     machine,
     container: `${stem}-${n}`,

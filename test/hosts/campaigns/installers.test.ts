@@ -28,7 +28,11 @@ async function follow(bed: Bed, { data, code, said }: Answer<RunReport>): Promis
   const steps = [...(data.installer as InstallerProcedure).steps];
   const check = steps.pop()?.command ?? '';
   for (const { command, text } of steps) {
-    assert.ok(command !== null, text);
+    if (command === null) {
+      // The bed has no agents and no controllers.
+      assert.match(text, /restart the agent on every other node/);
+      continue;
+    }
     assert.doesNotMatch(command, /\brm\b/);
     const { code, stdout, stderr } = await bed.laptop(command, { credentials: false });
     assert.equal(code, 0, `${command}\n${stdout}${stderr}`);

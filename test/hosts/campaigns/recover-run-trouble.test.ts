@@ -96,9 +96,14 @@ describe('recover run on etcd hosts that give trouble', function () {
     await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
     const partial = await previewAndExecute(bed, 'recover');
     await Promise.all([1, 2].map((n) => bed.powerOn(n, { services: false })));
-    const result = await recoverRun(bed, ['--execute', '--confirm', partial.data.confirm]);
+    const execute = ['--execute', '--confirm', partial.data.confirm];
+    const refused = await recoverRun(bed, execute);
+    assert.equal(refused.code, 4, refused.said);
+    assert.match(refused.data.summary, /lacks 3 committed writes .* of etcd-1 and 3 committed writes .* of etcd-2/);
+    const result = await recoverRun(bed, [...execute, '--keep', 'etcd-3']);
     await assertFullStrength(bed, result, keys);
-    assert.match(result.data.loss.lines.join(' '), /etcd-1 and etcd-2 may hold writes that etcd-3 lacked/);
+    assert.equal(result.data.loss.verdict, 'certain');
+    assert.match(result.data.loss.lines.join(' '), /etcd-1 holds 3 committed writes/);
   });
 
   it('does not take the consent to a replacement for that to a recovery', async () => {
@@ -124,7 +129,7 @@ describe('recover run on etcd hosts that give trouble', function () {
     for (let round = 0; round < 15; round += 1) await writeKeys(bed, 'new', 1);
     const result = await recoverRun(bed, ['--execute']);
     assert.deepEqual([result.code, result.data.situation], [4, 'conflict'], result.said);
-    assert.match(result.data.summary, /another history/);
+    assert.match(result.data.summary, /serves on etcd-1 and etcd-2 lacks \d+ committed writes .* of etcd-3/);
   });
 
   it('goes back to a snapshot when every host is to be replaced', async () => {
