@@ -69,9 +69,10 @@ describe('live: etcd comes up where the reader says so, and says what the reader
       const { report, findings } = etcdReader.read(directory, {});
       const { serverStarts, serverSays, software } = report;
       const minor = software?.version ?? '';
-      // A log that lies beside the data has no server directory here.
-      if (!['3.3', '3.4', '3.5', '3.6', '3.7'].includes(minor) || fs.existsSync(path.join(directory, 'data')))
-        return this.skip();
+      if (!['3.3', '3.4', '3.5', '3.6', '3.7'].includes(minor))
+        return skipSaying(this, 'the data does not show which version of etcd starts on it');
+      if (fs.existsSync(path.join(directory, 'data')))
+        return skipSaying(this, 'its log lies beside the data, which live/etcd-separate-wal covers');
       const newest = isUnpackaged(minor) ? unpackagedEtcd(minor) : null;
       if (newest !== null && 'missing' in newest) return skipSaying(this, newest.missing);
       const { comesUp, output } = await startAlone(etcdBinaries(minor as EtcdMinor), directory);

@@ -8,6 +8,7 @@ import path from 'node:path';
 import type { Host } from '../../../src/engine/sites/host.ts';
 import { tryConnection } from '../../../src/engine/sites/try-connection.ts';
 import { localHost } from '../../helpers/local-host.ts';
+import { skipSaying } from '../../helpers/skip-without.ts';
 
 /** The programs of each host, by the names under which it has them. */
 const HOSTS: Record<string, Record<string, string>> = {
@@ -49,7 +50,7 @@ describe('trying a connection from a host', () => {
   }
 
   before(async function () {
-    if (process.platform !== 'linux') this.skip();
+    if (process.platform !== 'linux') skipSaying(this, 'it needs Linux');
     root = fs.mkdtempSync(path.join(os.tmpdir(), 'try-connection-'));
     await once(listener.listen(0, '127.0.0.1'), 'listening');
     cleanUps.push(
@@ -71,7 +72,8 @@ describe('trying a connection from a host', () => {
 
   for (const [title, programs] of Object.entries(HOSTS))
     it(`tells an open, a closed and a silent port apart with ${title}`, async function () {
-      if (Object.values(programs).some((program) => locate(program) === undefined)) this.skip();
+      const absent = Object.values(programs).find((program) => locate(program) === undefined);
+      if (absent !== undefined) skipSaying(this, `${absent} is not installed`);
       const host = hostWith((bin) => {
         for (const [name, program] of Object.entries(programs)) fs.symlinkSync(locate(program)!, path.join(bin, name));
       });
