@@ -4,7 +4,7 @@ import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
 const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 2000];
-/** The seeds of the soak that have failed. */
+/** Seeds that once failed in the soak. */
 const FAILED_SEEDS = [104_438];
 
 describe('a backup repository, in random sequences on a simulated cluster', function () {
