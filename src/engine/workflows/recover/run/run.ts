@@ -155,8 +155,10 @@ class Run {
           next: [undoRunCommand(runCase.directory)],
         },
       );
-    const isRebuilt = runCase.journal.rebuild !== null;
-    const survey = await surveyHosts({ ...options, isRebuilt }, missing, (host) => readAhead(host, runCase, options));
+    const survey = await surveyHosts(options, missing, {
+      meanwhile: (host) => readAhead(host, runCase, options),
+      isRebuilt: async () => runCase.journal.rebuild !== null,
+    });
     const chosen = await this.choose(survey);
     const { journal } = this.runCase;
     const { pick, forecast, course: decided } = withFirstLoss(chosen, this.runCase);

@@ -45,21 +45,27 @@ export async function onReachable<T>(
   return { found, missing };
 }
 
+interface SurveyCalls {
+  /** Is given each host whose server does not serve, if other hosts keep the survey waiting. */
+  readonly meanwhile: (host: SurveyedHost) => Promise<unknown>;
+  /** Whether an unfinished run has made a cluster of its own on these hosts. */
+  readonly isRebuilt: (hosts: readonly SurveyedHost[]) => Promise<boolean>;
+}
+
 /**
  * Observes the hosts, and refuses to go on if one of them answers and cannot be used.
  * @param missing Hosts that are already known not to answer.
- * @param meanwhile Is given each host whose server does not serve, if other hosts keep the survey waiting.
  */
 export async function surveyHosts(
-  options: RunOptions & { readonly isRebuilt: boolean },
-  missing: readonly HostError[] = [],
-  meanwhile?: (host: SurveyedHost) => Promise<unknown>,
+  options: RunOptions,
+  missing: readonly HostError[],
+  { meanwhile, isRebuilt }: SurveyCalls,
 ): Promise<Survey> {
   const timers: NodeJS.Timeout[] = [];
   const begun: Promise<unknown>[] = [];
   const onHost = (host: SurveyedHost): void => {
     // The data of a healthy server must not be copied because of a time-out.
-    if (meanwhile !== undefined && host.cluster.isKnown && host.cluster.value === null)
+    if (host.cluster.isKnown && host.cluster.value === null)
       timers.push(setTimeout(() => begun.push(Promise.allSettled([meanwhile(host)])), PATIENCE_MS));
   };
   const servers = options.hosts.map(
@@ -72,7 +78,7 @@ export async function surveyHosts(
     for (const timer of timers) clearTimeout(timer);
     return Promise.all(begun);
   });
-  const obstacle = findObstacleToRun({ hosts, failures }, options);
+  const obstacle = findObstacleToRun({ hosts, failures }, { ...options, isRebuilt: await isRebuilt(hosts) });
   if (obstacle !== undefined) throw obstacle;
   const allMissing = failures.filter(mayBeLost);
   const [first] = allMissing;
