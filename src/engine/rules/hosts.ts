@@ -19,6 +19,11 @@ export const RUNNING = {
         'A host that is about to join cannot connect to the peer address of any member, or the servers that have to elect a leader cannot connect to each other.',
       remedy: 'Repair the network between the hosts, and run the command again.',
     },
+    'joins-other-cluster': {
+      cause:
+        'The join settings of a server that is about to start, such as `retry_join`, lead to another cluster that answers. A restored copy would become a part of its original.',
+      remedy: 'Let those settings name only the hosts of this cluster, or name the missing hosts too.',
+    },
     'scaled-down': {
       cause:
         'The cluster would be rebuilt, and its StatefulSet was scaled down, so the claims of voters were not read.',

@@ -21,6 +21,7 @@ export const OVERRIDES = {
     'peers-unreachable',
     'scaled-down',
     'nodes-unreachable',
+    'joins-other-cluster',
   ],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
