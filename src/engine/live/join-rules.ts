@@ -1,6 +1,7 @@
 import { UsageError } from '../errors.ts';
 import type { MemberId } from '../model/raft.ts';
 import type { Connection } from './connection.ts';
+import type { JoinWays } from './join-ways.ts';
 import type { MemberList } from './member-list.ts';
 import type { NewMember } from './membership-rules.ts';
 
@@ -121,6 +122,8 @@ export interface JoinRules {
   readonly introduce:
     | ((server: InstalledServer, own: Connection, cluster: JoinedCluster) => Promise<string | null>)
     | null;
+  /** Null if no setting can take a server that this tool starts into another cluster. */
+  readonly ways: JoinWays | null;
   /** Null if its servers are never sealed. */
   readonly seal: SealRules | null;
 }

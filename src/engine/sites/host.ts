@@ -63,6 +63,8 @@ export interface Container {
 export interface Orchestrator {
   /** The state of all servers of the same workload. */
   readWorkload(): Promise<WorkloadState>;
+  /** Whether a host name or an IP address can stand only for servers of the same workload. */
+  isOwnName(name: string): Promise<boolean>;
   /** Whether a script would have to mount the server's volume a second time. */
   needsHelper(): Promise<boolean>;
   /** Why no helper could change the server's volume once it is stopped, or null if one could. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ProductName, useBed } from '../bed/bed.ts';
 import { ownFlags, run } from '../recover-product.ts';
+import { recoverRun } from '../run-helpers.ts';
 
 /** Settings that leave the address to the server. Nomad also gets a directory of its own for the server's data. */
 const EDITS = {
@@ -67,3 +68,20 @@ for (const product of ['vault', 'nomad', 'consul'] satisfies ProductName[])
 
     if (product !== 'vault') it('finds the address that the settings leave open', () => restoreAll(EDITS[product]));
   });
+
+describe('recover run --snapshot beside the original Vault', function () {
+  this.timeout(180_000);
+  const bed = useBed({ product: 'vault', hosts: 1, spares: 2 });
+
+  it('refuses hosts whose retry_join names the original, and warns with the override', async () => {
+    const saved = await bed().cli(['snapshot', 'save', ...bed().hostFlags([1]), '-o', 'night.snap']);
+    assert.equal(saved.code, 0, saved.stdout + saved.stderr);
+    const refused = await recoverRun(bed(), ['--snapshot', 'night.snap'], [2, 3]);
+    assert.equal(refused.code, 4, refused.said);
+    assert.match(refused.said, /retry_join on vault-3 leads to \S+:8200, where another cluster answers/);
+
+    const warned = await recoverRun(bed(), ['--snapshot', 'night.snap', '--override', 'joins-other-cluster'], [2, 3]);
+    assert.equal(warned.code, 0, warned.said);
+    assert.match(warned.data.risks.join(), /another cluster answers/);
+  });
+});

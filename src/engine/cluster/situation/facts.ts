@@ -186,7 +186,10 @@ export interface Questions {
    * What stands in the way of stopping, configuring and starting the server on a host. `joins` is a host of the cluster
    * that the server is going to join, if that cluster serves already.
    */
-  server: { about: { host: string; change: 'restart' | 'first' | 'join'; joins?: string }; answer: Forecast };
+  server: {
+    about: { host: string; change: 'restart' | 'first' | 'join'; joins?: string; isRebuilt?: true };
+    answer: Forecast;
+  };
   /** Why this machine could not connect to the server of a host once it runs, or null if it could. */
   connection: { about: { host: string }; answer: InspectorError | null };
   /** The credentials that the cluster will ask for and the operator has not given, or null. */

@@ -15,8 +15,10 @@ export function forecastDecision(notes: Deliberation, decision: Decision): Forec
   const { inquiry } = notes;
   if (notes.facts.installer !== undefined) return mergeForecasts([{ obstacles: notes.obstacles }]);
   const [joins] = hostsWith(decision, 'keep');
+  const isRebuilt = notes.facts.run.rebuild !== null || hostsWith(decision, 'recover', 'restore').length > 0;
+  const cluster = { ...(joins !== undefined && { joins }), ...(isRebuilt && { isRebuilt }) };
   const servers = decision.hosts.flatMap(({ host, action }): About<'server'>[] =>
-    action === 'keep' ? [] : [{ host, change: CHANGES[action], ...(joins !== undefined && { joins }) }],
+    action === 'keep' ? [] : [{ host, change: CHANGES[action], ...cluster }],
   );
   // Starting servers harms nothing, and is of use even if this machine cannot check the result.
   const changed = servers.some(({ change }) => change !== 'restart') ? servers : [];
@@ -30,7 +32,7 @@ export function forecastDecision(notes: Deliberation, decision: Decision): Forec
     ...logins.map((about): Question => ({ kind: 'credentials', about })),
     ...rebuilds.map((about): Question => ({ kind: 'rebuild', about })),
   ]);
-  return mergeForecasts([
+  const forecast = mergeForecasts([
     ...inquiry.askAll('server', servers),
     { obstacles: notes.obstacles },
     ...inquiry.askAll('rebuild', rebuilds),
@@ -39,6 +41,9 @@ export function forecastDecision(notes: Deliberation, decision: Decision): Forec
       .askAll('credentials', logins)
       .map((missing) => (missing === null ? {} : judgeCredentials(notes, missing))),
   ]);
+  // The other cluster may be the old one, of which another obstacle says more.
+  const rank = (error: Error): number => Number(error instanceof RefusedError && error.rule === 'joins-other-cluster');
+  return { ...forecast, obstacles: forecast.obstacles.toSorted((a, b) => rank(a) - rank(b)) };
 }
 
 /** A server that has answered has shown that it can be reached. */

@@ -67,6 +67,8 @@ export const joinRules: JoinRules = {
     return server.runProgram([...init, `--service-machine=${machine}`]);
   },
   introduce: null,
+  // A joiner loses its initialMembers, and waits for a leader that has added it.
+  ways: null,
   seal: null,
 };
 

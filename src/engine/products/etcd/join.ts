@@ -45,6 +45,8 @@ export const joinRules: JoinRules = {
     });
   },
   introduce: null,
+  // A joiner gets a new initial-cluster or a log, and members reject the messages of another cluster id.
+  ways: null,
   seal: null,
 };
 

@@ -9,6 +9,8 @@ import {
 import { isRecord } from '../../model/is-record.ts';
 
 const RETRY_JOIN = 'retry-join';
+/** The entries of Consul's earlier files, to which a later file only adds. */
+export const SHADOWED_RETRY_JOIN = 'earlier.retry-join';
 /** Nomad does not start if its server block has `server_join` and one of these older settings. */
 const OLDER_JOIN_KEYS = ['retry_join', 'start_join', 'retry_max', 'retry_interval'];
 const HAS_OLDER_JOIN = 'server.has-older-join';
@@ -16,9 +18,22 @@ const HAS_OLDER_JOIN = 'server.has-older-join';
 /** Reads the addresses that an agent joins. Those in Nomad's client block are for the client alone. */
 export function addJoinList(settings: Settings, content: Readonly<Record<string, unknown>>): void {
   const server = block(content['server']);
-  const list = block(server['server_join'])['retry_join'] ?? server['retry_join'] ?? content['retry_join'];
-  if (list != null) settings.set(RETRY_JOIN, joinItems([list].flat().filter((item) => typeof item === 'string')));
+  const ofNomad = (key: string): unknown => block(server['server_join'])[key] ?? server[key];
+  const append = (name: string, items: readonly string[]): void => {
+    if (items.length > 0) settings.set(name, joinItems([...new Set([...splitItems(settings.get(name)), ...items])]));
+  };
+  if (content['retry_join'] != null) append(SHADOWED_RETRY_JOIN, splitItems(settings.get(RETRY_JOIN)));
+  const list = ofNomad('retry_join') ?? content['retry_join'];
+  if (list != null) settings.set(RETRY_JOIN, joinItems(listTexts(list)));
+  // These have the names of their flags.
+  append('join', listTexts(ofNomad('start_join') ?? content['start_join']));
+  append('retry-join-wan', listTexts(content['retry_join_wan']));
+  append('join-wan', listTexts(content['start_join_wan']));
   if (OLDER_JOIN_KEYS.some((key) => key in server)) settings.set(HAS_OLDER_JOIN, 'true');
+}
+
+function listTexts(value: unknown): string[] {
+  return [value].flat().filter((item) => typeof item === 'string');
 }
 
 /** In JSON that is converted from HCL, a block is a list of one record. */

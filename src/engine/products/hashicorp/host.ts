@@ -214,7 +214,7 @@ export const host: HostRules = {
     cert: ['cert-file'],
     key: ['key-file'],
   },
-  lists: ['retry-join'],
+  lists: ['retry-join', 'join', 'retry-join-wan', 'join-wan'],
   switches: ['bootstrap', 'server', 'enabled'],
   addNestedSettings,
   completeSettings,

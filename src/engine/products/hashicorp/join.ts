@@ -17,6 +17,7 @@ import { shellQuote } from '../../model/shell-quote.ts';
 import type { HttpAnswer, HttpRequest } from '../../system/http.ts';
 import { hostOf, joinAddress, splitAddress } from '../../system/route.ts';
 import { describeLostAgentToken } from './agent-token.ts';
+import { joinWays } from './join-ways.ts';
 import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
@@ -119,6 +120,7 @@ function gossipRules(gossip: Gossip): JoinRules {
       if (first !== undefined) await ask(gossip.kind, own, gossip.joinPath(first.address), { method: 'PUT' });
       return null;
     },
+    ways: joinWays[gossip.kind],
     seal: null,
   };
 }
@@ -248,6 +250,7 @@ const vault: JoinRules = {
   draftSettings: async () => ({ changes: new Map(), standIns: [] }),
   initialise: null,
   introduce: joinVault,
+  ways: joinWays.vault,
   seal,
 };
 

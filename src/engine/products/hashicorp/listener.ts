@@ -40,11 +40,15 @@ export function addListenerSettings(settings: Settings, { content }: Configurati
   for (const block of all) addRepeatedBlock(settings, 'listeners', { ...VAULT_DEFAULTS, ...block });
   for (const block of joins.flatMap((raft) => records(raft['retry_join']).flatMap(separateBlocks))) {
     addRepeatedBlock(settings, 'joins', block);
+    if (block['auto_join'] != null) settings.set(HAS_AUTO_JOIN, 'true');
     // Only the name is kept, because a correct value may be a private key.
     const misused = PEM_KEYS.find((key) => typeof block[key] === 'string' && /^\.?\/.*$/.test(block[key]));
     if (misused !== undefined) settings.set(PATH_AS_PEM, misused);
   }
 }
+
+/** The value of auto_join is not kept, because it may hold the credentials of a cloud. */
+export const HAS_AUTO_JOIN = 'joins.has-auto-join';
 
 const PEM_KEYS = ['leader_ca_cert', 'leader_client_cert', 'leader_client_key'];
 /** Names a key of retry_join that takes PEM text, and was given a path. */

@@ -191,6 +191,11 @@ export class PodHost implements Host, Container, Orchestrator {
     return readWorkloadState(await this.session.workload());
   }
 
+  async isOwnName(name: string): Promise<boolean> {
+    const workload = await this.session.workload();
+    return workload.isOwnService(name) || (await workload.findPodAt(name)) !== null;
+  }
+
   async needsHelper(): Promise<boolean> {
     return !this.avoidsHelpers && !(await (await this.openOwn()).canRead());
   }

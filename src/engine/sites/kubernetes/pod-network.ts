@@ -21,8 +21,7 @@ export class PodNetwork {
 
   async forward(address: string): Promise<string> {
     const pod = await this.findPodAt(address);
-    if (pod === null)
-      throw new HostError(this.name, 'forwarding', `${address} is not a pod of the same StatefulSet`, '');
+    if (pod === null) return (await this.openRelay()).forward(address);
     const { port } = splitAddress(address);
     const lost = await this.findLostAddress(pod, port);
     return lost === null ? (await this.session.forwardTo(pod, port)).address() : (await this.openRelay()).forward(lost);

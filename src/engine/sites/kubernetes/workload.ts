@@ -199,12 +199,18 @@ export class Workload {
     }
   }
 
+  /** Whether a host name is that of the Service which gives the pods their names. */
+  isOwnService(host: string): boolean {
+    const expected = [this.set.spec.serviceName, this.api.namespace, 'svc'];
+    const parts = host.toLowerCase().split('.');
+    return parts.every((part, at) => at >= expected.length || part === expected[at]);
+  }
+
   /** The pod that a host name or an IP address stands for, or null if it is not one of these. */
   async findPodAt(host: string): Promise<string | null> {
     if (net.isIP(host) === 0) {
       const [pod = '', ...domain] = host.toLowerCase().split('.');
-      const expected = [this.set.spec.serviceName, this.api.namespace, 'svc'];
-      const isOurs = domain.every((part, at) => at >= expected.length || part === expected[at]);
+      const isOurs = domain.length === 0 || this.isOwnService(domain.join('.'));
       return isOurs && pod.replace(/-\d+$/, '') === this.name && pod !== this.name ? pod : null;
     }
     const pods = await Promise.all(this.podNames.map((name) => this.api.get('pods', name)));

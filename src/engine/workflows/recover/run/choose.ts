@@ -11,6 +11,7 @@ import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { findCutOff, findSplitMajority } from '../../../operations/observe/links.ts';
+import { findOutsideJoins } from '../../../operations/observe/outside-joins.ts';
 import { costlyProbes } from '../../../operations/observe/probes.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { forecastServer, orObstacle } from '../../../operations/rejoin/forecast.ts';
@@ -89,6 +90,9 @@ function listAtJoin(
 /** Also answers the questions about the backup and the obstacles, and keeps what it has opened for the steps. */
 class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   private readonly replays = new Map<string | null, Replay | undefined>();
+  private readonly servers: readonly HostServer[];
+  /** The peer addresses of the old voters that did not answer. */
+  private readonly silent: string[] = [];
 
   constructor(private readonly sources: Sources) {
     const { survey, runCase, options } = sources;
@@ -97,6 +101,14 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       (survey.hosts[0] as SurveyedHost).server.product,
       costlyProbes(options.access, disksOf(runCase, options)),
     );
+    this.servers = survey.hosts.map(({ server }) => server);
+  }
+
+  override async otherVoters(about: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
+    const answers = await super.otherVoters(about);
+    const silent = about.voters.filter(({ id }) => answers.some((each) => each.id === id && each.life === 'silent'));
+    this.silent.push(...silent.flatMap(({ addresses }) => addresses));
+    return answers;
   }
 
   async laterWrites({ host }: About<'laterWrites'>): Promise<AnswerTo<'laterWrites'>> {
@@ -127,13 +139,15 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     return { ...described, isReplayed: replay !== undefined, refusal, doubt: risk };
   }
 
-  async server({ host, change, joins }: About<'server'>): Promise<Forecast> {
+  async server(about: About<'server'>): Promise<Forecast> {
+    const { host, change, joins } = about;
     const joiner = this.host(host);
     const list = joins === undefined ? undefined : provenCluster(this.host(joins))?.list;
     const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
     const cluster = list && { list: listAtJoin(list, joiner, this.sources.survey.hosts, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
-    const [forecast, cutOff] = await Promise.all([
+    const [outside, forecast, cutOff] = await Promise.all([
+      this.forecastJoins(about, list),
       orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster)),
       // After a rebuild, the members may block this host as an old voter until it joins.
       joins === undefined || this.sources.runCase.journal.rebuild !== null
@@ -143,6 +157,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     const findings = change === 'restart' ? (this.disks.get(host)?.evidence.findings ?? []) : [];
     return mergeForecasts([
       forecast,
+      outside,
       { warnings: describeBarredStart(joiner.server, findings) },
       {
         warnings:
@@ -150,6 +165,24 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       },
       { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] },
     ]);
+  }
+
+  private async forecastJoins(
+    { host, change, isRebuilt }: About<'server'>,
+    list: MemberList | undefined,
+  ): Promise<Partial<Forecast>> {
+    const { server, isRunning } = this.host(host);
+    const isRestart = change === 'restart';
+    // Such a server is only waited for.
+    if (isRestart && isRunning) return {};
+    const { access, overrides } = this.sources.options;
+    const recorded = [
+      ...[...this.disks.values()].flatMap(({ evidence }) => evidence.report.confState?.members ?? []),
+      ...(gatherFacts(this.sources).run.oldVoters?.voters ?? []),
+    ].flatMap(({ addresses }) => addresses);
+    const cluster = { hosts: this.servers, list, isRebuilt, recorded, silent: this.silent };
+    const isOverridden = overrides?.includes('joins-other-cluster') === true;
+    return findOutsideJoins(server, cluster, access, { isRestart, isOverridden });
   }
 
   connection({ host }: About<'connection'>): Promise<InspectorError | null> {
