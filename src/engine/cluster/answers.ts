@@ -14,11 +14,14 @@ import { compareWithKeptLog } from './kept-log.ts';
 import { askServer, type Probes } from './observe.ts';
 import { Rankings } from './rankings.ts';
 import type { About, AnswerTo, NetworkFacts, Rebuild } from './situation/facts.ts';
+import { findMember } from './situation/members.ts';
 import type { StateDifference } from './verdicts.ts';
 import { type ObservedHost, provenCluster } from './view.ts';
 
 /** Longer than two failed elections of any product. */
 const ELECTION_MS = 30_000;
+/** Autopilot judges a server every 10 s. */
+const SETTLE_MS = 30_000;
 const LEADER_POLL_MS = 500;
 const LEADER_ASK_MS = 3000;
 /** A leader that deposes itself serves for a moment, so it has to be seen this often in one term. */
@@ -127,6 +130,16 @@ export class ClusterAnswers<Server> extends Rankings<Disk<Server>> implements Pa
     return (
       (await waitUntil(isSteady, { timeoutMs: ELECTION_MS, intervalMs: LEADER_POLL_MS, clock: probes.clock })) === true
     );
+  }
+
+  async stalled({ host: name }: About<'stalled'>): Promise<boolean> {
+    const [{ probes }, host] = [this, this.host(name)];
+    const isHealthy = async (): Promise<boolean> => {
+      const list = provenCluster(await askServer(host.server, probes, LEADER_ASK_MS))?.list;
+      return list !== undefined && findMember(list, host)?.healthy === true;
+    };
+    const wait = { timeoutMs: SETTLE_MS, intervalMs: LEADER_POLL_MS, clock: probes.clock };
+    return (await waitUntil(isHealthy, wait)) !== true;
   }
 
   async unwritten({ host }: About<'unwritten'>): Promise<boolean> {

@@ -37,6 +37,7 @@ export async function judgeSituation<Server>(
       network: (about) => answers.network(about),
       // A report describes the present, so it waits for no election. It also has a check of its own for the hashes.
       leader: async () => false,
+      stalled: async () => false,
       states: async () => unknown('they were not asked for'),
       // This adds only to the loss, which a report does not state.
       cutCommands: async () => null,

@@ -10,7 +10,7 @@ export const RUNNING = {
     },
     'start-cannot-help': {
       cause:
-        'A server runs without finding the leader or catching up with it, and the last `recover run` has already waited for it in vain.',
+        'A server runs without finding the leader or catching up with it, and the last `recover run` has already waited for it in vain. Or it lacks no entry, and its leader has called it unhealthy for 30 seconds.',
       remedy:
         'Run `doctor` on the hosts, and repair what it finds. Otherwise give up its data with `--replace <host>`.',
     },

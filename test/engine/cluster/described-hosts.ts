@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
-   failed alone unseen cut earlier unstartable deleted unexamined minutes`.split(/\s+/),
+   stalled failed alone unseen cut earlier unstartable deleted unexamined minutes`.split(/\s+/),
 );
 
 export class Described {
@@ -249,6 +249,8 @@ export class Described {
         const [term, commitIndex] = words['now']?.split(':').map(Number) ?? [];
         return term === undefined ? unknown('it does not say') : observed({ term, commitIndex });
       }
+      case 'stalled':
+        return 'stalled' in words;
       case 'unwritten':
         return 'unwritten' in words;
       case 'laterWrites':

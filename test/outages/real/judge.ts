@@ -44,6 +44,8 @@ function mayHaveForked(story: Story): boolean {
 /** Whether the story can have caused a question. A rule that is not listed here is never justified. */
 export function isJustified(story: Story, question: string): boolean {
   switch (question) {
+    case 'start-cannot-help':
+      return countStruck(story, ['cut']) > 0;
     case 'cut-off':
     case 'quorum-present':
     case 'others-unidentified':

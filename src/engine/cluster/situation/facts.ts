@@ -170,6 +170,8 @@ export interface Questions {
   states: { about: { hosts: readonly string[] }; answer: StateDifference };
   /** Whether one of these running servers gets a leader, and keeps it, within the time that elections take. */
   leader: { about: { hosts: readonly string[] }; answer: boolean };
+  /** Whether the leader goes on calling the member on a host unhealthy, for longer than a start takes to settle. */
+  stalled: { about: { host: string }; answer: boolean };
   ranking: { about: { hosts: readonly string[]; admitsNonVoters?: true }; answer: RankingFacts };
   /** The best that can be saved of the damaged disks among these, with the ranking that has it as its source. */
   salvage: { about: { hosts: readonly string[] }; answer: SalvageFacts };

@@ -36,7 +36,10 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
   const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster, health);
   if (refusal !== null) return refusal;
   const hosts = decideHosts(notes, cluster);
-  const conflict = refuseRepeatedStart(notes, cluster, hosts) ?? compareBackup(notes, cluster, hosts);
+  const conflict = 
+    refuseRepeatedStart(notes, cluster, hosts) ??
+    compareBackup(notes, cluster, hosts) ??
+    refuseIdleStart(notes, cluster, hosts);
   if (conflict !== null) return conflict;
   const isGrowing = hostsWith({ hosts }, 'rejoin', 'join').length > 0;
   if (isGrowing) checkOnlyMember(notes, cluster);
@@ -154,6 +157,33 @@ function refuseRepeatedStart(
       'start-cannot-help',
       `the server on ${stuck.name} runs, and has not ${isBehind(stuck) ? 'caught up with' : 'found'} the leader since the last run waited for it`,
       `Run doctor on the same hosts, which tests the connections between them. To set its data aside, add --replace ${stuck.name}`,
+    ),
+  );
+}
+
+/**
+ * The start of a server that follows its leader only waits. That is of use while it catches up. If it lacks no entry
+ * and stays unhealthy, and the run has nothing else to do, a person has to choose between a restart and new data.
+ */
+function refuseIdleStart(notes: Deliberation, cluster: ServingCluster, hosts: readonly HostDecision[]): Draft | null {
+  const isIdle = (host: HostFacts): boolean => {
+    const member = cluster.hosts.includes(host) ? findMember(cluster.list, host) : undefined;
+    return member !== undefined && !member.healthy && (member.lag ?? 0) === 0;
+  };
+  const awaited = notes.hosts.filter((host) => hostsWith({ hosts }, 'start').includes(host.name) && isIdle(host));
+  if (awaited.length + hostsWith({ hosts }, 'keep').length < hosts.length) return null;
+  const areStalled = notes.inquiry.askAll(
+    'stalled',
+    awaited.map(({ name }) => ({ host: name })),
+  );
+  const [stuck] = awaited;
+  if (stuck === undefined || areStalled.includes(false)) return null;
+  const problem = findMember(cluster.list, stuck)?.problem ?? 'it does not become healthy';
+  return notes.conflict(
+    new RefusedError(
+      'start-cannot-help',
+      `the server on ${stuck.name} already runs and follows the leader, but ${problem}`,
+      `Restart that server, and run this again. To set its data aside instead, add --replace ${stuck.name}`,
     ),
   );
 }
