@@ -120,6 +120,7 @@ describe('simulated outages', () => {
   for (const story of [
     '3/crash:3,lag:2,slow:1,force:1,busy',
     '3/lag:1,lag:3,force:3',
+    '3/crash:1,write,cut:3,start:1',
     '3/wipe:2,lag:1,force:1,busy,off:3,lag:1',
     '3/clone:2:1,force:2,busy',
     '3/lag:2,write,baddb:1,off:3',

@@ -27,7 +27,14 @@ function listActions(world: World, old: ReadonlyMap<Machine, Disk>) {
   const actions: Record<EventKind, (machine: Machine, other: Machine) => void> = {
     write: () => world.write(2),
     busy: () => world.write(15),
-    start: (machine) => world.start(machine),
+    start(machine) {
+      const hadNoLeader = !machine.isRunning && world.leaders.length === 0;
+      world.start(machine);
+      // Vault may never call a node healthy that has completed the majority during a partition.
+      const isParted = world.machines.some(({ isCut }) => isCut);
+      if (world.product === 'vault' && hadNoLeader && isParted && ![null, machine].includes(machine.leader))
+        machine.isStalled = true;
+    },
     slow: (machine) => (machine.misses = 1),
     wipe: (machine) => putDisk(machine, null),
     rollback: (machine) => putDisk(machine, old.get(machine)!),

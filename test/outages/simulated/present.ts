@@ -76,7 +76,7 @@ export function listMembers(world: World, leader: Machine): MemberList {
     addresses: [address],
     role: 'voter' as const,
     isLeader: id === disk.memberId,
-    healthy: following.some((machine) => machine.address === address),
+    healthy: following.some((machine) => machine.address === address && (!machine.isStalled || machine === leader)),
     ...NO_PROGRESS,
   }));
   const revisions = new Set(following.map((machine) => machine.disk!.keys.length));

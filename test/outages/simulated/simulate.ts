@@ -1,6 +1,6 @@
 // Plays a story, and then follows what the tool says, round after round, as an operator who knows where the data is.
 import type { Decided } from '../../../src/engine/cluster/situation/decide.ts';
-import type { Decision } from '../../../src/engine/cluster/situation/decision.ts';
+import { type Decision, hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
 import type { CourseFacts } from '../../../src/engine/cluster/situation/facts.ts';
 import { InspectorError, RefusedError } from '../../../src/engine/errors.ts';
 import { formatCommand } from '../../../src/engine/model/command.ts';
@@ -184,6 +184,10 @@ class Operator {
       return this.follow(await this.preview(answered), answered);
     }
     const { world, outcome } = this;
+    const changed = world.machines.filter(({ name }) => !hostsWith(decision, 'keep').includes(name));
+    const isAwaited = ({ name, isStalled, leader }: Machine): boolean =>
+      isStalled && leader !== null && hostsWith(decision, 'start').includes(name);
+    demand(changed.length === 0 || !changed.every(isAwaited), 'ends', 'the run only waits');
     const check = watchRun(world, decision, flags.keep !== null || flags.overrides.length > 0);
     const { health, failedStarts } = await executeRun(world, decision);
     this.failedStarts = failedStarts;

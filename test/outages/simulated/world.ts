@@ -46,6 +46,8 @@ export class Machine {
   isOn = true;
   isRunning = false;
   isCut = false;
+  /** Whether it follows its leader, which calls it unhealthy until it is started again. */
+  isStalled = false;
   /** What Kubernetes knows of it. With `ran` and `did-not-run`, that is the last report of a lost node. */
   pod: 'reported' | 'ran' | 'did-not-run' | 'pending' | 'scaled-away' = 'reported';
   /** Whether it reaches only the other isolated machines. */
@@ -148,7 +150,7 @@ export class World {
   }
 
   stop(machine: Machine, lastWords = ''): void {
-    Object.assign(machine, { isRunning: false, leader: null, lastWords });
+    Object.assign(machine, { isRunning: false, isStalled: false, leader: null, lastWords });
     const { disk } = machine;
     if (disk === null || this.hasDatabase) return;
     disk.keys = [...disk.snapshot.keys];
