@@ -1,5 +1,6 @@
 import type { RunReport } from '../model/run-report.ts';
 import type { Product } from '../products/product.ts';
+import { describeCutFiles } from './disks/verdict.ts';
 import type { DiskOn } from './disks/reader.ts';
 import { compareHistories, type HistoryComparison, type HousekeepingTest } from './history.ts';
 import type { OperatorFacts } from './pick/facts.ts';
@@ -119,17 +120,20 @@ export class Rankings<Disk extends RankedDisk> {
 }
 
 /** What a recovery from the source of this pick may lose. */
-export function describeLoss({ disks, outcome }: DiskPick<RankedDisk>): RunReport['loss'] {
+export function describeLoss({ disks, outcome, salvaged }: DiskPick<RankedDisk>): RunReport['loss'] {
   const { loss, source } = outcome.report;
   const { verdict, safeTo } = loss;
   const statement =
-    verdict === 'unknown' && loss.inDoubt === null && safeTo > 0
+    verdict === 'unknown' && loss.inDoubt === null && safeTo > 0 && outcome.report.quorum.voters !== 1
       ? `Entries up to ${safeTo} are safe. Whether the lost members committed more without ${source} is unknown.`
       : loss.statement;
-  const reading = disks.find(({ host }) => host.name === source)?.reading ?? null;
+  const disk = disks.find(({ host }) => host.name === source);
+  const reading = disk?.reading ?? null;
+  // A salvage says itself what it takes from such files.
+  const cut = disk === undefined || verdict === 'none' || salvaged !== undefined ? [] : describeCutFiles(disk.evidence);
   const time = reading === null || source === null ? null : describeLossTime(source, loss, reading);
   return {
     verdict: verdict === 'unknown' ? 'possible' : verdict,
-    lines: time === null ? [statement] : [statement, time],
+    lines: [statement, ...cut, ...(time === null ? [] : [time])],
   };
 }

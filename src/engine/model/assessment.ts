@@ -36,6 +36,8 @@ interface FindingEffect {
   whyNotCounted?: string;
   /** The state machine's content cannot be read in full, and can only be rebuilt from the log. */
   isStateLost?: true;
+  /** The finding's `file` may hold writes that the member has acknowledged, and that its log has lost. */
+  holdsCutWrites?: true;
   /** The finding's `fix` says what is left to do when this is the last member and it cannot be the source. */
   namesWayOut?: true;
 }

@@ -3,6 +3,7 @@ import { showList } from '../../model/measure-words.ts';
 import type { RunReport } from '../../model/run-report.ts';
 import type { Salvage } from '../../model/salvage.ts';
 import { serversOf } from '../../model/snapshot-file.ts';
+import { describeCutFiles } from '../disks/verdict.ts';
 import { describeCut, worstLoss } from '../verdicts.ts';
 import { type HostFacts, mayHaveFiles, provenCluster } from '../view.ts';
 import { noteMoves, noteUnlistedAddress } from './addresses.ts';
@@ -49,6 +50,12 @@ export function noteCutCommands(notes: Deliberation, { name }: HostFacts): void 
   if (!product.forcingCutsLog || run.rebuild !== null || installer !== undefined) return;
   const cut = notes.inquiry.ask('cutCommands', { host: name });
   if (cut !== null) notes.earlierLosses.push(describeCut(name, cut));
+}
+
+/** No other member gives the only voter back what it has cut from its own log. */
+function noteCutFiles(notes: Deliberation, source: ReadDisk): void {
+  const lines = votersOn(source).length === 1 ? describeCutFiles(source.evidence) : [];
+  if (lines.length > 0) notes.earlierLosses.push({ verdict: 'possible', lines });
 }
 
 /** Recovers the only voter from its own data, so that new members get its database instead of its log. */
@@ -197,6 +204,7 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   if (isOnlyVoter) noteCutCommands(notes, source.host);
   if (startable !== null && !notes.isOverridden('quorum-present')) {
     if (isOnlyVoter && needsNewLog(notes, source.host)) return renewLog(notes, source.host);
+    noteCutFiles(notes, source);
     return { ...startMajority(notes, startable, source), ...cluster };
   }
   const restored = backup === null ? null : preferBackup(notes, backup, ranking, source);

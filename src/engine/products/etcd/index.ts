@@ -37,7 +37,7 @@ const store: Store = {
       'db-unreadable': { isStateLost: true },
       'db-truncated': { isStateLost: true },
       'db-check': { isStateLost: true },
-      'wal-repaired': { whyNotCounted: 'etcd cut intact entries off its log' },
+      'wal-repaired': { whyNotCounted: 'etcd cut intact entries off its log', holdsCutWrites: true },
     },
     loadReader: async () => (await import('./disk/reader.ts')).etcdReader,
     async loadDecoders() {

@@ -6,6 +6,7 @@ import type { OperatorFacts } from '../../../../src/engine/cluster/pick/facts.ts
 import { compareDisks } from '../../../../src/engine/cluster/pick/open-survey.ts';
 import { examine } from '../../../../src/engine/cluster/pick/pick.ts';
 import { searchSalvage } from '../../../../src/engine/cluster/pick/salvage.ts';
+import { describeLoss, pickAmong } from '../../../../src/engine/cluster/rankings.ts';
 import { etcdReader } from '../../../../src/engine/products/etcd/disk/reader.ts';
 import { chooseSource } from '../../../../src/engine/workflows/recover/plan/refusals.ts';
 import { overwrite } from '../../../helpers/bolt-damage.ts';
@@ -82,6 +83,17 @@ describe('the choice between an intact etcd member and one with later entries be
     fs.copyFileSync(file, `${file}.broken`);
     fs.truncateSync(file, byteOffset);
     assert.equal((await choose({ acked: [{ term: 2, index: 7000 }] })).source, 'n2');
+  });
+
+  it('names that copy and its entries in the loss of a recovery without a salvage', () => {
+    const { file, byteOffset } = loseEntries(7000, 7005);
+    fs.copyFileSync(file, `${file}.broken`);
+    fs.truncateSync(file, byteOffset);
+    const reading = etcdReader.read(members.n2, {});
+    const evidence = collectEvidence(reading, { label: 'n2', tool: 'test' });
+    const { verdict, lines } = describeLoss(pickAmong([{ host: { name: 'n2' }, reading, evidence }] as never));
+    assert.equal(verdict, 'possible');
+    assert.match(lines.join(' '), /On n2, .* entries 700\d-7318 are whole in it.* keep \S+\.wal\.broken/);
   });
 
   it('refuses to drop entries in doubt that the salvage applies itself', () => {
