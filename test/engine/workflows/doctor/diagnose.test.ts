@@ -132,6 +132,11 @@ describe('the diagnosis of doctor', () => {
     assert.equal(decide(a, EMPTY, host('c', 'old', true))[1], RECOVER);
   });
 
+  it('calls the data of a single member damaged if it has to be rebuilt', () => {
+    const data = { ...DATA, confState: { voters: ['a'] } };
+    assert.deepEqual(decide({ data, disk: 'voters=a unstartable' }), ['data-damaged a', RECOVER]);
+  });
+
   it('counts the voters that were not named', () => {
     assert.deepEqual(decide(WAITS), ['majority-lost ', RECOVER]);
     assert.deepEqual(decide({}), ['stopped a', RECOVER]);

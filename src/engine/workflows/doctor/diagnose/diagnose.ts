@@ -165,6 +165,8 @@ function findLostMajority(facts: DiagnosisFacts, all: readonly ServerFault[]): D
   const isPart = hostFindings.length < countVoters(facts) && !all.every(mayBePeerFault);
   const isMisplaced = all.some(({ cause }) => cause === causes.ADDRESS_CHANGED || cause === causes.WRONG_IDENTITY);
   if (lost.length === 0 && (isPart || isMisplaced)) return null;
+  if (!hasMoved && isOnlyMember(facts))
+    return toDiagnosis({ cause: causes.DATA_DAMAGED, evidence: [summary, ...all.flatMap(evidenceOf)] }, all.map(hostOf));
   const cause = lost.length === 0 && hasMoved ? causes.ADDRESS_CHANGED : causes.MAJORITY_LOST;
   const evidence = [summary, ...lost.flatMap(evidenceOf), ...risks];
   const unnamed = countVoters(facts) - hostFindings.length;
@@ -173,6 +175,12 @@ function findLostMajority(facts: DiagnosisFacts, all: readonly ServerFault[]): D
       ? [`No host was named for ${counted(unnamed, 'voter')}. With all hosts, doctor shows why they do not vote.`]
       : [];
   return toDiagnosis({ cause, evidence, unconfirmed }, lost.map(hostOf));
+}
+
+/** A cluster of one has no majority to lose. If it has to be rebuilt, that is because of its own data. */
+function isOnlyMember({ situation, hostFindings }: DiagnosisFacts): boolean {
+  if (!situation.isKnown || hostFindings.length !== 1) return false;
+  return situation.value.situation === 'recover' && situation.value.voters === 1;
 }
 
 function describeUnshared({ host, course }: HostFindings): string[] {
