@@ -105,6 +105,20 @@ describe('the reason in a log', () => {
     assert.equal(reasonInLog(log), '==> failed to parse a.hcl: 1 error occurred: invalid config key bogus');
   });
 
+  it('is the record of a panic with its error, and no call in the stack', () => {
+    const stack = [
+      'panic: failed to create WAL',
+      'goroutine 1 [running]:',
+      'panic({0xf3b2a0?, 0xc0001?})',
+      'go.uber.org/zap.(*Logger).Panic(0xc00007e000?, {0x10c1b2d?, 0x14?}, {0xc0001a2000, 0x1, 0x1})',
+      '\tgo.uber.org/zap@v1.17.0/logger.go:227 +0x59',
+      'main.main()',
+    ].join('\n');
+    const record = '{"level":"panic","msg":"failed to create WAL","error":"no space left on device"}';
+    assert.equal(reasonInLog(`${record}\n${stack}`), 'failed to create WAL: no space left on device');
+    assert.equal(reasonInLog(stack), 'panic: failed to create WAL');
+  });
+
   it('is not a line of systemd, if the server has said something', () => {
     assert.equal(reasonInLog("no such user\netcd.service: Failed with result 'exit-code'.\n"), 'no such user');
   });

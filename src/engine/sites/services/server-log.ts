@@ -14,6 +14,9 @@ const TROUBLE = /error|fail|refused|cannot|denied|invalid|not found|no such|not 
 const OF_SYSTEMD =
   /\bsystemd\[\d+\]:|^(?:Start(?:ing|ed) |Stopp(?:ing|ed) |Failed to start |\S+\.service: (?!Failed (?:at step|to )))/;
 
+/** The calls in a stack trace of Go. They are not indented, and may have names such as Panic. */
+const GO_FRAME = /^(?:goroutine \d+ .*:|created by \S+(?: in goroutine \d+)?|panic\(.*\)|[\w/.-]+\.[\w.()*[\]-]+\(.*\))$/;
+
 /** The further lines of an error: the items of a list, hclog's values of several lines, and Vault's API errors. */
 const REST_OF_ERROR = /\n\s*(?:\|[\s|]*|(?=\* |URL: |Code: |error=))/g;
 
@@ -23,17 +26,21 @@ export function reasonInLog(log: string | null): string | null {
     .replaceAll(REST_OF_ERROR, ' ')
     .split('\n')
     .filter((line) => line.trim() !== '');
-  const lines = all.filter((line) => !OF_SYSTEMD.test(line));
+  const lines = all.filter((line) => !OF_SYSTEMD.test(line) && !GO_FRAME.test(line.trimEnd()));
   // A usage text or a stack trace may follow the reason. Their lines are indented.
   const own = lines.filter((line) => !/^\s/.test(line));
-  const line =
-    own.findLast((text) => FATAL.test(text)) ??
-    own.findLast((text) => TROUBLE.test(text)) ??
-    lines.at(-1) ??
-    all.at(-1);
+  const line = findFatal(own) ?? own.findLast((text) => TROUBLE.test(text)) ?? lines.at(-1) ?? all.at(-1);
   if (line === undefined) return null;
   const below = line.trimEnd().endsWith(':') ? ` ${(lines[lines.lastIndexOf(line) + 1] ?? '').trim()}` : '';
   return showLogLine(`${withoutFraming(line.trim())}${below}`.replaceAll(': * ', ': '));
+}
+
+/** A logger that panics repeats its message without the error, which only the record before that has. */
+function findFatal(lines: readonly string[]): string | undefined {
+  const fatal = lines.filter((line) => FATAL.test(line));
+  const message = /^panic: (.+?)(?: \[recovered.*\])?$/.exec(fatal.at(-1)?.trim() ?? '')?.[1];
+  if (message === undefined) return fatal.at(-1);
+  return fatal.findLast((line) => !/^panic: /.test(line) && line.includes(message)) ?? fatal.at(-1);
 }
 
 /** Makes a line of a log fit for a sentence. */
