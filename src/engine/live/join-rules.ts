@@ -107,6 +107,8 @@ export interface JoinRules {
   joinSettings(server: InstalledServer, cluster: KnownCluster): Promise<JoinSettings>;
   /** The same as `firstSettings` or `joinSettings`, with stand-ins for what depends on the cluster. */
   draftSettings(server: InstalledServer, change: 'first' | 'join', issuing: Issuing): Promise<DraftedSettings>;
+  /** The room that an empty server reserves for its log when it starts. Absent if it reserves none. */
+  readonly firstLogBytes?: number;
   /** Creates the data directory after the settings were changed. Null if the server does that itself. */
   readonly initialise: ((server: InstalledServer, cluster: JoinedCluster) => Promise<void>) | null;
   /**

@@ -98,11 +98,10 @@ async function forecastStart(server: HostServer, isOnlyMember = false): Promise<
 }
 
 /**
- * A follower of Consul or Nomad keeps running on a full disk, and no start makes it catch up. This is checked only
+ * On a full disk a server ends again, or keeps running and never catches up, as Consul does. This is checked only
  * while a cluster serves, so that one full disk never holds back the start of a majority.
  */
-async function forecastFullDisk({ data, service }: HostServer): Promise<Partial<Forecast>> {
-  if ((await unlessFailed(service.isRunning())) !== true) return {};
+async function forecastFullDisk({ data }: HostServer): Promise<Partial<Forecast>> {
   const problems = await unlessFailed(findUnwritable(data.host, [{ path: data.dataDir, bytes: SMALL_BYTES }]));
   return { obstacles: (problems ?? []).flatMap((problem) => (problem instanceof FullDiskError ? problem : [])) };
 }
@@ -162,7 +161,7 @@ async function forecastWrites(
   }
   const edited = [...new Set(trials.flatMap(({ files }) => files))];
   const needsState = trials.some(({ files, isNeeded }) => isNeeded && files.length > 0);
-  const others = [...created, ...otherWrites(server, change, needsState)];
+  const others = [...created, ...(await otherWrites(server, change, needsState))];
   const problems = await findUnwritable(host, [...edited.map((path) => ({ path, bytes: SMALL_BYTES })), ...others]);
   const described = mergeForecasts(
     trials.map((trial) => describeTrial(host.name, trial, (file) => problems[edited.indexOf(file)] ?? null)),
@@ -190,7 +189,7 @@ async function forecastContainer(
   const barrier = await server.host.orchestrator?.findHelperObstacle();
   if (barrier != null) return { obstacles: [barrier] };
   const { changes } = await draftSettings(server, installedServer(server), change, issuing, cluster);
-  const problems = await findUnwritable(server.data.host, otherWrites(server, change, false));
+  const problems = await findUnwritable(server.data.host, await otherWrites(server, change, false));
   const unchangeable = changes.size === 0 ? [] : [fixedSettingsError(server, changes)];
   return { obstacles: [...unchangeable, ...problems.flatMap((problem) => problem ?? [])] };
 }
@@ -208,15 +207,17 @@ async function draftSettings(
 }
 
 /** What is written apart from the settings: the member's data, a parked manifest, and what the host remembers. */
-function otherWrites(server: HostServer, change: ServerChange, hasEdits: boolean): PlannedWrite[] {
+async function otherWrites(server: HostServer, change: ServerChange, hasEdits: boolean): Promise<PlannedWrite[]> {
   const { service, data, launch, nextStart } = server;
   const fixed = (nextStart?.fixed ?? []).map((name) => ({ name }));
   const needsState = hasEdits || service.kind === 'commands' || needsNote(sourceOf(server), fixed);
   const directories = change === 'restart' ? [] : [data.dataDir, data.walDir ?? []].flat();
+  const { firstLogBytes = SMALL_BYTES } = await server.product.loadJoinRules();
+  const roomToJoin = (path: string): number => (path === directories.at(-1) ? firstLogBytes : SMALL_BYTES);
   return [
     ...(needsState ? [{ path: null, bytes: SMALL_BYTES }] : []),
     ...(service.kind === 'static-pod' && launch !== undefined ? [{ path: launch.file, bytes: 0 }] : []),
     // The room for a rebuilt member depends on its plan, and is checked with that.
-    ...directories.map((path) => ({ path, bytes: change === 'join' ? SMALL_BYTES : 0 })),
+    ...directories.map((path) => ({ path, bytes: change === 'join' ? roomToJoin(path) : 0 })),
   ];
 }

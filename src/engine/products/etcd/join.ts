@@ -32,6 +32,7 @@ export const joinRules: JoinRules = {
     const members = [{ name: STAND_IN, addresses: [`https://${STAND_IN}:2380`] }];
     return { changes: joinSettings(server, { members }).changes, standIns: ['initial-cluster'] };
   },
+  firstLogBytes: 64_000_000,
   initialise: null,
   // With a log, etcd ignores its initial-cluster settings. It answers the leader at the address in the leader's request.
   async writeFirstData(directory, ids) {

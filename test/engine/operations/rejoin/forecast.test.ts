@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import type { Host } from '../../../../src/engine/sites/host.ts';
+import { localHost } from '../../../helpers/local-host.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
 import type { Forecast } from '../../../../src/engine/model/forecast.ts';
 import { type ExpectedCluster, forecastServer } from '../../../../src/engine/operations/rejoin/forecast.ts';
@@ -82,6 +85,16 @@ describe('forecastServer', () => {
         if (typeof line === 'string') assert.equal(lines[at], line);
         else assert.match(lines[at] ?? '', line);
     });
+
+  it('sees that a disk with a few megabytes left is too full for the first log of etcd', async () => {
+    const host = configure({ 'etcd.yml': ETCD, 'bin/stat': '#!/bin/sh\necho 1000 10 1048576 1000 500\n' });
+    fs.chmodSync(host.at('bin/stat'), 0o755);
+    const found = await host.find('etcd.yml', { serviceStop: 'false', serviceStart: 'false' });
+    const nearlyFull = localHost('db-1', { PATH: `${host.at('bin')}:${process.env['PATH']}` });
+    const run: Host['run'] = (script, ...rest) => (script.includes('is_full') ? nearlyFull : host.host).run(script, ...rest);
+    const { obstacles } = await forecastServer({ ...found, host: { ...found.host, run } }, 'join', {});
+    assert.match(obstacles.map(({ message }) => message).join('\n'), /^\S+\/data on db-1 cannot be written: .* is full/);
+  });
 
   it('needs no edit if the settings list the known cluster in another order', async () => {
     const list = { members: [{ name: 'b', addresses: ['https://192.0.2.2:2380'] }] } as unknown as MemberList;
