@@ -87,6 +87,15 @@ describe('report: the page of recover run', () => {
     assert.deepEqual([undone.verdict, ...undone.figures], ['NOT RECOVERED', '–', '–', '–', '–']);
   });
 
+  it('calls a killed run partly recovered if its cluster was seen to serve, and has passed its checks', async () => {
+    const killed = { state: 'partial', fullStrengthAt: null, voters: { healthy: 0, wanted: 3 } } as const;
+    const endingWith = async (step: 'join' | 'verify' | 'apply', status: 'interrupted' | 'failed') =>
+      (await page({ ...killed, events: [runEvent(step, 'cp-2', 20, 21, { status })] })).verdict;
+    assert.equal(await endingWith('join', 'interrupted'), 'PARTLY RECOVERED');
+    assert.equal(await endingWith('verify', 'failed'), 'NOT RECOVERED');
+    assert.equal(await endingWith('apply', 'interrupted'), 'NOT RECOVERED');
+  });
+
   it('reports no outage for a replacement in a cluster that serves', async () => {
     const hosts = [hostRow(1, 'leader', 'keep'), hostRow(2, 'serving', 'keep'), hostRow(3, 'stopped', 'rejoin')];
     const { figures, timeline } = await page({ situation: 'replace', hosts, loss: { verdict: 'none', lines: [] } });

@@ -114,9 +114,19 @@ function buildHeading(run: RunReport): Incident['heading'] {
   };
 }
 
-function judge(run: RunReport): ReportPage['verdict'] {
+function judge(run: ReportedRun): ReportPage['verdict'] {
   if (run.state === 'done') return 'RECOVERED';
-  return run.state === 'partial' && isServing(run) ? 'PARTLY RECOVERED' : 'NOT RECOVERED';
+  const serves = hasCountedVoters(run) ? isServing(run) : wasLastSeenServing(run);
+  return run.state === 'partial' && serves ? 'PARTLY RECOVERED' : 'NOT RECOVERED';
+}
+
+/** Whether the cluster was seen to serve, and nothing since has rebuilt it again or found fault with it. */
+function wasLastSeenServing({ servingAt, events, isUndoing }: ReportedRun): boolean {
+  if (servingAt === null || isUndoing) return false;
+  const later = events.filter(({ startedAt, endedAt }) => Date.parse(endedAt ?? startedAt) > Date.parse(servingAt));
+  const hasFailed = (step: RunStep): boolean => later.findLast((event) => event.step === step)?.status === 'failed';
+  const isRebuiltAgain = later.some(({ step }) => ['backup', 'plan', 'apply', 'restore'].includes(step));
+  return !isRebuiltAgain && !hasFailed('verify') && !hasFailed('check');
 }
 
 function isServing(run: RunReport): boolean {
@@ -151,7 +161,8 @@ function hasCountedVoters({ state, voters, events, isUndoing }: ReportedRun): bo
 }
 
 function describeEnd(run: RunReport): string {
-  if (!hasCountedVoters(run)) return 'The run is not finished, and has not counted the healthy voters.';
+  const seen = wasLastSeenServing(run) ? 'The cluster was seen to serve. ' : '';
+  if (!hasCountedVoters(run)) return `${seen}The run is not finished, and has not counted the healthy voters.`;
   return `${isServing(run) ? 'The cluster serves, but only' : 'The cluster does not serve:'} ${votersWords(run)}.`;
 }
 
