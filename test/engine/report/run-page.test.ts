@@ -96,6 +96,15 @@ describe('report: the page of recover run', () => {
     assert.equal(await endingWith('apply', 'interrupted'), 'NOT RECOVERED');
   });
 
+  it('denies any loss only with the proof of a plan', async () => {
+    const loss = { verdict: 'none', lines: [] } as const;
+    const replaced = await page({ situation: 'replace', loss });
+    assert.match(replaced.says['Data loss (RPO)'] ?? '', /^The cluster keeps every write that its hosts held/);
+    assert.match(JSON.stringify(replaced.tiles[2]), /of the writes that the hosts held/);
+    const recovered = await page({ loss, planFile: writeCase(caseDir, goodCase()) });
+    assert.match(recovered.says['Data loss (RPO)'] ?? '', /^No acknowledged write is lost/);
+  });
+
   it('reports no outage for a replacement in a cluster that serves', async () => {
     const hosts = [hostRow(1, 'leader', 'keep'), hostRow(2, 'serving', 'keep'), hostRow(3, 'stopped', 'rejoin')];
     const { figures, timeline } = await page({ situation: 'replace', hosts, loss: { verdict: 'none', lines: [] } });

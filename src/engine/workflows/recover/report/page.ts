@@ -86,8 +86,21 @@ function buildTimeTiles(incident: Incident): ReportTile[] {
   ];
 }
 
-function buildLossTile({ state, loss: { verdict } }: Incident): ReportTile {
+/**
+ * Only the disks of a majority of several voters prove something about the whole incident. A start, a replacement and
+ * the recovery of an only voter compare what the hosts hold by then, which an earlier attempt may have cut short.
+ */
+function coversWholeIncident({ planFiles }: Incident): boolean {
+  const voters = planFiles?.plan.cluster.members.filter(({ role }) => role === 'voter') ?? [];
+  return voters.length > 1;
+}
+
+function buildLossTile(incident: Incident): ReportTile {
+  const { state, loss } = incident;
+  const { verdict } = loss;
   if (state !== 'begun') return plainTile(RPO_TITLE, NOT_MEASURED, null);
+  if (verdict === 'none' && !coversWholeIncident(incident))
+    return plainTile(RPO_TITLE, verdict, null, 'of the writes that the hosts held');
   const isKnown = verdict === 'none' || verdict === 'certain';
   return plainTile(RPO_TITLE, verdict, isKnown ? verdict === 'none' : null, 'of acknowledged writes');
 }
@@ -114,13 +127,19 @@ function describeTimes(incident: Incident): string {
   return parts.join(' ');
 }
 
-function describeLoss({ state, loss }: Incident): string {
+function describeLoss(incident: Incident): string {
+  const { state, loss } = incident;
   if (state === 'undone') return loss.sentences.join(' ');
-  return [lossVerdictWords(loss.verdict), ...loss.sentences].join(' ');
+  return [lossVerdictWords(loss.verdict, coversWholeIncident(incident)), ...loss.sentences].join(' ');
 }
 
 /** Opens the paragraph about the loss. */
-function lossVerdictWords(verdict: LossVerdict): string {
+function lossVerdictWords(verdict: LossVerdict, isWhole: boolean): string {
+  if (verdict === 'none' && !isWhole)
+    return (
+      'The cluster keeps every write that its hosts held when this recovery began. ' +
+      'That does not show whether writes were lost earlier in the incident.'
+    );
   if (verdict === 'none') return 'No acknowledged write is lost, which meets any recovery point objective (RPO).';
   return `Acknowledged writes ${verdict === 'certain' ? 'are' : 'may be'} lost, which counts against your recovery point objective (RPO).`;
 }
