@@ -134,7 +134,9 @@ describe('the diagnosis of doctor', () => {
 
   it('calls the data of a single member damaged if it has to be rebuilt', () => {
     const data = { ...DATA, confState: { voters: ['a'] } };
-    assert.deepEqual(decide({ data, disk: 'voters=a unstartable' }), ['data-damaged a', RECOVER]);
+    // A described disk is either whole or useless, so the override stands for the reason of the rebuild.
+    const disk = 'voters=a\nflags override=quorum-present';
+    assert.deepEqual(decide({ data, disk }), ['data-damaged a', RECOVER]);
   });
 
   it('counts the voters that were not named', () => {

@@ -166,7 +166,10 @@ function findLostMajority(facts: DiagnosisFacts, all: readonly ServerFault[]): D
   const isMisplaced = all.some(({ cause }) => cause === causes.ADDRESS_CHANGED || cause === causes.WRONG_IDENTITY);
   if (lost.length === 0 && (isPart || isMisplaced)) return null;
   if (!hasMoved && isOnlyMember(facts))
-    return toDiagnosis({ cause: causes.DATA_DAMAGED, evidence: [summary, ...all.flatMap(evidenceOf)] }, all.map(hostOf));
+    return toDiagnosis(
+      { cause: causes.DATA_DAMAGED, evidence: [summary, ...all.flatMap(evidenceOf)] },
+      hostFindings.map(({ host }) => host),
+    );
   const cause = lost.length === 0 && hasMoved ? causes.ADDRESS_CHANGED : causes.MAJORITY_LOST;
   const evidence = [summary, ...lost.flatMap(evidenceOf), ...risks];
   const unnamed = countVoters(facts) - hostFindings.length;
@@ -180,7 +183,11 @@ function findLostMajority(facts: DiagnosisFacts, all: readonly ServerFault[]): D
 /** A cluster of one has no majority to lose. If it has to be rebuilt, that is because of its own data. */
 function isOnlyMember({ situation, hostFindings }: DiagnosisFacts): boolean {
   if (!situation.isKnown || hostFindings.length !== 1) return false;
-  return situation.value.situation === 'recover' && situation.value.voters === 1;
+  // A conflict counts no voters. The host may also be a learner of another machine.
+  const { memberId, confState } = hostFindings[0]?.data ?? {};
+  const [voter, ...others] = confState?.voters ?? [];
+  if (situation.value.situation === 'recover') return situation.value.voters === 1;
+  return voter !== undefined && others.length === 0 && voter === memberId;
 }
 
 function describeUnshared({ host, course }: HostFindings): string[] {
