@@ -25,7 +25,7 @@ for (const product of ['vault', 'consul', 'nomad'] as const)
   describe(`live: join settings that lead to a running ${product}`, function () {
     this.timeout(120_000);
     const configure = configuredHosts();
-    const access = accessThroughHosts(() => ({ endpoints: [], tls: null }));
+    const access = accessThroughHosts(() => ({ endpoints: [], tls: null, clusterId: null }));
     let root: string | undefined;
     let lone: LoneServer | undefined;
     before(async function () {
@@ -47,7 +47,10 @@ for (const product of ['vault', 'consul', 'nomad'] as const)
     }
 
     it('refuses a rebuilt server', async () => {
-      assert.match((await forecast({ isRebuilt: true })).join('\n'), /^refused: .*retry_join on db-1 .*another cluster/);
+      assert.match(
+        (await forecast({ isRebuilt: true })).join('\n'),
+        /^refused: .*retry_join on db-1 .*another cluster/,
+      );
     });
 
     it('accepts it if that is the cluster which is kept', async () => {

@@ -50,6 +50,7 @@ export const product: Product = {
     draftSettings: async () => ({ changes: new Map(), standIns: [] }),
     initialise: null,
     introduce: null,
+    ways: null,
     seal: null,
   }),
   upgrade: null,

@@ -36,10 +36,7 @@ export function withCluster(notes: Deliberation, cluster: ServingCluster): Draft
   const refusal = refuseForeignDisk(notes, cluster) ?? refuseNeededVoter(notes, cluster, health);
   if (refusal !== null) return refusal;
   const hosts = decideHosts(notes, cluster);
-  const conflict = 
-    refuseRepeatedStart(notes, cluster, hosts) ??
-    compareBackup(notes, cluster, hosts) ??
-    refuseIdleStart(notes, cluster, hosts);
+  const conflict = findConflict(notes, cluster, hosts);
   if (conflict !== null) return conflict;
   const isGrowing = hostsWith({ hosts }, 'rejoin', 'join').length > 0;
   if (isGrowing) checkOnlyMember(notes, cluster);
@@ -137,6 +134,14 @@ function decideHosts(notes: Deliberation, cluster: ServingCluster): HostDecision
 function isStray({ relations }: Deliberation, host: HostFacts, { hosts }: ServingCluster): boolean {
   if (provenCluster(host) !== null && !hosts.includes(host)) return true;
   return host.isRunning && ['copy', 'forked', 'foreign', 'removed'].includes(relations.get(host) ?? '');
+}
+
+function findConflict(notes: Deliberation, cluster: ServingCluster, hosts: readonly HostDecision[]): Draft | null {
+  return (
+    refuseRepeatedStart(notes, cluster, hosts) ??
+    compareBackup(notes, cluster, hosts) ??
+    refuseIdleStart(notes, cluster, hosts)
+  );
 }
 
 /** The last run has waited in vain for this server. It still runs, so starting it again would do nothing. */

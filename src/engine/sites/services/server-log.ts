@@ -15,7 +15,8 @@ const OF_SYSTEMD =
   /\bsystemd\[\d+\]:|^(?:Start(?:ing|ed) |Stopp(?:ing|ed) |Failed to start |\S+\.service: (?!Failed (?:at step|to )))/;
 
 /** The calls in a stack trace of Go. They are not indented, and may have names such as Panic. */
-const GO_FRAME = /^(?:goroutine \d+ .*:|created by \S+(?: in goroutine \d+)?|panic\(.*\)|[\w/.-]+\.[\w.()*[\]-]+\(.*\))$/;
+const GO_FRAME =
+  /^(?:goroutine \d+ .*:|created by \S+(?: in goroutine \d+)?|panic\(.*\)|[\w/.-]+\.[\w.()*[\]-]+\(.*\))$/;
 
 /** The further lines of an error: the items of a list, hclog's values of several lines, and Vault's API errors. */
 const REST_OF_ERROR = /\n\s*(?:\|[\s|]*|(?=\* |URL: |Code: |error=))/g;
@@ -40,7 +41,7 @@ function findFatal(lines: readonly string[]): string | undefined {
   const fatal = lines.filter((line) => FATAL.test(line));
   const message = /^panic: (.+?)(?: \[recovered.*\])?$/.exec(fatal.at(-1)?.trim() ?? '')?.[1];
   if (message === undefined) return fatal.at(-1);
-  return fatal.findLast((line) => !/^panic: /.test(line) && line.includes(message)) ?? fatal.at(-1);
+  return fatal.findLast((line) => !line.startsWith('panic: ') && line.includes(message)) ?? fatal.at(-1);
 }
 
 /** Makes a line of a log fit for a sentence. */

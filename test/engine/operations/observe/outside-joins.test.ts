@@ -49,7 +49,7 @@ describe('the judgment of join settings', () => {
 describe('the addresses that join settings lead to', () => {
   onlyOnLinux(HOST_SCRIPTS);
   const configure = configuredHosts();
-  const CONSUL = 'server = true\ndata_dir = "@/data"\nbind_addr = "192.0.2.1"\n';
+  const CONSUL = 'server = true\ndata_dir = "@/data"\nbind_addr = "198.51.100.1"\n';
 
   /** No connection is made. The host notes each address, and finds it silent. */
   async function follow(from: string, files: Record<string, string>, cluster: Partial<OwnCluster> = {}) {
@@ -64,19 +64,19 @@ describe('the addresses that join settings lead to', () => {
 
   it('are those of all lists and files of Consul', async () => {
     const files = {
-      'consul.d/a.hcl': `${CONSUL}retry_join = ["192.0.2.2"]\nstart_join = ["192.0.2.3:9"]`,
-      'consul.d/b.hcl': 'retry_join = ["192.0.2.1", "[2001:db8::4]:8301"]\nretry_join_wan = ["192.0.2.5"]',
+      'consul.d/a.hcl': `${CONSUL}retry_join = ["198.51.100.2"]\nstart_join = ["198.51.100.3:9"]`,
+      'consul.d/b.hcl': 'retry_join = ["198.51.100.1", "[2001:db8::4]:8301"]\nretry_join_wan = ["198.51.100.5"]',
     };
     assert.deepEqual(await follow('consul.d', files), {
-      tried: ['192.0.2.2:8301', '192.0.2.3:9', '192.0.2.5:8302', '[2001:db8::4]:8301'],
+      tried: ['198.51.100.2:8301', '198.51.100.3:9', '198.51.100.5:8302', '[2001:db8::4]:8301'],
       warnings: [],
     });
   });
 
   it('are not tried for a host, a member, or a voter that was silent just now', async () => {
-    const files = { 'consul.hcl': `${CONSUL}retry_join = ["db-1", "192.0.2.1", "192.0.2.2", "192.0.2.3"]` };
-    const list = { members: [{ addresses: ['192.0.2.2:8300'] }] } as never;
-    assert.deepEqual((await follow('consul.hcl', files, { list, silent: ['192.0.2.3:8300'] })).tried, []);
+    const files = { 'consul.hcl': `${CONSUL}retry_join = ["db-1", "198.51.100.1", "198.51.100.2", "198.51.100.3"]` };
+    const list = { members: [{ addresses: ['198.51.100.2:8300'] }] } as never;
+    assert.deepEqual((await follow('consul.hcl', files, { list, silent: ['198.51.100.3:8300'] })).tried, []);
   });
 
   it('are unknown with a discovery, whose text is not shown', async () => {

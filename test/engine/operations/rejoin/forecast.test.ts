@@ -91,9 +91,10 @@ describe('forecastServer', () => {
     fs.chmodSync(host.at('bin/stat'), 0o755);
     const found = await host.find('etcd.yml', { serviceStop: 'false', serviceStart: 'false' });
     const nearlyFull = localHost('db-1', { PATH: `${host.at('bin')}:${process.env['PATH']}` });
-    const run: Host['run'] = (script, ...rest) => (script.includes('is_full') ? nearlyFull : host.host).run(script, ...rest);
+    const run: Host['run'] = (script, ...rest) =>
+      (script.includes('is_full') ? nearlyFull : host.host).run(script, ...rest);
     const { obstacles } = await forecastServer({ ...found, host: { ...found.host, run } }, 'join', {});
-    assert.match(obstacles.map(({ message }) => message).join('\n'), /^\S+\/data on db-1 cannot be written: .* is full/);
+    assert.match(obstacles.map(({ message }) => message).join('\n'), /\/data on db-1 cannot be written: .* is full/);
   });
 
   it('needs no edit if the settings list the known cluster in another order', async () => {
