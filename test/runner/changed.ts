@@ -3,6 +3,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT, type Row } from './table.ts';
 
+/** Tests start these by their path, so no import leads to them. */
+const SCRIPT = /^test\/.*\.(sh|pl|mjs|cjs)$/;
+
 /** The files that a file imports by a relative path. */
 export function readImports(file: string): string[] {
   const text = fs.existsSync(path.join(ROOT, file)) ? fs.readFileSync(path.join(ROOT, file), 'utf8') : '';
@@ -13,16 +16,33 @@ export function readImports(file: string): string[] {
 /**
  * A row is touched by a change below a path that it covers, in a file of the tests that it loads, or in a source file
  * that it imports itself. The imports of source files are not followed, because they lead nearly everywhere.
+ * The hooks of mocha count as loaded by every row, and a script as loaded with any file in its folder.
  */
 export function findTouched(rows: readonly Row[], changed: readonly string[], importsOf = readImports): Row[] {
+  if (listHooks().some((hook) => changed.includes(hook))) return [...rows];
+  const scriptFolders = new Set(changed.filter((each) => SCRIPT.test(each)).map(findScriptFolder));
   return rows.filter(({ file, covers }) => {
     const loaded = new Set([file]);
     for (const each of loaded) {
       if (!each.startsWith('test/')) continue;
       for (const imported of importsOf(each)) if (each === file || imported.startsWith('test/')) loaded.add(imported);
     }
+    if ([...loaded].some((each) => scriptFolders.has(path.dirname(each)))) return true;
     return changed.some((each) => loaded.has(each) || covers.some((covered) => isBelow(each, covered)));
   });
+}
+
+/** The settings of mocha, and the files that they make it load. */
+function listHooks(): string[] {
+  const settings = JSON.parse(fs.readFileSync(path.join(ROOT, '.mocharc.json'), 'utf8')) as { require: string[] };
+  return ['.mocharc.json', ...settings.require.map((file) => path.normalize(file))];
+}
+
+/** The nearest folder with TypeScript, because scripts may have a folder of their own. */
+function findScriptFolder(file: string): string {
+  const folder = path.dirname(file);
+  const names = fs.existsSync(path.join(ROOT, folder)) ? fs.readdirSync(path.join(ROOT, folder)) : [];
+  return folder === 'test' || names.some((name) => name.endsWith('.ts')) ? folder : findScriptFolder(folder);
 }
 
 export function isBelow(file: string, place: string): boolean {

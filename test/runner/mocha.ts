@@ -34,20 +34,23 @@ let isInterrupted = false;
 
 /** Each run has a session of its own, which Ctrl-C does not reach. */
 export function endRunsOnSignal(): void {
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => void interrupt());
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.on(signal, () => void endRuns('The tests were interrupted.', 130));
 }
 
-async function interrupt(): Promise<void> {
+/** Ends the running tests without a result, and then this process. */
+export async function endRuns(reason: string, exitCode: number): Promise<void> {
   if (isInterrupted) return;
   isInterrupted = true;
   for (const child of running.keys())
     if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, 'SIGKILL');
   await Promise.all([...running.values()].map(({ group }) => group.remove()));
-  console.error('The tests were interrupted.');
-  process.exit(130);
+  console.error(reason);
+  process.exit(exitCode);
 }
 
 export async function runMocha({ files, options = [], row, log }: MochaRun): Promise<MochaResult> {
+  if (isInterrupted) return new Promise(() => {});
   const claims = openClaims();
   const own = fs.mkdtempSync(path.join(path.dirname(claims), 'report-'));
   const [report, skips] = [path.join(own, 'tests.json'), path.join(own, 'skips.ndjson')];
@@ -83,8 +86,10 @@ export async function runMocha({ files, options = [], row, log }: MochaRun): Pro
   const tests = withSkipReasons(readLines<TestResult[]>(report).flat(), readLines<Skip>(skips));
   const hasReport = fs.existsSync(report);
   fs.rmSync(own, { recursive: true });
-  if (hasFailed(tests) || (code === 0 && hasReport)) return { tests, ...times };
-  const reason = `it ended with ${code ?? 'a signal'}, and reported no failed test`;
+  const hasEndedWell = code === 0 && hasReport;
+  const isEmptyRow = tests.length === 0 && row !== undefined && row !== 'quick';
+  if (hasFailed(tests) || (hasEndedWell && !isEmptyRow)) return { tests, ...times };
+  const reason = hasEndedWell ? 'it ran no test' : `it ended with ${code ?? 'a signal'}, and reported no failed test`;
   return { tests: [...tests, { file: files[0] ?? '', title: 'mocha', state: 'failed', ms: 0, reason }], ...times };
 }
 

@@ -30,6 +30,11 @@ export function hasFailed(tests: readonly TestResult[]): boolean {
   return inState(tests, 'failed').length > 0;
 }
 
+/** Whether any of these tests was carried out, and none lacked a program. */
+export function hasRun(tests: readonly TestResult[]): boolean {
+  return tests.some(({ state }) => state !== 'skipped') && !tests.some((test) => test.lacksProgram);
+}
+
 export function renderCounts(tests: readonly TestResult[]): string {
   const skipped = inState(tests, 'skipped').length;
   const counts = `${inState(tests, 'passed').length} passed, ${inState(tests, 'failed').length} failed`;

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { MochaResult } from './mocha.ts';
+import { hasFailed, hasRun } from './outcome.ts';
 import type { Row } from './table.ts';
 
 export class Results {
@@ -12,15 +13,17 @@ export class Results {
 
   /**
    * A failure is kept like a pass, because a test that passes on a second try has found a fault. A row that lacked a
-   * program is still to be run, unless it has failed too.
+   * program, or has skipped all its tests, is still to be run, unless it has failed too.
    */
   read(row: Row): MochaResult | null {
     const file = this.fileOf(row, 'json');
     if (!fs.existsSync(file)) return null;
     const result = JSON.parse(fs.readFileSync(file, 'utf8')) as MochaResult;
-    const isOpen =
-      result.tests.some((test) => test.lacksProgram) && !result.tests.some(({ state }) => state === 'failed');
-    return isOpen ? null : result;
+    return hasFailed(result.tests) || hasRun(result.tests) ? result : null;
+  }
+
+  forget(row: Row): void {
+    fs.rmSync(this.fileOf(row, 'json'), { force: true });
   }
 
   write(row: Row, result: MochaResult): void {

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { findTouched } from './changed.ts';
-import { listChangedFiles, nameCheckout } from './checkout.ts';
+import { listChangedFiles, nameCheckout, watchCheckout } from './checkout.ts';
+import { lockRuns } from './lock.ts';
 import { runMocha } from './mocha.ts';
 import { renderOutcome, type TestResult } from './outcome.ts';
 import { Results } from './results.ts';
@@ -56,6 +57,13 @@ describe('the runner of the tests', () => {
     assert.equal(chooseNext([FOUR], [ONE, TWO, THREE], idle!), FOUR);
   });
 
+  it('starts the rows that have no measured time first', () => {
+    const [newBed, newRow] = parseTable('release hosts 0 0 five\nrelease cpu 0 0 six') as [Row, Row];
+    const machine = { cores: 2, idleCores: 1 };
+    assert.equal(chooseNext([...ROWS, newRow, newBed], [], machine), newBed);
+    assert.equal(chooseNext([THREE, FOUR, newRow, newBed], [ONE, TWO], machine), newRow);
+  });
+
   it('runs every row once, also across shards', async () => {
     const ran: Row[] = [];
     for (const number of [1, 2]) await runOverlapping(takeShard(ROWS, number, 2), async (row) => void ran.push(row));
@@ -75,24 +83,28 @@ describe('the runner of the tests', () => {
     assert.deepEqual([touched('src/cc/x.ts'), touched('src/shared.ts')], [[], []]);
   });
 
-  it('keeps a failure, and repeats a row that lacked a program', () => {
+  it('keeps a failure, and repeats a row that lacked a program or has skipped everything', () => {
     const results = new Results(directory);
-    const keep = (row: Row, test: Partial<TestResult>): void =>
-      results.write(row, { tests: [test as TestResult], seconds: 1, cpuSeconds: null });
+    const keep = (row: Row, ...tests: Partial<TestResult>[]): void =>
+      results.write(row, { tests: tests as TestResult[], seconds: 1, cpuSeconds: null });
     keep(ONE, { state: 'failed' });
-    keep(TWO, { state: 'skipped', lacksProgram: true });
-    keep(THREE, { state: 'skipped', lacksProgram: false });
+    keep(TWO, { state: 'passed' }, { state: 'skipped', lacksProgram: true });
+    keep(THREE, { state: 'passed' }, { state: 'skipped', lacksProgram: false });
+    keep(FOUR, { state: 'skipped', lacksProgram: false });
     const states = ROWS.map((row) => new Results(directory).read(row)?.tests[0]?.state);
-    assert.deepEqual(states, [undefined, 'failed', undefined, 'skipped', undefined]);
+    assert.deepEqual(states, [undefined, 'failed', undefined, 'passed', undefined]);
+    results.forget(ONE);
+    assert.equal(results.read(ONE), null);
   });
 
+  const git = (...words: string[]) =>
+    execFileSync(
+      'git',
+      ['-c', 'user.name=test', '-c', 'user.email=test@example.com', '-c', 'commit.gpgsign=false', ...words],
+      { cwd: directory, stdio: 'pipe' },
+    );
+
   it('does not take the results of a commit for those of a changed checkout', () => {
-    const git = (...words: string[]) =>
-      execFileSync(
-        'git',
-        ['-c', 'user.name=test', '-c', 'user.email=test@example.com', '-c', 'commit.gpgsign=false', ...words],
-        { cwd: directory, stdio: 'pipe' },
-      );
     git('init');
     git('commit', '--allow-empty', '-m', 'first');
     const names = [nameCheckout(directory)];
@@ -104,6 +116,51 @@ describe('the runner of the tests', () => {
     git('commit', '-m', 'second');
     assert.equal(new Set([...names, nameCheckout(directory)]).size, 4);
     assert.deepEqual([listChangedFiles('HEAD~', directory), listChangedFiles('HEAD', directory)], [['a file'], []]);
+  });
+
+  it('does not take the results with one setting of the tests for those with another', () => {
+    git('init');
+    git('commit', '--allow-empty', '-m', 'first');
+    const settings = [{}, { UPDATE_GOLDEN: '1' }, { MOCHA_OPTIONS: '--grep a' }, { MOCHA_OPTIONS: '--grep b' }];
+    const names = settings.map((env) => nameCheckout(directory, env));
+    assert.equal(new Set(names).size, settings.length);
+    assert.equal(nameCheckout(directory, { TERM: 'dumb' }), names[0]);
+  });
+
+  it('notices the edits during a run, but not a commit or a temporary file', () => {
+    const write = (file: string, text: string): void => fs.writeFileSync(path.join(directory, file), text);
+    git('init');
+    for (const file of ['clean', 'dirty']) write(file, 'first');
+    git('add', '.');
+    git('commit', '-m', 'first');
+    for (const file of ['dirty', 'new']) write(file, 'second');
+    const listEdited = watchCheckout(directory);
+    git('add', '.');
+    git('commit', '-m', 'second');
+    write('temporary', '');
+    assert.deepEqual(listEdited(), []);
+    git('checkout', 'HEAD~');
+    write('clean', 'third');
+    assert.deepEqual(listEdited().sort(), ['clean', 'dirty', 'new']);
+  });
+
+  it('refuses a second run in one checkout, unless the first has died', () => {
+    const living = path.join(directory, String(process.ppid));
+    fs.writeFileSync(living, '');
+    assert.throws(() => lockRuns(directory), new RegExp(`Process ${process.ppid} is running`));
+    assert.deepEqual(fs.readdirSync(directory), [String(process.ppid)]);
+    fs.renameSync(living, path.join(directory, String(spawnSync('true').pid)));
+    const unlock = lockRuns(directory);
+    assert.deepEqual(fs.readdirSync(directory), [String(process.pid)]);
+    unlock();
+    assert.deepEqual(fs.readdirSync(directory), []);
+  });
+
+  it('fails a row that has run no test', async () => {
+    const file = path.join(directory, 'sample.test.mjs');
+    fs.writeFileSync(file, `describe('nothing', () => {});`);
+    const { tests } = await runMocha({ files: [file], row: 'sample', log: path.join(directory, 'log') });
+    assert.match(renderOutcome(tests), /it ran no test\n0 passed, 1 failed$/);
   });
 
   it('reports failures, the reasons of skips, and a mocha that dies', async () => {

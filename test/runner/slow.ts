@@ -4,9 +4,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { findTouched, isBelow } from './changed.ts';
-import { listChangedFiles, nameCheckout } from './checkout.ts';
-import { build, endRunsOnSignal, type MochaResult, runMocha } from './mocha.ts';
-import { hasFailed, renderCounts, renderOutcome } from './outcome.ts';
+import { listChangedFiles, nameCheckout, watchCheckout } from './checkout.ts';
+import { lockRuns } from './lock.ts';
+import { build, endRuns, endRunsOnSignal, type MochaResult, runMocha } from './mocha.ts';
+import { hasFailed, hasRun, renderCounts, renderOutcome } from './outcome.ts';
 import { Results } from './results.ts';
 import { estimateSeconds, runOverlapping, takeShard } from './schedule.ts';
 import { readTable, ROOT, type Row, TABLE_FILE, type Times, withTimes } from './table.ts';
@@ -26,6 +27,8 @@ const [choice, ...places] = positionals;
 function chooseRows(): Row[] {
   const [, number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.map(Number) ?? [];
   if (number < 1 || number > count) throw new Error(`--shard takes a part such as 2/4, and not "${values.shard}".`);
+  if (values.record && count > 1)
+    throw new Error('New times would move rows between the shards. Use --record without --shard when all have run.');
   const fixed = readTable().filter(({ tier }) => tier === 'ci' || tier === 'release');
   const rows =
     choice === 'changed'
@@ -41,13 +44,19 @@ function chooseRows(): Row[] {
 function record(done: ReadonlyMap<Row, MochaResult>): void {
   const measured = new Map<string, Times>();
   for (const [row, { tests, seconds, cpuSeconds }] of done)
-    if (!hasFailed(tests) && !tests.some((test) => test.lacksProgram))
-      measured.set(row.id, { seconds, cpuSeconds: cpuSeconds ?? row.cpuSeconds });
+    if (!hasFailed(tests) && hasRun(tests)) measured.set(row.id, { seconds, cpuSeconds: cpuSeconds ?? row.cpuSeconds });
   fs.writeFileSync(TABLE_FILE, withTimes(fs.readFileSync(TABLE_FILE, 'utf8'), measured));
 }
 
 async function main(): Promise<number> {
+  const listEdited = watchCheckout();
   const rows = chooseRows();
+  if (rows.length === 0) {
+    const isUntouched = choice === 'changed' && values.shard === '1/1';
+    console.log(isUntouched ? `No change since ${values.since} touches a slow test.` : 'This shard has no rows.');
+    return 0;
+  }
+  if (!values.list) process.once('exit', lockRuns(path.join(ROOT, 'build/test-results/running')));
   const results = new Results(path.join(ROOT, 'build/test-results', nameCheckout()));
   const done = new Map<Row, MochaResult>();
   for (const row of values.again ? [] : rows) {
@@ -63,15 +72,20 @@ async function main(): Promise<number> {
     return 0;
   }
 
+  for (const row of open) results.forget(row);
   if (open.length > 0) build();
   endRunsOnSignal();
   const startedAtMs = Date.now();
   await runOverlapping(open, async (row) => {
     const log = results.fileOf(row, 'log');
-    const result = await runMocha({ files: [row.file], options: ['--exit'], row: row.id, log });
+    const result = await runMocha({ files: [row.file], options: ['--exit', '--forbid-only'], row: row.id, log });
+    const [edited] = listEdited();
+    if (edited !== undefined)
+      throw new Error(`${edited} has changed during the run, so its further results would be those of other code.`);
     results.write(row, result);
     done.set(row, result);
-    const [verdict, seconds] = [hasFailed(result.tests) ? 'FAILED' : 'ok', Math.round(result.seconds)];
+    const verdict = hasFailed(result.tests) ? 'FAILED' : hasRun(result.tests) ? 'ok' : 'skipped';
+    const seconds = Math.round(result.seconds);
     if (hasFailed(result.tests)) console.log(fs.readFileSync(log, 'utf8').slice(-8000));
     console.log(`[${done.size}/${rows.length}] ${verdict} ${row.id}: ${renderCounts(result.tests)} in ${seconds} s`);
   });
@@ -85,7 +99,7 @@ async function main(): Promise<number> {
   return hasFailed(tests) || isIncomplete ? 1 : 0;
 }
 
-process.exitCode = await main().catch((error: Error) => {
-  console.error(error.message);
-  process.exit(2);
-});
+await main().then(
+  (code) => void (process.exitCode = code),
+  (error: Error) => endRuns(error.message, 2),
+);

@@ -72,6 +72,14 @@ describe('test/tiers.txt', () => {
     assert.ok(touched.every(({ needs }) => needs !== 'pods'));
   });
 
+  it('runs the tests of a bed for a change to its scripts, and all tests for a change to a hook of mocha', () => {
+    const needsOf = (file: string): string[] => findTouched(rows, [file]).map(({ needs }) => needs);
+    assert.ok(needsOf('test/hosts/bed/boot.sh').includes('hosts'));
+    assert.ok(needsOf('test/kubernetes/bed/image-files/bitnami-run.sh').includes('pods'));
+    assert.ok(!needsOf('test/kubernetes/bed/node.sh').includes('cpu'));
+    assert.equal(needsOf('test/helpers/patience.ts').length, rows.length);
+  });
+
   it('keeps CI within its time', () => {
     const minutes = estimateSeconds(rows.filter(({ tier }) => tier === 'ci')) / 60;
     assert.ok(minutes <= CI_MINUTES, `the rows of CI take ${minutes} minutes`);
