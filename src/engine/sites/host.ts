@@ -144,16 +144,35 @@ export type HostFault =
   | 'timeout'
   | 'no-ssh';
 
+/** How ssh has tried to get to a host that it did not reach. */
+export interface FailedConnection {
+  /** The machine and the port that the ssh configuration gives for the host. */
+  readonly hostName: string;
+  readonly port: number;
+  readonly hasProxy: boolean;
+  /** The time limit that ran out, or null if the attempt ended before that. */
+  readonly waitedSeconds: number | null;
+  /** Whether a tunnel or a jump host has failed in a way that leaves open whether the machine is there. */
+  readonly isProxyAtFault: boolean;
+}
+
+export interface HostErrorOptions extends InspectorErrorOptions {
+  readonly connection?: FailedConnection | undefined;
+}
+
 /** The message is one sentence that names the host. */
 export class HostError extends UnreachableError {
+  readonly connection: FailedConnection | undefined;
+
   constructor(
     readonly host: string,
     readonly fault: HostFault,
     message: string,
     hint: string,
-    options?: InspectorErrorOptions,
+    { connection, ...options }: HostErrorOptions = {},
   ) {
     super(message, hint, options);
+    this.connection = connection;
   }
 
   /** Whether the machine may be switched off or gone. */

@@ -23,6 +23,10 @@ export class IdleShells {
     return performance.now() - this.answeredAt > FRESH_MS;
   }
 
+  get size(): number {
+    return this.shells.size;
+  }
+
   noteAnswer(): void {
     this.answeredAt = performance.now();
   }

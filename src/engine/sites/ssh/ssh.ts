@@ -9,20 +9,35 @@ import { type Host, HostError, type HostResult, type HostRunOptions, type Reach 
 import { discard, handlesOf, IdleShells, isOpen } from '../idle-shells.ts';
 import { lockWithScripts } from '../script-lock.ts';
 import { checkCall, LINE_RUNNER, runScript, type ScriptCall, type Unfinished } from '../script.ts';
+import { CallStreams } from './call-streams.ts';
+import { SessionLimit } from './session-limit.ts';
 import { nameSystemWithoutSsh } from './ssh-absent.ts';
-import { explainFailure, type SshRoute, wasTurnedAway } from './ssh-faults.ts';
+import {
+  explainFailure,
+  hasTimedOut,
+  tooFewSessions,
+  type TriedRoute,
+  wasRefusedSession,
+  wasTurnedAway,
+} from './ssh-faults.ts';
+import { borrowingArgs, parseRoute, patientSeconds } from './ssh-route.ts';
 import { newSocketPath, tether } from '../tether.ts';
 import type { Transport } from '../transport.ts';
 import { tryConnection } from '../try-connection.ts';
 import { withSudo } from '../../model/command.ts';
 
 const TARGET = /^(?:(\w[\w.@\\$-]*)@)?(?:(\w[\w.-]*)|\[([\da-f:.]+(?:%[\w.-]+)?)\]|([\da-f]*:[\da-f]*:[\da-f:.]*))$/i;
+/** For the first try. The ssh configuration is read only if that runs out, so a host that answers is not delayed. */
 const CONNECT_SECONDS = 5;
+/** A host that has used up a second try gets no other for this long, so that a command waits for it only once. */
+const NO_SECOND_TRY_MS = 60_000;
 /** Added to the time for connecting. Name services, hardware keys and login files can be slow. */
 const LOGIN_MS = 30_000;
-/** By default sshd allows 10 sessions on a connection, and 10 logins at a time. The shared connection takes one. */
-const MAX_CALLS = 8;
 const LOGIN_ATTEMPTS = 4;
+/** `Match exec` may run a slow program while ssh reads its configuration. */
+const CONFIGURATION_MS = 10_000;
+/** How long the operator's shared connection gets to say that it is there. */
+const CHECK_MS = 2000;
 /** How long a host gets to refuse a forwarding. After that, it is waiting for the address. */
 const FORWARD_PROBE_MS = 1000;
 /** How long the connection of a probe waits for the client on whose behalf it was made. */
@@ -47,6 +62,8 @@ interface Link {
   readonly args: readonly string[];
   /** The process that holds the shared connection, if it is ours. */
   readonly master: ChildProcessWithoutNullStreams | null;
+  /** Set if the operator has opened the connection. */
+  readonly isBorrowed?: true;
 }
 
 type SshCall = ScriptCall & { readonly usesSudo: boolean };
@@ -86,22 +103,24 @@ export function sshHost(target: string): Host {
     forward: (address) => client.forward(address),
     reach: (address, timeoutMs, options) =>
       options?.toForward === true ? client.reachByForwarding(address, timeoutMs) : client.reach(address, timeoutMs),
-    guard: (script) => void (client.guard = script),
+    guard: (script) => client.setGuard(script),
     close: () => client.close(),
   };
 }
 
-function connectSeconds(): number {
-  const text = process.env['RAFT_INSPECTOR_SSH_TIMEOUT'] || String(CONNECT_SECONDS);
+function secondsFromEnvironment(): number | null {
+  const text = process.env['RAFT_INSPECTOR_SSH_TIMEOUT'];
+  if (!text) return null;
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
   throw new UsageError(`RAFT_INSPECTOR_SSH_TIMEOUT is "${text}"`, 'Set it to a number of seconds, such as 20');
 }
 
 class SshClient {
-  guard: string | null = null;
+  private guard: string | null = null;
   private readonly program = process.env['RAFT_INSPECTOR_SSH'] || 'ssh';
-  private readonly connectSeconds = connectSeconds();
-  private readonly startMs = this.connectSeconds * 1000 + LOGIN_MS;
+  private readonly fixedSeconds = secondsFromEnvironment();
+  private connectSeconds = this.fixedSeconds ?? CONNECT_SECONDS;
+  private secondTryFailedAt = -Infinity;
   private link: Promise<Link> | null = null;
   private readonly children = new Set<ChildProcess>();
   private readonly forwards = new Map<string, Promise<net.Server>>();
@@ -110,36 +129,73 @@ class SshClient {
   /** Connections that a probe has just opened, and on which nothing has been sent, by their address. */
   private readonly spares = new Map<string, ChildProcessWithoutNullStreams>();
   private readonly idle = new IdleShells();
+  private readonly sessions = new SessionLimit();
   private closings = 0;
-  private calls = 0;
-  private readonly waiting: (() => void)[] = [];
 
   constructor(
     private readonly name: string,
     private readonly destination: string,
   ) {}
 
+  private get startMs(): number {
+    return this.connectSeconds * 1000 + LOGIN_MS;
+  }
+
+  setGuard(script: string | null): void {
+    this.guard = script;
+    this.sessions.isLocked = script !== null;
+  }
+
   async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {
-    if (this.calls < MAX_CALLS) this.calls += 1;
-    else await new Promise<void>((resolve) => this.waiting.push(resolve));
+    await this.sessions.enter();
     try {
-      const link = await this.connect();
+      const connecting = this.connect();
+      const link = await connecting;
       const usesSudo = options.asLoginUser !== true;
       const call = { ...options, script, args, usesSudo, guard: usesSudo ? this.guard : null, startMs: this.startMs };
-      const end = await this.runInShell(link, call);
+      const end = await this.runWithinLimit(link, call);
       if ('code' in end) {
         this.idle.noteAnswer();
         return end;
       }
-      throw explainFailure(this.name, this.destination, end, end.reached === 'nothing' ? await this.route() : null);
+      if (end.reached !== 'nothing') throw explainFailure(this.name, this.destination, end, null);
+      if (link.isBorrowed !== true || end.exitCode !== 255)
+        throw explainFailure(this.name, this.destination, end, await this.route());
+      if (this.link === connecting) this.link = null;
+      const hint = `Open it again with: ssh -M -N ${shellQuote(this.destination)}`;
+      throw new HostError(this.name, 'dropped', `the shared connection to ${this.name} has ended`, hint);
     } catch (error) {
       // Whoever reads the output must not wait for ever.
       if (options.output?.writableEnded === false) options.output.destroy();
       throw error;
     } finally {
-      const next = this.waiting.shift();
-      if (next === undefined) this.calls -= 1;
-      else next();
+      this.sessions.leave();
+    }
+  }
+
+  /** Repeats a call only if sshd has refused its session, so that the script cannot have started. */
+  private async runWithinLimit(link: Link, call: SshCall): Promise<HostResult | Unfinished> {
+    const { closings, sessions } = this;
+    const streams = new CallStreams(call);
+    try {
+      for (let attempt = 1; ; attempt += 1) {
+        const wasLowered = sessions.isLowered;
+        const end = await this.runInShell(link, { ...call, ...streams.begin() });
+        if ('code' in end || !wasRefusedSession(end) || !streams.canRepeat) {
+          sessions.noteGranted();
+          await streams.finish();
+          return end;
+        }
+        // Within a limit that is already known, a single refusal is due to a session that is just ending.
+        if (!wasLowered || attempt > 1) await sessions.lower(this.idle.size);
+        const pauseMs = sessions.nextPauseMs();
+        if (pauseMs === null)
+          throw tooFewSessions(this.name, this.destination, sessions.isLocked, link.isBorrowed === true);
+        await sleep(pauseMs, call.signal);
+        if (this.closings !== closings) return end;
+      }
+    } finally {
+      streams.close();
     }
   }
 
@@ -166,7 +222,7 @@ class SshClient {
     checkCall(this.name, call);
     const open = this.idle.take(call.usesSudo);
     // An idle shell counts as a session too.
-    if (open === null) this.idle.trim(MAX_CALLS - this.calls);
+    if (open === null) this.idle.trim(this.sessions.spare);
     return runScript(this.name, () => open ?? this.start(link.args, LINE_RUNNER), {
       ...call,
       isReused: open !== null,
@@ -223,26 +279,38 @@ class SshClient {
   }
 
   private async logIn(): Promise<Link> {
+    const { closings } = this;
     let socket = newSocketPath();
     for (let attempt = 1; ; attempt += 1) {
       const end = await this.startMaster(socket);
       if ('args' in end) return end;
+      if (this.closings !== closings) throw explainFailure(this.name, this.destination, end, null);
       if (socket !== null && /unix_listener|ControlPath|ControlSocket|muxserver|mux listener/.test(end.words)) {
         socket = null;
         continue;
       }
-      if (wasTurnedAway(end) && !/timed out/.test(end.words) && attempt < LOGIN_ATTEMPTS) {
+      if (wasTurnedAway(end) && !hasTimedOut(end) && attempt < LOGIN_ATTEMPTS) {
         await sleep(attempt * (100 + 200 * Math.random()));
         continue;
       }
       const route = await this.route();
       // Where a login takes a password or a second factor, the operator may have opened a shared connection.
-      if (route?.isShared === true && (await this.ask('-O', 'check')) !== null)
-        return { args: ['-o', 'ControlMaster=no'], master: null };
+      if (route?.controlPath != null && (await this.ask(['-O', 'check'], CHECK_MS)) !== null)
+        return { args: borrowingArgs(route.controlPath), master: null, isBorrowed: true };
+      if (hasTimedOut(end) && this.closings === closings && this.allowSecondTry(route)) continue;
       const error = explainFailure(this.name, this.destination, end, route);
-      const isPlain = error.fault === 'refused' && route?.hasProxy === false && route.hasUsualPort;
+      const isPlain = error.fault === 'refused' && route?.hasProxy === false && route.port === 22;
       throw isPlain ? await nameSystemWithoutSsh(error, route.hostName) : error;
     }
+  }
+
+  /** After a time-out, raises the limit to what the route needs. If that works, later connections keep the limit. */
+  private allowSecondTry(route: TriedRoute | null): boolean {
+    if (this.fixedSeconds !== null) return false;
+    if (this.connectSeconds > CONNECT_SECONDS) this.secondTryFailedAt = performance.now();
+    const isDue = performance.now() - this.secondTryFailedAt > NO_SECOND_TRY_MS;
+    this.connectSeconds = Math.max(CONNECT_SECONDS, isDue ? patientSeconds(route) : 0);
+    return this.connectSeconds > CONNECT_SECONDS;
   }
 
   /** Logs in, and leaves a session open that holds the connection for later calls. */
@@ -287,23 +355,15 @@ class SshClient {
   }
 
   /** Asks ssh something that needs no connection. Returns null if it fails. */
-  private async ask(...args: string[]): Promise<string | null> {
+  private async ask(args: readonly string[], timeoutMs: number): Promise<string | null> {
     // The command is never run by ssh. A replacement that runs its last argument must not run the name of the host.
-    const end = await run(this.program, [...args, '--', this.destination, 'true'], { timeoutMs: 2000 });
+    const end = await run(this.program, [...args, '--', this.destination, 'true'], { timeoutMs });
     return end.code === 0 ? end.stdout : null;
   }
 
-  private async route(): Promise<(SshRoute & { isShared: boolean; hasUsualPort: boolean }) | null> {
-    const settings = (await this.ask('-G')) ?? '';
-    const hostName = /^hostname (.+)$/m.exec(settings)?.[1];
-    if (hostName === undefined) return null;
-    const isSet = (key: string): boolean => new RegExp(`^${key} (?!none$)`, 'm').test(settings);
-    return {
-      hostName,
-      hasProxy: isSet('proxyjump') || isSet('proxycommand'),
-      isShared: isSet('controlpath'),
-      hasUsualPort: /^port 22$/m.test(settings),
-    };
+  private async route(): Promise<TriedRoute | null> {
+    const route = parseRoute((await this.ask(['-G'], CONFIGURATION_MS)) ?? '');
+    return route && { ...route, allowedSeconds: this.connectSeconds };
   }
 
   /** Each connection gets an `ssh -W`, so the local port stays valid when the host is connected to again. */
@@ -379,6 +439,14 @@ class SshClient {
     // The master prints the reasons for all probes, without their addresses. A connection of its own leaves no doubt.
     if (typeof end !== 'string' && link.master !== null && failedOpens(end.words).length !== 1)
       end = await this.probe({ args: ['-S', 'none'], master: null }, address, timeoutMs);
+    // It prints refused sessions too, and then a connection of its own may not be possible.
+    if (
+      typeof end !== 'string' &&
+      link.master !== null &&
+      this.sessions.isLowered &&
+      failedOpens(end.words).length === 0
+    )
+      end = await this.probe(link, address, timeoutMs);
     if (end === 'open') this.forwardable.add(address);
     if (typeof end === 'string') return end;
     const [outcome] = failedOpens(end.words);
