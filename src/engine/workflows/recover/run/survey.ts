@@ -10,6 +10,7 @@ import type { Move } from '../../../cluster/situation/decision.ts';
 import { hostProbes, type SeenHost } from '../../../operations/observe/probes.ts';
 import type { RunOptions } from './options.ts';
 import { findObstacleToRun } from './refused-restore.ts';
+import { explainBlindSpots } from './unseen-hosts.ts';
 
 /** A host that is this far behind another is probably off the network, and takes seconds to time out. */
 const PATIENCE_MS = 500;
@@ -29,20 +30,23 @@ export interface Survey {
 
 /**
  * Does the same on all hosts at once, and leaves out those that do not answer.
- * @throws {HostError} If a host answers and cannot be used: it may hold the best data, so nothing is decided without it.
+ * @throws {UnreachableError} If a host cannot be used and may not be lost. It may hold the best data.
  */
 export async function onReachable<T>(
   hosts: readonly Host[],
   work: (host: Host) => Promise<T>,
 ): Promise<{ found: T[]; missing: HostError[] }> {
-  const found: T[] = [];
-  const missing: HostError[] = [];
-  for (const result of await Promise.allSettled(hosts.map(work))) {
-    if (result.status === 'fulfilled') found.push(result.value);
-    else if (mayBeLost(result.reason)) missing.push(result.reason);
-    else throw result.reason;
-  }
-  return { found, missing };
+  const results = await Promise.allSettled(hosts.map(work));
+  const failures = results.flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : []));
+  const answering = hosts.filter((_, at) => results[at]?.status === 'fulfilled');
+  await refuseBlindSpots(failures, hosts, answering);
+  const found = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  return { found, missing: failures.filter(mayBeLost) };
+}
+
+async function refuseBlindSpots(failures: readonly unknown[], named: readonly Host[], answering: readonly Host[]) {
+  const blindSpots = failures.filter((error) => !mayBeLost(error));
+  if (blindSpots.length > 0) throw await explainBlindSpots(blindSpots, named, answering);
 }
 
 interface SurveyCalls {
@@ -78,6 +82,8 @@ export async function surveyHosts(
     for (const timer of timers) clearTimeout(timer);
     return Promise.all(begun);
   });
+  const answering = hosts.map(({ server }) => server.host);
+  await refuseBlindSpots(failures, options.hosts, answering);
   const obstacle = findObstacleToRun({ hosts, failures }, { ...options, isRebuilt: await isRebuilt(hosts) });
   if (obstacle !== undefined) throw obstacle;
   const allMissing = failures.filter(mayBeLost);
