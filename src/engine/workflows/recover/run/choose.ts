@@ -30,6 +30,7 @@ import { checkAgainstBackup } from './logins.ts';
 import type { HostsPick } from './ranking.ts';
 import { forecastUnasked } from './refused-restore.ts';
 import type { SurveyedHost } from './survey.ts';
+import { forecastGivingUp, type Witnesses, witnessesIn } from './unseen-hosts.ts';
 
 export interface Chosen {
   readonly course: Course;
@@ -40,11 +41,13 @@ export interface Chosen {
 
 /** Decides what to do with the surveyed hosts. It changes nothing on any of them. */
 export async function chooseCourse(sources: Sources): Promise<Chosen> {
-  const gatherer = new Gatherer(sources);
+  const witnesses = witnessesIn(sources.survey);
+  const gatherer = new Gatherer(sources, witnesses);
   const { decision, forecast } = await decideWith(decideCourse, gatherFacts(sources), gatherer);
   const bound = gatherer.bind(decision);
   const warnings = describeUnsealing(bound.course, sources);
-  const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast]);
+  const givingUp = await forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild);
+  const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast, givingUp]);
   return withProcedure({ ...bound, forecast: all }, sources);
 }
 
@@ -94,7 +97,10 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   /** The peer addresses of the old voters that did not answer. */
   private readonly silent: string[] = [];
 
-  constructor(private readonly sources: Sources) {
+  constructor(
+    private readonly sources: Sources,
+    private readonly witnesses: Witnesses,
+  ) {
     const { survey, runCase, options } = sources;
     super(
       survey.hosts,
@@ -108,6 +114,12 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     const answers = await super.otherVoters(about);
     const silent = about.voters.filter(({ id }) => answers.some((each) => each.id === id && each.life === 'silent'));
     this.silent.push(...silent.flatMap(({ addresses }) => addresses));
+    return answers;
+  }
+
+  /** A lost machine keeps both questions waiting, so they are asked together. */
+  override async otherVoters(about: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
+    const [answers] = await Promise.all([super.otherVoters(about), this.witnesses.look(about.voters)]);
     return answers;
   }
 
