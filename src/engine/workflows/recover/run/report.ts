@@ -19,6 +19,7 @@ import type { RunOptions } from './options.ts';
 import { describeEarlierPods, describeReturningVoters } from './returning-voters.ts';
 import { describeStoredValues } from './stored-values.ts';
 import type { Survey } from './survey.ts';
+import { describeSilence } from './unseen-hosts.ts';
 
 /** Describes a course for the operator who has to confirm it. */
 export function previewCourse(
@@ -81,7 +82,8 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   const oldVoters = describeOldVoters(course, survey);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
-  return { risks: [...oldVoters, ...(isChanging ? describeMissing(missing, isUnexplained) : [])], oldVoters };
+  const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
+  return { risks: [...describeSilence(survey.missing), ...oldVoters, ...advice], oldVoters };
 }
 
 function listOldVoters({ oldVoters }: Course, { workload }: Survey, warning: readonly string[]) {
