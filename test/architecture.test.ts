@@ -29,6 +29,7 @@ const FORMATS = [
 const OPERATIONS = [
   'steps',
   'observe',
+  'change',
   'members',
   'restart',
   'rejoin',
@@ -242,11 +243,12 @@ const SURVEYORS: Readonly<Record<string, number>> = {
   // These supply the view.
   'cli/cluster/live-command.ts': 1,
   'engine/operations/observe/probes.ts': 4,
-  // These follow one server that they start, or draft its settings.
+  // These follow one server that they stop or start, or draft its settings.
+  'engine/operations/change/gate.ts': 1,
   'engine/workflows/drill/staging/drill-hosts.ts': 1,
   'engine/operations/rejoin/forecast.ts': 1,
-  'engine/operations/rejoin/join.ts': 3,
-  'engine/operations/restart/start-server.ts': 1,
+  'engine/operations/rejoin/join.ts': 5,
+  'engine/operations/restart/start-server.ts': 2,
   // `doctor host` examines one server, and `doctor` reads the terms of its endpoints a second time.
   'engine/workflows/doctor/cluster/examine.ts': 1,
   'engine/workflows/doctor/host/gather-facts.ts': 1,
@@ -275,6 +277,24 @@ function countAboveView(all: readonly Source[], pattern: RegExp): Record<string,
     .map(({ file, text }) => [file, text.split('\n').filter((line) => pattern.test(line)).length] as const);
   return Object.fromEntries(counts.filter(([, count]) => count > 0));
 }
+
+/** The code that works on the operator's own clusters. The rest of `drill` starts servers of its own. */
+const CHANGES_CLUSTERS =
+  /^(?:engine\/workflows\/(?:recover|membership|upgrade|runbook|doctor|drill\/(?:staging|stage\/own-cluster-stage|membership))|engine\/operations\/(?:members|restart|rejoin)|cli\/(?:cluster|recover|practice\/(?:host|staging)-drill)|commands\/(?:member|leader|upgrade|recover|runbook))/;
+
+/** Stops or starts something that is not known to be harmless, or changes the members. */
+const PASSES_BY_GATE =
+  /(?<!\b(?:gate|pass|steps|stage|site|traffic|dependents|process|this|super|services\?))\.(?:stop|kill|start|startAnew|restart)(?:\?\.)?\(|\.changeMembership\(/;
+
+/** The files that may do so, with the number of such lines in each. */
+const BESIDE_GATE: Readonly<Record<string, number>> = {
+  // These are programs beside the servers, and no members.
+  'engine/operations/restart/dependents.ts': 2,
+  // These only print the commands of an installer.
+  'engine/workflows/recover/run/installer-procedure.ts': 5,
+};
+
+const SWAPS_DATA = /\b(?:setDataAside|installData|undoDataChange|finishInterruptedChange|applyOnHost)\(/;
 
 describe('architecture', () => {
   const all = sources();
@@ -385,6 +405,30 @@ describe('architecture', () => {
     assert.match('return member.id === id || member.name === name;', MATCHES);
     assert.match('members.find(({ addresses }) => addresses.includes(host.identity.address))', MATCHES);
     assert.match('members.find(({ id }) => id === host.state?.memberId)', MATCHES);
+  });
+
+  it('lets no workflow stop or start a server, or change the members, past the gate', () => {
+    const counts = all
+      .filter(({ file }) => CHANGES_CLUSTERS.test(file))
+      .map(({ file, text }) => [file, text.split('\n').filter((line) => PASSES_BY_GATE.test(line)).length] as const);
+    assert.deepEqual(Object.fromEntries(counts.filter(([, count]) => count > 0)), BESIDE_GATE);
+    const swapping = all.filter(({ file, text }) => CHANGES_CLUSTERS.test(file) && SWAPS_DATA.test(text));
+    assert.deepEqual(
+      swapping.filter(({ text }) => !/gate\.overwrite\(/.test(text)).map(({ file }) => file),
+      [],
+    );
+  });
+
+  it('recognises the usual ways past the gate', () => {
+    for (const line of [
+      'await leaving?.service.stop();',
+      'await settleAll(changed.map(({ service: own }) => own.kill()));',
+      'await this.control.service(id).start();',
+      'await service.startAnew?.();',
+      'return cluster.changeMembership(change, options);',
+    ])
+      assert.match(line, PASSES_BY_GATE);
+    assert.doesNotMatch('await options.gate.start(name, service);', PASSES_BY_GATE);
   });
 
   it('makes good verdicts in one place', () => {

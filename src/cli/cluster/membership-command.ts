@@ -1,4 +1,4 @@
-import os from 'node:os';
+import crypto from 'node:crypto';
 import { parseHost } from '../../engine/system/route.ts';
 import { namesHosts } from './live-flags.ts';
 import path from 'node:path';
@@ -47,7 +47,11 @@ import {
 } from '../../engine/model/command.ts';
 import { planFiles } from '../../engine/operations/install/case/case-files.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { operatorName } from '../../engine/operations/steps/operator.ts';
+import { withRecordedRemoval } from '../../engine/cluster/changes.ts';
+import type { ChangeRecord } from '../../engine/model/change-record.ts';
+import type { Intent } from '../../engine/operations/change/change.ts';
+import type { Gate } from '../../engine/operations/change/gate.ts';
+import { findChanges, recordsOf, whileLocked, withChanges } from './changes.ts';
 import { hang } from '../render/screen.ts';
 import type { MemberChangeOnHosts, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
 import {
@@ -138,7 +142,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     // Every refusal here is the cluster's own and protects its data: none can be lifted.
     this.checkOverrides([]);
     return withCluster(flags, async (opened) => {
-      const list = await readMembers(opened.cluster, use, flags.execute === true);
+      const list = await readMembers(opened, use, flags.execute === true);
       const planned = await planChange(use, opened, list, flags);
       const { plan, onHosts } = planned;
       if (plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
@@ -151,29 +155,43 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         severe: plan.severe,
         preview: preview.screen,
       });
-      if (consent === 'preview') return preview;
-      return onHosts === null
-        ? this.execution(planned, use, flags.case)
-        : this.executionOnHosts(planned, onHosts, use, flags);
+      const isOwn = (record: ChangeRecord): boolean => isSameChange(record, use);
+      if (consent === 'preview') return withChanges(preview, await findChanges(opened, list, isOwn));
+      const lock = onHosts === null ? 'optional' : 'required';
+      const progress = (text: string): void => this.progress(0, 0, text);
+      const request = { command: use.command.id, kind: 'member', lock, progress, isOwn } as const;
+      return whileLocked(opened, list, request, async ({ change, records }) => {
+        const record = change.record(records, describeIntent(planned, use, list, records.found.member));
+        let isOpen = false;
+        try {
+          const answer = await (onHosts === null
+            ? this.execution(planned, use, change.gate, flags.case)
+            : this.executionOnHosts(planned, { ...onHosts, gate: change.gate }, use, flags));
+          isOpen = answer.data.state === 'partial';
+          return answer;
+        } finally {
+          await record.end(isOpen);
+        }
+      });
     });
   }
 
   private async executionOnHosts(
     planned: Planned,
-    onHosts: MemberChangeOnHosts,
+    { gate, ...onHosts }: MemberChangeOnHosts & { readonly gate: Gate },
     use: MembershipUse,
     flags: FlagValues,
   ): Promise<Answer<MembershipChangeReport>> {
     const { opened, plan, again } = planned;
     const { runOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
     const journal = use.keepsJournal ? openJournal(plan, use.command, flags.case) : null;
+    this.changing(again);
     const run = await runOnHosts(opened.cluster, plan, onHosts, {
       ...joinOptions(flags),
       timeoutMs: this.globals.timeout ?? HOST_TIMEOUT_MS,
       unsealTimeoutMs: unsealWaitMs(this.globals.timeout),
       journal: journal ?? NO_JOURNAL,
-      holder: `${operatorName()}@${os.hostname()}, ${use.command.id}`,
-      onLocked: () => this.changing(again),
+      gate,
       progress: (text) => this.progress(0, 0, text),
       instruct: (step) => {
         this.clearProgress();
@@ -189,6 +207,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
   private async execution(
     planned: Planned,
     use: MembershipUse,
+    gate: Gate,
     caseDir: string | undefined,
   ): Promise<Answer<MembershipChangeReport>> {
     const { opened, plan, again } = planned;
@@ -198,7 +217,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const journal = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
     this.changing(again);
     const shown = announceStart(planned, timeoutMs);
-    const options = { timeoutMs, journal: journal ?? NO_JOURNAL, ...REAL_CLOCK };
+    const options = { timeoutMs, journal: journal ?? NO_JOURNAL, gate, ...REAL_CLOCK };
     const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
     if (run.failure !== null) {
       const saysItAll = changedNothing(run.failure) || plan.steps.length === 1;
@@ -218,13 +237,43 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
   }
 }
 
+function argumentsOf({ command: { args } }: MembershipUse): string[] {
+  return args.filter((arg) => typeof arg === 'string');
+}
+
+function isSameChange(record: ChangeRecord, use: MembershipUse): boolean {
+  return record.command === use.command.id && record.args.join('\n') === argumentsOf(use).join('\n');
+}
+
+function describeIntent(
+  { plan }: Planned,
+  use: MembershipUse,
+  list: MemberList,
+  last: ChangeRecord | undefined,
+): Intent {
+  const removed = plan.steps.find(({ kind, isDone }) => kind === 'remove' && !isDone)?.target;
+  const name = list.members.find(({ id }) => id === removed)?.name;
+  return {
+    id: last?.isOpen === true && isSameChange(last, use) ? last.id : crypto.randomUUID(),
+    args: argumentsOf(use),
+    intent: plan.title,
+    members: list.members.map(({ id }) => id),
+    voters: plan.after.voters.length,
+    ...(removed !== undefined && { leaving: [removed, name ?? '', use.leaving ?? ''].filter((word) => word !== '') }),
+  };
+}
+
+/** Most products forget a member that was removed, so only the record tells it from a mistyped name. */
+async function withRemoved(opened: OpenedCluster, list: MemberList, { leaving, joining }: MembershipUse) {
+  if (leaving === undefined || leaving === joining?.id || memberNamed(list, leaving) !== undefined) return list;
+  return withRecordedRemoval(list, leaving, (await recordsOf(opened, list)).found.member ?? null);
+}
+
 /** @throws {RefusedError} `no-leader`. */
-async function readMembers(
-  cluster: LiveCluster,
-  { timeoutMs, leaving, joining, look }: MembershipUse,
-  mayWrite: boolean,
-): Promise<MemberList> {
-  const listed = await listAfterElection(cluster, { timeoutMs });
+async function readMembers(opened: OpenedCluster, use: MembershipUse, mayWrite: boolean): Promise<MemberList> {
+  const { cluster } = opened;
+  const { timeoutMs, leaving, joining, look } = use;
+  const listed = await withRemoved(opened, await listAfterElection(cluster, { timeoutMs }), use);
   // The order of a replacement depends on whether the old member works, so it is confirmed too.
   const isReplaced = joining !== undefined && memberNamed(listed, leaving ?? '')?.healthy === true;
   const found = await confirmOtherVoters(cluster, listed, isReplaced ? listed.leader : (leaving ?? null), {

@@ -16,8 +16,15 @@ import { finding, type Finding } from '../../engine/model/finding.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { upgradeReportLines } from '../render/upgrade.ts';
+import { printable } from '../../engine/model/control-characters.ts';
+import { showList } from '../../engine/model/measure-words.ts';
+import { pathExists } from '../../engine/system/permission.ts';
+import { recordedPlan } from '../../engine/workflows/upgrade/upgrade-record.ts';
+import { recordsOf } from './changes.ts';
+import { withCluster } from './live-command.ts';
 
 const MAX_PLAN_BYTES = 1024 * 1024;
+const LIST_MS = 10_000;
 
 /** Writes a plan for people to read: YAML, or JSON where the name ends so. @throws {UsageError} When the file exists. */
 export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise<void> {
@@ -47,6 +54,43 @@ export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
     `${file} is not an upgrade plan: ${where === '' ? '' : `${where}: `}${issue?.message ?? 'unknown format'}`,
     `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') })}`,
   );
+}
+
+/**
+ * Returns the file with the plan of the unfinished upgrade that is recorded with a cluster. It is written into the
+ * working directory, unless an earlier command has done that.
+ * @throws {UsageError} If there is none, or if it has a restart command.
+ */
+export async function fetchUpgradePlan(flags: LiveFlagValues): Promise<string> {
+  if (Object.keys(givenFlags(liveFlags, flags)).length === 0)
+    throw new UsageError(
+      'no plan given',
+      'Name the file that upgrade plan wrote. To continue an unfinished upgrade without it, name the hosts',
+    );
+  return withCluster(flags, async (opened) => {
+    const list = opened.hosts === null ? await opened.cluster.memberList({ timeoutMs: LIST_MS }) : null;
+    const record = (await recordsOf(opened, list)).found.upgrade;
+    if (record === undefined)
+      throw new UsageError(
+        'no plan is given, and no upgrade is recorded with this cluster',
+        `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), ...opened.connection })}`,
+      );
+    const plan = recordedPlan(record);
+    const file = plan && `upgrade-${plan.planId.slice(0, 8).replaceAll(/\W/g, '')}.yaml`;
+    if (file !== null && pathExists(file)) return file;
+    if (!record.isOpen)
+      throw new UsageError(
+        'no plan is given, and the last upgrade of this cluster is finished',
+        `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), ...opened.connection })}`,
+      );
+    if (plan === null || file === null)
+      throw new UsageError(
+        'the unfinished upgrade has a restart command, which is not recorded with the cluster',
+        `Name a copy of its plan. ${printable(showList(record.operators))} began it`,
+      );
+    await writeUpgradePlan(file, plan);
+    return file;
+  });
 }
 
 /** How to connect: flags typed now override those in the plan. So do hosts for its endpoints, and the reverse. */

@@ -153,6 +153,7 @@ async function planAndRun<T>(
   if (obstacle !== null) throw withPartialResult(obstacle, { data: plan, next: obstacle.next });
   const severe = `the drill ${plan.isRecovery ? 'takes this cluster down and rebuilds it' : 'stops members of this cluster'}`;
   await consentTo({ execute: true, confirm, clusterId, isLab: false, severe });
+  await hosts.claim(runId, scenario.name, list);
   journal.add({ event: 'begin', runId, hosts: plan.hosts.map(({ host }) => host) });
   const own = {
     control: hosts,

@@ -9,7 +9,8 @@ import { newSeed } from '../../engine/workflows/drill/traffic.ts';
 import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
 import { DrillHooks, startEarlier, undoEarlier } from '../../engine/workflows/drill/staging/drill-hooks.ts';
 import { DrillJournal } from '../../engine/workflows/drill/staging/drill-journal.ts';
-import { type OwnCluster, withOwnCluster } from '../../engine/workflows/drill/staging/own-cluster.ts';
+import { whileLocked } from '../cluster/changes.ts';
+import { describeDrill, type OwnCluster, withOwnCluster } from '../../engine/workflows/drill/staging/own-cluster.ts';
 import { estimateSeconds, planDrill, refuseScenario } from '../../engine/workflows/drill/staging/plan-drill.ts';
 import type { Hooks } from '../../engine/workflows/drill/staging/run-hooks.ts';
 import { forecastCluster } from '../../engine/workflows/drill/staging/forecast-drill.ts';
@@ -80,10 +81,11 @@ interface Prepared {
 
 /** Plans the drill on a healthy cluster, asks for confirmation, and runs it. */
 async function planAndRun<T>(
-  { cluster, endpoints, isLab, through }: OpenedCluster,
+  opened: OpenedCluster,
   { source, scenario, hooks, journal, request }: Prepared,
   work: Work<T>,
 ): Promise<T> {
+  const { cluster, endpoints, isLab, through } = opened;
   const listed = await listAfterElection(cluster, { timeoutMs: ASK_MS });
   const list = await confirmOtherVoters(cluster, listed, listed.leader, { timeoutMs: 2 * ASK_MS, mayWrite: true });
   const { clusterId } = list;
@@ -106,13 +108,22 @@ async function planAndRun<T>(
   const onStop = (name: string, line: string): void => {
     if (!request.isQuiet) showOnStderr(() => [`${' '.repeat(11)}if ${name} stays down: ${line}`]);
   };
-  const control = new DrillHooks({ cluster, list, endpoints, hooks, onStop }, journal);
-  const rows = control.describeMembers();
-  const own = { control, plan, runId, list, rows, endpoints, command: request.command, recoverCommand: null };
   async function* openRoutes(): AsyncIterable<LiveCluster> {
     for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) yield await through(route);
   }
-  return withOwnCluster(own, openRoutes, (staging) => work({ ...source, file: { ...source.file, seed } }, staging));
+  return whileLocked(
+    opened,
+    list,
+    { command: 'drill run', kind: 'drill', lock: 'optional', run: runId },
+    async ({ change, records }) => {
+      const record = change.record(records, describeDrill(runId, scenario.name, list));
+      const control = new DrillHooks({ cluster, list, endpoints, hooks, onStop }, journal, change.gate);
+      const rows = control.describeMembers();
+      const own = { control, plan, runId, list, rows, endpoints, command: request.command, recoverCommand: null };
+      const run = (staging: OwnCluster): Promise<T> => work({ ...source, file: { ...source.file, seed } }, staging);
+      return withOwnCluster(own, openRoutes, run).finally(() => record.end(journal.unfinished() !== null));
+    },
+  );
 }
 
 function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = '' }: StagingFlags): Hooks {

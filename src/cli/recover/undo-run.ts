@@ -1,11 +1,19 @@
 import path from 'node:path';
-import { UsageError } from '../../engine/errors.ts';
-import { type HostNames, openNamedHosts } from '../../engine/sites/named-hosts.ts';
-import { type Command, command, withFlags } from '../../engine/model/command.ts';
+import { InspectorError, UsageError } from '../../engine/errors.ts';
+import { resultOrError } from '../../engine/live/failures.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
+import { readRecords } from '../../engine/operations/change/records.ts';
+import { placesBeside, sharedPlaceOf } from '../../engine/sites/record-places.ts';
+import { type FoundServers, findServers } from '../../engine/sites/servers/usable-servers.ts';
+import { examineUndo } from '../../engine/workflows/recover/run/examine-undo.ts';
+import { type LiveFlagValues, namesHosts } from '../cluster/live-flags.ts';
+import { type OpenedHosts, openHosts } from '../flags/hosts.ts';
+import { warningLines } from '../render/screen.ts';
+import { type Command, command, placeholder, withFlags } from '../../engine/model/command.ts';
 import { caseDirectories, planFiles } from '../../engine/operations/install/case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from '../../engine/workflows/recover/run/journal.ts';
 import { findRunCases, hostFlagsOfRun } from '../../engine/workflows/recover/run/run-case.ts';
-import { adoptRecordedRun, openRecord } from '../../engine/workflows/recover/run/shared-case.ts';
+import { adoptRecordedRun, findOwnCase, readRecordedRun } from '../../engine/workflows/recover/run/shared-case.ts';
 import {
   hostsOfRun,
   movedOnError,
@@ -18,6 +26,7 @@ import { consentTo, executeFlags } from '../frame/change-command.ts';
 import { showWarning } from '../frame/output-options.ts';
 import { runUndoLines } from '../render/run.ts';
 import { pathExists } from '../../engine/system/permission.ts';
+import { productNamed } from '../../engine/products/index.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 
 /**
@@ -42,54 +51,133 @@ export function findRunToUndo(caseDir: string | undefined): RunJournal | null {
   );
 }
 
+/** A run, and the hosts on which it was made. */
+export interface OpenedRun {
+  readonly journal: RunJournal;
+  /** Null if the journal alone gives the answer. */
+  readonly opened: OpenedHosts | null;
+  readonly findServers: () => Promise<FoundServers | InspectorError>;
+}
+
+type RunFlags = Partial<LiveFlagValues> & { readonly case?: string | undefined };
+
 /**
- * The journal of the last run that is recorded beside these hosts, which another operator may have made or continued.
- * @throws {UsageError} If no run is recorded there, or another one than that in `caseDir`.
+ * Opens the run that the flags mean. The record beside the servers may know more of it than the case on this machine,
+ * which is then brought up to date. The caller closes the hosts.
+ * @throws {UsageError} If hosts are named, and no run is recorded there.
  */
-async function fetchRunToUndo(given: HostNames, caseDir: string | undefined): Promise<RunJournal> {
-  const named = await openNamedHosts(given);
+export async function openRun(flags: RunFlags): Promise<OpenedRun | null> {
+  const local = namesHosts(flags) ? null : findRunToUndo(flags.case);
+  if (local === null && !namesHosts(flags)) return null;
+  const isOver =
+    local !== null &&
+    hostsOfRun(local).names.statefulset === undefined &&
+    previewRunUndo(local).state === 'already-undone';
+  if (isOver)
+    return { journal: local, opened: null, findServers: () => Promise.resolve({ servers: [], unusable: [] }) };
+  const given = local === null ? flags : { ...hostFlagsOfRun(local, hostsOfRun(local).targets), ...withValues(flags) };
+  const opened = (await openHosts(given as LiveFlagValues)) as OpenedHosts;
+  let found: ReturnType<OpenedRun['findServers']> | undefined;
+  const find = () => (found ??= resultOrError(findServers(opened.hosts, opened.hints)));
   try {
-    const record = await openRecord(named.hosts);
-    const directory = record && (await adoptRecordedRun(record, named, caseDir, 'any'));
-    if (directory !== null) return new RunJournal(directory);
-    if (caseDir !== undefined && pathExists(path.join(caseDir, RUN_JOURNAL))) return new RunJournal(caseDir);
-    throw new UsageError(
-      `no run is recorded for ${named.names.statefulset}`,
-      'Name the directory of the run with --case',
-    );
-  } finally {
-    await Promise.allSettled(named.hosts.map((host) => host.close()));
+    return { journal: await followRun(opened, find, local, flags.case), opened, findServers: find };
+  } catch (error) {
+    await opened.close();
+    throw error;
   }
 }
 
-/** The run that the flags mean. The record beside a StatefulSet may know more of it than the case on this machine. */
-export async function findRun(flags: HostNames & { readonly case?: string | undefined }): Promise<RunJournal | null> {
-  const { statefulset, context, kubeconfig, 'helper-image': image } = flags;
-  const given = { statefulset, context, kubeconfig: kubeconfig && path.resolve(kubeconfig), 'helper-image': image };
-  if (statefulset !== undefined) return fetchRunToUndo(given, flags.case);
-  const local = findRunToUndo(flags.case);
-  const names = local && hostsOfRun(local).names;
-  return names?.statefulset === undefined ? local : fetchRunToUndo(names, local?.caseDir);
+function withValues(flags: RunFlags): RunFlags {
+  return Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined));
+}
+
+async function followRun(
+  opened: OpenedHosts,
+  find: OpenedRun['findServers'],
+  local: RunJournal | null,
+  caseDir: string | undefined,
+): Promise<RunJournal> {
+  const shared = await sharedPlaceOf(opened.hosts);
+  const found = shared === undefined ? await find() : { servers: [] };
+  if (found instanceof InspectorError) {
+    if (local === null) throw found;
+    return local;
+  }
+  const run = readRecordedRun(await readRecords(shared === undefined ? await placesBeside(found.servers) : [shared]));
+  const directory = local?.caseDir ?? caseDir;
+  const hasJournal = directory !== undefined && pathExists(path.join(directory, RUN_JOURNAL));
+  // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
+  if (
+    run !== null &&
+    !('doubt' in run) &&
+    (!hasJournal || shared !== undefined || findOwnCase(run, directory) !== undefined)
+  )
+    return new RunJournal(adoptRecordedRun(run, opened, directory));
+  if (hasJournal) return new RunJournal(directory);
+  const reason = run !== null && 'doubt' in run ? `, because ${run.doubt}` : '';
+  throw new UsageError(
+    `no run is recorded for ${opened.names.statefulset ?? 'these hosts'}${reason}`,
+    'Name the directory of the run with --case. It is on the machine on which the run was made',
+  );
+}
+
+/**
+ * Adds what the hosts show to what the journal says. The undo itself looks again, and fails if it cannot.
+ * @throws {RefusedError} `other-plan`, `no-way-back`.
+ */
+async function previewOnHosts({ journal, opened, findServers }: OpenedRun): Promise<[RunUndoReport, Finding[]]> {
+  const preview = previewRunUndo(journal);
+  if (opened === null || preview.state === 'already-undone') return [preview, []];
+  const isTouched = (name: string): boolean => preview.hosts.some(({ host }) => host === name);
+  const examine = async () => {
+    const found = await findServers();
+    const failure =
+      found instanceof InspectorError ? found : found.unusable.find(({ host }) => isTouched(host.name))?.error;
+    if (failure !== undefined || found instanceof InspectorError) throw failure;
+    return examineUndo(
+      journal,
+      found.servers.filter(({ host }) => isTouched(host.name)),
+      opened.access,
+    );
+  };
+  const examined = await resultOrError(examine());
+  if (examined instanceof InspectorError) {
+    const message = `${examined.message}. This is what the case directory has recorded, and the undo is not checked yet`;
+    return [preview, [finding('host-not-asked', 'warn', message, { fix: examined.hint })]];
+  }
+  if (examined.refusal !== null) throw examined.refusal;
+  return [{ ...preview, mayHaveWrites: preview.mayHaveWrites || examined.hasMovedOn }, []];
 }
 
 /** Previews or carries out the undo of a whole `recover run`. */
 export async function undoRunAnswer(
-  journal: RunJournal,
+  run: OpenedRun,
   flags: { readonly execute: boolean; readonly confirm: string | undefined },
   isOverridden: boolean,
   changing: (resume: Command) => void,
 ): Promise<Answer<RunUndoReport>> {
-  const preview = previewRunUndo(journal);
+  const { journal, opened } = run;
+  const [preview, findings] = await previewOnHosts(run);
   const { caseDir, confirm, mayHaveWrites } = preview;
   const answer = (data: RunUndoReport, next: Command[]): Answer<RunUndoReport> => ({
     data,
     next,
-    screen: (style) => runUndoLines(data, style),
+    findings: data.state === 'preview' ? findings : [],
+    screen: (style) => [
+      ...runUndoLines(data, style),
+      ...(data.state === 'preview' ? warningLines(findings, style) : []),
+    ],
   });
-  if (preview.state === 'already-undone') return answer(preview, []);
-  const given = command('recover undo', [], { case: caseDir, override: mayHaveWrites ? ['data-moved-on'] : [] });
-  const again = withFlags(given, executeFlags(confirm, mayHaveWrites));
-  if (flags.execute && mayHaveWrites && !isOverridden) throw movedOnError(preview, [again]);
+  if (preview.state === 'already-undone' || opened === null)
+    return answer({ ...preview, ...(flags.execute && { changed: false }) }, []);
+  const executing = (losesWrites: boolean): Command =>
+    withFlags(
+      command('recover undo', [], { case: caseDir, override: losesWrites ? ['data-moved-on'] : [] }),
+      executeFlags(confirm, losesWrites),
+    );
+  const again = executing(mayHaveWrites);
+  const refuseLoss = isOverridden ? undefined : () => movedOnError(preview, [executing(true)]);
+  if (flags.execute && mayHaveWrites && refuseLoss !== undefined) throw refuseLoss();
   const consent = await consentTo({
     ...flags,
     clusterId: confirm,
@@ -100,12 +188,23 @@ export async function undoRunAnswer(
   if (consent === 'preview') return answer(preview, [again]);
 
   changing(again);
-  const { targets, hints, names } = hostsOfRun(journal);
-  const { hosts } = await openNamedHosts({ ...names, host: targets });
-  try {
-    const survey = command('recover run', [], hostFlagsOfRun(journal, targets));
-    return answer(await undoRun({ caseDir, hosts, hints: { ...hints, onKill: showWarning } }), [survey]);
-  } finally {
-    await Promise.allSettled(hosts.map((host) => host.close()));
-  }
+  const undone = await undoRun({ ...opened, caseDir, refuseLoss, onWarning: showWarning });
+  const hostFlags = hostFlagsOfRun(journal, hostsOfRun(journal).targets);
+  const salvage = mayHaveWrites ? putBackCommand(undone, journal, hostFlags) : [];
+  return answer({ ...undone, mayHaveWrites }, [command('recover run', [], hostFlags), ...salvage]);
+}
+
+/** Once the old cluster serves, this previews which keys of the new one it lacks. */
+function putBackCommand(
+  { hosts }: RunUndoReport,
+  journal: RunJournal,
+  hostFlags: ReturnType<typeof hostFlagsOfRun>,
+): Command[] {
+  const source = hosts.find(({ host }) => host === journal.all('rebuild').at(-1)?.rebuild.host);
+  const { preview, targets = [] } = journal.all('confirmed').at(-1) ?? {};
+  const target = targets[preview?.hosts.findIndex(({ host }) => host === source?.host) ?? -1];
+  const [place] = source?.keptIn ?? [];
+  if (place === undefined || !target || preview === undefined || !productNamed(preview.product).data?.loadKeyRules)
+    return [];
+  return [command('kv restore', [], { prefix: placeholder('prefix'), source: `${target}:${place}`, ...hostFlags })];
 }

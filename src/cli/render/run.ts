@@ -67,6 +67,8 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
 
 function* previewHead(report: RunReport, isIdle: boolean, style: Style): Lines {
   const { situation, fork: product = report.product, clusterId } = report;
+  if (report.changed === false && report.state === 'done')
+    return yield* head(style, 'ALREADY HEALTHY', `${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
   const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
   const subject = verdict === 'preview' ? `${situation} ` : '';
   yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
@@ -161,7 +163,8 @@ function* resultLines(report: RunReport, style: Style): Lines {
     ...(fullStrengthAt === null ? [] : [`full strength after ${after(fullStrengthAt)}`]),
   ];
   const strength = `${voters.healthy} of ${counted(voters.wanted, 'voter')} healthy`;
-  yield* head(style, state === 'done' ? 'DONE' : 'PARTLY DONE', strength, times.join(', '));
+  const done = report.changed === false ? 'ALREADY DONE' : 'DONE';
+  yield* head(style, state === 'done' ? done : 'PARTLY DONE', strength, times.join(', '));
   const isShort = state !== 'done' && report.hosts.every(({ action }) => action !== 'missing');
   const shortage = 'Name a host for each missing voter with --host, or give a smaller number with --target-members.';
   yield* labelled(style, 'Source', source);

@@ -66,7 +66,7 @@ export function* upgradeReportLines(
   const [verdict, object] = isAborting
     ? ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`]
     : [
-        findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : capitals(state),
+        findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : showState(report),
         `${describeVersionChange(plan)}: ${count}${gap}`,
       ];
   yield* head(style, verdict, object, `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`);
@@ -97,6 +97,11 @@ export function* upgradeReportLines(
     ['rollback', report.wayBack],
     ...(plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
   ]);
+}
+
+function showState({ state, changed }: UpgradeReport): string {
+  const isRepeated = changed === false && (state === 'done' || state === 'aborted');
+  return capitals(isRepeated ? `already-${state}` : state);
 }
 
 /** Says which members do not run after a failure, and who starts them. */

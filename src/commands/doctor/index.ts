@@ -14,6 +14,9 @@ import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
 import { showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
+import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
+import { warningLines } from '../../cli/render/screen.ts';
+import type { OtherChanges } from '../../engine/operations/change/notices.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
 import {
   applyCures,
@@ -27,7 +30,7 @@ import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
 import { type InspectorError, UnreachableError, UsageError } from '../../engine/errors.ts';
-import { command, type Command, type ConnectionFlags } from '../../engine/model/command.ts';
+import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 const TIMEOUT_MS = 5000;
@@ -97,18 +100,27 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
       const [found, verdict] = await this.look(opened, true);
+      const others = await findChanges(opened, found.list);
+      // A server that another command has stopped needs no repair.
+      const next = others.isRunning ? [] : [...others.next, ...verdict.next];
       const report = buildReport(cluster.kind, found, verdict, false);
       const preview = (style: Style): Lines => doctorLines(report, [], style);
       const request = { ...flags, clusterId: found.list.clusterId, isLab, severe: whySevere(found.cures), preview };
       if ((await consentTo(request)) === 'preview' || found.cures.length === 0)
-        return { kind: cluster.kind, list: found.list, answer: doctorAnswer(report, verdict.next, verbose) };
+        return {
+          kind: cluster.kind,
+          list: found.list,
+          answer: withChanges(doctorAnswer(report, withoutRepeats(next), verbose), others),
+        };
       // Defragmenting replaces the file at the path of the database.
       await (await import('../../engine/operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
-      this.changing(executeCommand(found, connection));
-      await applyCures(cluster, found.cures, {
-        timeoutMs: flags['step-timeout'] ?? STEP_MS,
-        pause: REAL_CLOCK.pause,
-        begun: (cure) => this.progress(0, 0, describeCure(cure)),
+      await whileLocked(opened, found.list, { command: 'doctor', kind: null, lock: 'optional' }, () => {
+        this.changing(executeCommand(found, connection));
+        return applyCures(cluster, found.cures, {
+          timeoutMs: flags['step-timeout'] ?? STEP_MS,
+          pause: REAL_CLOCK.pause,
+          begun: (cure) => this.progress(0, 0, describeCure(cure)),
+        });
       });
       const [after, left] = await this.look(opened, false);
       const done = buildReport(cluster.kind, { ...after, cures: found.cures }, left, true);
@@ -127,7 +139,8 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     this.progress(0, 0, 'asking the members, twice');
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
-      throw failure instanceof NoListError ? this.explain(failure, await investigate(failure, subject)) : failure;
+      if (!(failure instanceof NoListError)) throw failure;
+      throw this.explain(failure, ...(await Promise.all([investigate(failure, subject), findChanges(opened, null)])));
     });
     const checks = examined.checks.map((check) =>
       check.fix === undefined ? check : { ...check, fix: nameCluster(check.fix, connection) },
@@ -139,12 +152,18 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
   }
 
   /** Without a member list the command fails, and the diagnosis stands above its error. */
-  private explain({ error, rows }: NoListError, { diagnosis, hosts, next }: Investigation): InspectorError {
+  private explain(
+    { error, rows }: NoListError,
+    { diagnosis, hosts, ...found }: Investigation,
+    others: OtherChanges,
+  ): InspectorError {
+    const next = others.isRunning ? [] : withoutRepeats([...others.next, ...found.next]);
     const { json, quiet, verbose } = this.globals;
     this.clearProgress();
     if (diagnosis !== null && diagnosis.servers.length > 0) Object.assign(error, { hint: diagnosis.repair });
     if (hosts.length > 0 && !json && !quiet)
       showOnStderr((style) => [
+        ...warningLines(others.findings, style),
         ...diagnosisLines(diagnosis, next, style),
         ...hostSections(hosts, verbose, style).slice(1),
         '',
@@ -152,10 +171,15 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     const data = {
       diagnosis,
       endpoints: rows,
+      ...(others.findings.length > 0 && { changes: others.findings }),
       ...(hosts.length > 0 && { hosts: hosts.map((host) => checkedAnswer(host).data) }),
     };
     return withPartialResult(withEndpoints(error, rows, next), { data, next: next.length > 0 ? next : error.next });
   }
+}
+
+function withoutRepeats(commands: readonly Command[]): Command[] {
+  return [...new Map(commands.map((each) => [formatCommand(each), each])).values()];
 }
 
 function executeCommand({ list, cures }: Examination, connection: ConnectionFlags): Command {

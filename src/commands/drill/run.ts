@@ -1,5 +1,6 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { namesHosts } from '../../cli/cluster/live-flags.ts';
+import { showWarning } from '../../cli/frame/output-options.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { changeFlags } from '../../cli/frame/change-command.ts';
 import { DrillSession, historyFlag } from '../../cli/practice/drill-session.ts';
@@ -147,7 +148,17 @@ RTO was missed, and 11 if the drill could not run.`;
       if (kind !== last && !this.globals.quiet) writeError(`${' '.repeat(13)}${escapeControl(text)}\n`);
       last = kind;
     };
-    return { hosts, hints, access, tool: version, rehearsal, onWait, ...joinOptions(flags), ...keysFrom(flags) };
+    return {
+      hosts,
+      hints,
+      access,
+      tool: version,
+      rehearsal,
+      onWait,
+      onWarning: showWarning,
+      ...joinOptions(flags),
+      ...keysFrom(flags),
+    };
   }
 
   protected override answerTimeout(): void {

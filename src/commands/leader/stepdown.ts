@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
+import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
@@ -15,6 +16,8 @@ import { listAfterElection } from '../../engine/cluster/election.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
+  /** Whether this run changed anything. */
+  changed: boolean;
   before: { leader: string; term: number };
   /** Null in a preview. */
   after: { leader: string; term: number } | null;
@@ -56,7 +59,8 @@ transfer-target if it is down or not a voter, and no-leader.`;
     const { flags } = await this.parse(LeaderStepdown);
     const overrides = this.checkOverrides(OVERRIDES['leader stepdown']);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-    return withCluster(flags, async ({ cluster, isLab, connection }) => {
+    return withCluster(flags, async (opened) => {
+      const { cluster, isLab, connection } = opened;
       const list = await listAfterElection(cluster, { timeoutMs });
       if (flags.to !== undefined && cluster.choosesLeader === false)
         throw new RefusedError(
@@ -77,20 +81,36 @@ transfer-target if it is down or not a voter, and no-leader.`;
       const screen = (style: Style, done: StepdownReport | null = null): string[] =>
         stepdownLines(list, cluster.kind, chosen, done, style);
       if (target === list.leader)
-        return { data: { state: 'already', before, after: before, gapMs: 0, target, overrides: [] }, screen };
+        return {
+          data: { state: 'already', changed: false, before, after: before, gapMs: 0, target, overrides: [] },
+          screen,
+        };
       const consent = await consentTo({ ...flags, clusterId: list.clusterId, isLab, severe, preview: screen });
       if (consent === 'preview') {
-        return {
-          data: { state: 'preview', before, after: null, gapMs: null, target, overrides: [...overrides] },
+        const preview: Answer<StepdownData> = {
+          data: {
+            state: 'preview',
+            changed: false,
+            before,
+            after: null,
+            gapMs: null,
+            target,
+            overrides: [...overrides],
+          },
           next: [withFlags(again, executeFlags(list.clusterId, severe !== null && !isLab))],
           screen,
         };
+        return withChanges(preview, await findChanges(opened, list));
       }
-      this.changing(command('leader show', [], connection));
-      const done = await stepDown(cluster, before, target, { timeoutMs, ...REAL_CLOCK });
+      const progress = (text: string): void => this.progress(0, 0, text);
+      const request = { command: 'leader stepdown', kind: null, lock: 'optional', progress } as const;
+      const done = await whileLocked(opened, list, request, () => {
+        this.changing(command('leader show', [], connection));
+        return stepDown(cluster, before, target, { timeoutMs, ...REAL_CLOCK });
+      });
       const { after, gapMs } = done;
       return {
-        data: { state: 'done', before: done.before, after, gapMs, target, overrides: [...overrides] },
+        data: { state: 'done', changed: true, before: done.before, after, gapMs, target, overrides: [...overrides] },
         next: [command('member list', [], connection)],
         screen: (style) => screen(style, done),
       };

@@ -11,7 +11,8 @@ import { CAN_ASK, changeFlags, consentTo, executeFlags, PartlyDoneError } from '
 import { hashKey } from '../../cli/frame/escape.ts';
 import { withKeysShown } from '../../engine/model/salvage.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
-import { showOnStderr } from '../../cli/frame/output-options.ts';
+import { UnseenHostsError } from '../../engine/workflows/recover/run/unseen-hosts.ts';
+import { showOnStderr, showWarning } from '../../cli/frame/output-options.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY, SALVAGE_SUMMARY } from '../../cli/recover/plan-flags.ts';
@@ -50,8 +51,8 @@ The hosts need only sshd and sudo. Old data is set aside on its host and never d
 kept in a case directory on this machine. With --host, a full copy of the data is kept there too, unless you add
 --data-on-hosts.
 
-After an interruption, or when a missing host is back, run the same command in the same directory. recover undo puts
-the old cluster back.
+After an interruption, or when a missing host is back, run the same command again. Another operator can do
+so from any directory, because the journal is also kept on the hosts. recover undo puts the old cluster back.
 
 Exits 0 when the cluster has all its voters and they are healthy, 8 while voters are missing, 4 if the hosts disagree,
 and 9 if there is no data to recover from.`;
@@ -134,6 +135,9 @@ and 9 if there is no data to recover from.`;
       const { statefulset, context } = opened.names;
       const pinned = flags.statefulset === undefined ? flags : { ...flags, statefulset, context };
       return await this.carryOut(prepared, pinned, isGuided);
+    } catch (error) {
+      if (!(error instanceof UnseenHostsError) || prepared !== undefined) throw error;
+      throw withPartialResult(error, { data: null, next: error.waysOn(this.commandAsGiven(flags)) });
     } finally {
       this.steps.end();
       await prepared?.release();
@@ -168,6 +172,7 @@ and 9 if there is no data to recover from.`;
       isPreview: flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
+      onWarning: showWarning,
       instruct: (step) => {
         this.clearProgress();
         showInstruction(step);
@@ -194,7 +199,7 @@ and 9 if there is no data to recover from.`;
         : 'preview'
       : await consentTo({
           ...flags,
-          clusterId: preview.confirm,
+          clusterId: confirmingWord(prepared, flags.confirm),
           isStandIn: preview.clusterId === null,
           isLab: false,
           severe: severe ?? (isGuided ? 'it starts servers' : null),
@@ -247,7 +252,8 @@ and 9 if there is no data to recover from.`;
       showOnStderr((style) => [...runLines(preview, style), '']);
     const error = unknownService ?? first;
     const salvage = preview.offersSalvage ? [withFlags(shown, { salvage: true })] : [];
-    const next = error instanceof OtherPasswordError ? [withFlags(shown, { 'reset-password': true })] : error.next;
+    const own = error instanceof UnseenHostsError ? error.waysOn(shown) : error.next;
+    const next = error instanceof OtherPasswordError ? [withFlags(shown, { 'reset-password': true })] : own;
     return withPartialResult(error, { data: preview, next: [...salvage, ...next] });
   }
 
@@ -296,6 +302,11 @@ function withPresentVoters(
   return isShort && hosts.every(({ action }) => action !== 'missing')
     ? withFlags(again, { 'target-members': voters.healthy })
     : again;
+}
+
+/** A continued run is confirmed with the id that the cluster had at its beginning, or with the one that it has now. */
+function confirmingWord({ preview, presentId }: PreparedRun, given: string | undefined): string {
+  return given !== undefined && presentId?.startsWith(given) === true ? presentId : preview.confirm;
 }
 
 function isContained({ hosts }: OpenedHosts): boolean {

@@ -23,8 +23,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
-import { kubernetesFlags } from '../../cli/cluster/live-flags.ts';
-import { findRun, undoRunAnswer } from '../../cli/recover/undo-run.ts';
+import { hostFlags } from '../../cli/cluster/live-flags.ts';
+import { openRun, undoRunAnswer } from '../../cli/recover/undo-run.ts';
 import type { RunUndoReport } from '../../engine/workflows/recover/run/undo.ts';
 import { isOnHost, sourceOnHost } from '../../engine/operations/install/plan/source-place.ts';
 import { siteOf } from '../../cli/recover/data-site.ts';
@@ -41,8 +41,8 @@ type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: 
 export default class RecoverUndo extends CaseCommand<UndoReport | UndoList | RunUndoReport> {
   static override summary = 'Restore the data as it was before recover run or recover apply';
   static override description = `After recover run, this puts the old data and settings back on every host, and starts
-the servers that were running before. With --statefulset, it undoes the last run, even if someone else started it.
-Without --execute, it only previews the change.
+the servers that were running before. If you name the hosts, it undoes their last run, even if someone else started it.
+It refuses (exit 4) if other commands have changed the hosts since. Without --execute, it only previews the change.
 
 After recover apply, name the plan to undo, or leave it out to list the plans that can be undone. The backup is
 verified, restored in the work directory (usually next to the data, ending in .ri), and then renamed into place. File
@@ -59,7 +59,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     '5c2e91 --execute',
     '--data /var/lib/etcd --execute',
   ];
-  static override commonFlags = ['execute', 'confirm', 'statefulset', 'case'];
+  static override commonFlags = ['execute', 'confirm', 'host', 'statefulset', 'case'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag(
@@ -67,17 +67,19 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
       'Data directory, if it differs from the one in the plan; without a plan, undoes the last one applied there',
     ),
     ...caseFlags,
-    ...kubernetesFlags,
+    ...hostFlags,
     ...changeFlags,
   };
 
   protected async execute(): Promise<Answer<UndoReport | UndoList | RunUndoReport>> {
     const { args, flags } = await this.parse(RecoverUndo);
     const overrides = this.checkOverrides(OVERRIDES['recover undo']);
-    const run = args.plan === undefined && flags.data === undefined ? await findRun(flags) : null;
+    const run = args.plan === undefined && flags.data === undefined ? await openRun(flags) : null;
     if (run !== null) {
-      this.keepIn(run.caseDir);
-      return undoRunAnswer(run, flags, overrides.size > 0, (resume) => this.changing(resume));
+      this.keepIn(run.journal.caseDir);
+      return undoRunAnswer(run, flags, overrides.size > 0, (resume) => this.changing(resume)).finally(() =>
+        run.opened?.close(),
+      );
     }
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
-import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
+import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import {
   planConnection,
@@ -10,7 +10,10 @@ import {
   typedConnection,
 } from '../../cli/cluster/upgrade-file.ts';
 import { RefusedError } from '../../engine/errors.ts';
-import { releaseCluster } from '../../engine/operations/restart/claim.ts';
+import { whileLocked } from '../../cli/cluster/changes.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
+import { removeLeftKeys, runName } from '../../engine/operations/change/claim.ts';
+import { describeUpgrade, findMissingEvents } from '../../engine/workflows/upgrade/upgrade-record.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
@@ -31,20 +34,13 @@ version if that is still possible.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeAbort);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(await planConnection(plan, flags), async ({ cluster, connection }) => {
+    return withCluster(await planConnection(plan, flags), async (opened) => {
+      const { cluster, connection } = opened;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
-      if (flags.execute) {
-        const journal = UpgradeJournal.open(args.plan, plan.planId);
-        try {
-          refuseMidway(plan, journal);
-          journal.add({ event: 'aborted' });
-          await releaseCluster(cluster, plan.planId, journal.place);
-        } finally {
-          journal.close();
-        }
-      }
-      const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
+      const changed = flags.execute ? await abort(args.plan, plan, opened, list) : undefined;
+      const standing = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
+      const report = { ...standing, ...(changed !== undefined && { changed }) };
       return {
         data: report,
         next: flags.execute
@@ -53,6 +49,31 @@ version if that is still possible.`;
         screen: (style) => upgradeReportLines(report, plan, style, { isAborting: !flags.execute }),
       };
     });
+  }
+}
+
+/** Returns whether the upgrade had not been aborted before. */
+async function abort(file: string, plan: UpgradePlan, opened: OpenedCluster, list: MemberList): Promise<boolean> {
+  const { planId } = plan;
+  const journal = UpgradeJournal.open(file, planId);
+  const run = runName(planId, journal.place);
+  const isOwn = ({ id }: { readonly id: string }): boolean => id === planId;
+  try {
+    refuseMidway(plan, journal);
+    if (journal.events.at(-1)?.event === 'aborted') return false;
+    // It restarts no member, so the key that another plan has left does not hold it back.
+    const request = { command: 'upgrade abort', kind: null, lock: 'optional', run, isOwn } as const;
+    await whileLocked(opened, list, request, async ({ change, records }) => {
+      journal.adopt(findMissingEvents(records, planId, journal.events));
+      journal.add({ event: 'aborted' });
+      await removeLeftKeys(opened.cluster, planId, run);
+      if (records.found.upgrade?.id !== planId) return;
+      const record = change.record(records, { ...describeUpgrade(plan, journal.events), kind: 'upgrade' });
+      await record.end(false, true);
+    });
+    return true;
+  } finally {
+    journal.close();
   }
 }
 

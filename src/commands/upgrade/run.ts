@@ -13,6 +13,7 @@ import { obstacleLines } from '../../cli/render/obstacles.ts';
 import { isTerminal, writeError } from '../../cli/frame/output.ts';
 import { upgradeReportLines, withPodNames } from '../../cli/render/upgrade.ts';
 import {
+  fetchUpgradePlan,
   upgradeAnswer,
   planConnection,
   readUpgradePlan,
@@ -26,14 +27,21 @@ import { type ForecastReport, reportForecast, runChecks } from '../../engine/ope
 import { checkJournalPlace, runPlace } from '../../engine/operations/steps/plan-journal.ts';
 import { reportAftermath } from '../../engine/workflows/upgrade/aftermath.ts';
 import { forecastUpgrade } from '../../engine/workflows/upgrade/forecast-upgrade.ts';
-import { releaseCluster } from '../../engine/operations/restart/claim.ts';
+import { removeLeftKeys, runName } from '../../engine/operations/change/claim.ts';
+import { type Gate, isLockRefusal } from '../../engine/operations/change/gate.ts';
+import { describeUpgrade, findMissingEvents } from '../../engine/workflows/upgrade/upgrade-record.ts';
+import { findChanges, recordsOf, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
 import { runUpgrade } from '../../engine/workflows/upgrade/run-upgrade.ts';
 import { readMembersAtStart, readMembersAtEnd } from '../../engine/workflows/upgrade/waits.ts';
-import { type UpgradeEvent, UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import {
+  isUnfinished,
+  restartRecord,
+  type UpgradeEvent,
+  UpgradeJournal,
+} from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import type { ServiceRestarts, UpgradeRun as Run } from '../../engine/workflows/upgrade/upgrade-run.ts';
-import type { HostLock } from '../../engine/sites/lock.ts';
 import { watchPresence } from '../../engine/operations/restart/watch-presence.ts';
 import { command, type Command, commandText, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
@@ -82,7 +90,7 @@ If neither can be observed from this host, the run continues and ends as UNVERIF
 whole command.
 
 After an interruption or an error (exit 8), run the same command again. It finds out from the cluster where to continue
-and repeats only a restart that failed. With fewer than three voters, every restart is an outage, so you must confirm
+and repeats only a restart that failed. On another machine, name the hosts in place of the plan. With fewer than three voters, every restart is an outage, so you must confirm
 with the cluster id.`;
   static override examples = [
     'upgrade-3.5.16.yaml',
@@ -91,7 +99,11 @@ with the cluster id.`;
   ];
   static override commonFlags = ['execute', 'step', 'host', 'unseal-command'];
   static override controlsServices = true;
-  static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
+  static override args = {
+    plan: Args.string({
+      description: 'File that upgrade plan wrote (default: the unfinished upgrade of the named hosts)',
+    }),
+  };
   static override flags = {
     step: Flags.boolean({ summary: 'Upgrade one member, then stop' }),
     members: countFlag(1, 'Stop when this many members in total are upgraded'),
@@ -107,8 +119,9 @@ with the cluster id.`;
 
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeRun);
-    const plan = await readUpgradePlan(args.plan);
-    const onward = command('upgrade run', [args.plan], {
+    const file = args.plan ?? (await fetchUpgradePlan(flags));
+    const plan = await readUpgradePlan(file);
+    const onward = command('upgrade run', [file], {
       execute: true,
       step: flags.step,
       'restart-timeout': flags['restart-timeout'] === undefined ? undefined : `${flags['restart-timeout'] / 1000}s`,
@@ -118,7 +131,8 @@ with the cluster id.`;
     const again = withFlags(onward, { members: flags.members });
     return withCluster(await planConnection(plan, flags), async (opened) => {
       const { cluster, isLab, connection, hosts } = opened;
-      const events = UpgradeJournal.read(args.plan, plan.planId);
+      const own = UpgradeJournal.read(file, plan.planId);
+      const events = [...own, ...findMissingEvents(await recordsOf(opened, plan), plan.planId, own)];
       const listed = await readMembersAtStart(cluster, events, REAL_CLOCK);
       // A run confirms them before each restart.
       const list = flags.execute ? listed : await confirmFollowers(cluster, listed);
@@ -146,10 +160,15 @@ with the cluster id.`;
         restartMs,
         connection,
       };
-      const request = { file: args.plan, plan, opened, list, events, shown, extent, onward, again };
+      const request = { file, plan, opened, list, events, shown, extent, onward, again };
       const preview = (style: Style) => upgradeReportLines(shown, plan, style, { hasHosts: hosts !== null });
       const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
-      return consent === 'preview' ? previewUpgrade(request) : this.upgrade(request);
+      if (consent === 'preview')
+        return withChanges(
+          await previewUpgrade(request),
+          await findChanges(opened, list, ({ id }) => id === plan.planId),
+        );
+      return this.upgrade(request);
     });
   }
 
@@ -159,15 +178,19 @@ with the cluster id.`;
     const hasHosts = opened.hosts !== null;
     const journal = UpgradeJournal.open(file, plan.planId);
     const { events } = journal;
-    const earlier = events.length;
+    let earlier = events.length;
+    const hasChanged = (): boolean => events.slice(earlier).some(({ event }) => event !== 'run');
     const found: Pick<UpgradeReport, 'forecast'> = {};
-    this.changing(again);
     try {
-      await this.restartMembers(request, journal, (forecast) => Object.assign(found, { forecast }));
+      await this.underLock(request, journal, (gate) => {
+        earlier = events.length;
+        this.changing(again);
+        return this.restartMembers(request, journal, gate, (forecast) => Object.assign(found, { forecast }));
+      });
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
       // Nothing was stopped yet: it is a refusal like any other.
-      if (!events.some(({ event }) => event === 'restart'))
+      if (!events.some(({ event }) => event === 'restart') || (isLockRefusal(error) && !hasChanged()))
         throw found.forecast === undefined
           ? error
           : withPartialResult(error, { data: { ...shown, ...found }, next: error.next });
@@ -175,7 +198,7 @@ with the cluster id.`;
       const severity = error.exitCode === EXIT.declined ? 'warn' : 'error';
       const findings = [finding('upgrade-stopped', severity, error.message, { fix: error.hint })];
       return {
-        data: { ...report, ...found },
+        data: { ...report, ...found, changed: hasChanged() },
         next: [again],
         findings,
         screen: (style) => upgradeReportLines(report, plan, style, { findings, hasHosts }),
@@ -184,29 +207,59 @@ with the cluster id.`;
       };
     }
     const after = await readMembersAtEnd(cluster, REAL_CLOCK);
-    const report = upgradeReport(plan, after ?? list, events);
+    const report = { ...upgradeReport(plan, after ?? list, events), changed: hasChanged() };
     const next = isOver(report) ? command('member list', [], connection) : onward;
     const answer = upgradeAnswer(report, plan, after, [next], { hasHosts, connection });
     const isUnobserved = events.slice(earlier).some(({ isObserved }) => isObserved === false);
     return { ...answer, data: { ...answer.data, ...found }, ...(isUnobserved && { exits: [EXIT.unverifiable] }) };
   }
 
-  /** Runs the upgrade under its locks, and closes the journal. */
+  /** Holds the lock and keeps the record while `work` runs, and then closes the journal. */
+  private async underLock(
+    { plan, opened, list, shown, extent }: Request,
+    journal: UpgradeJournal,
+    work: (gate: Gate) => Promise<void>,
+  ): Promise<void> {
+    const { planId } = plan;
+    const request = {
+      command: 'upgrade run',
+      kind: 'upgrade',
+      lock: extent.services === undefined ? 'optional' : 'required',
+      run: runName(planId, journal.place),
+      progress: (text: string) => this.progress(0, 0, text),
+      isOwn: ({ id }: { readonly id: string }) => id === planId,
+    } as const;
+    const change = (): Promise<void> =>
+      whileLocked(opened, list, request, async (locked) => {
+        const { events } = journal;
+        journal.adopt(findMissingEvents(locked.records, planId, events));
+        const record = locked.change.record(locked.records, describeUpgrade(plan, events));
+        try {
+          await work(locked.change.gate);
+        } finally {
+          await record.end(hasMembersLeft(plan, shown, events));
+          // A restart command that is still running may stop a member at any time.
+          if (journal.restartUnderWay(plan.members) === null) await removeLeftKeys(opened.cluster, planId, request.run);
+        }
+      });
+    await change().finally(() => journal.close());
+  }
+
   private async restartMembers(
     { plan, opened, extent }: Request,
     journal: UpgradeJournal,
+    gate: Gate,
     onForecast: (forecast: ForecastReport) => void,
   ): Promise<void> {
-    const { cluster, endpoints, through, hosts } = opened;
-    let lock: HostLock | null = null;
+    const { cluster, endpoints, through } = opened;
     const answers: { open?: Interface | null } = {};
     try {
-      if (extent.services !== undefined && hosts !== null) lock = await this.lock(hosts);
       journal.add({ event: 'run' });
       await runUpgrade(cluster, plan, {
         ...REAL_CLOCK,
         ...extent,
         journal,
+        gate,
         settleMs: this.globals.timeout ?? SETTLE_MS,
         onForecast: (forecast) => {
           const report = reportForecast(forecast);
@@ -238,11 +291,6 @@ with the cluster id.`;
       });
     } finally {
       answers.open?.close();
-      await lock?.release();
-      // A restart command that is still running may stop a member at any time, so no other plan may start.
-      if (journal.restartUnderWay(plan.members) === null)
-        await releaseCluster(cluster, plan.planId, journal.place, this.globals.timeout);
-      journal.close();
     }
   }
 
@@ -263,17 +311,6 @@ with the cluster id.`;
     const { serviceRestarts } = await import('../../engine/workflows/upgrade/service-restarts.ts');
     const progress = (text: string): void => this.progress(0, 0, text);
     return serviceRestarts(plan, hosts, { access: hosts.access, unsealCommand, timeoutMs, progress });
-  }
-
-  private async lock({ servers }: ClusterHosts): Promise<HostLock> {
-    const [{ lockHosts }, { operatorName }] = await Promise.all([
-      import('../../engine/sites/lock.ts'),
-      import('../../engine/operations/steps/operator.ts'),
-    ]);
-    return lockHosts(
-      servers.map(({ host }) => host),
-      `${operatorName()}, upgrade run`,
-    );
   }
 
   /** Asked on a terminal only: a script that says --execute has read the plan. */
@@ -302,6 +339,14 @@ async function previewUpgrade(request: Request): Promise<Answer<UpgradeReport>> 
     .filter((obstacle) => obstacle instanceof RefusedError)
     .map(({ rule, reason, hint }) => finding(rule, 'warn', reason, { fix: hint }));
   return { ...answer, findings: [...refusals, ...(answer.findings ?? [])] };
+}
+
+function hasMembersLeft(plan: UpgradePlan, before: UpgradeReport, events: readonly UpgradeEvent[]): boolean {
+  return plan.members.some(
+    (member, at) =>
+      isUnfinished(member, events) ||
+      (before.members[at]?.isDone !== true && restartRecord(plan, member.id, events) === undefined),
+  );
 }
 
 function isOver({ state }: UpgradeReport): boolean {

@@ -10,6 +10,8 @@ import {
 } from '../../cli/cluster/upgrade-file.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { findChanges, recordsOf, withChanges } from '../../cli/cluster/changes.ts';
+import { findMissingEvents } from '../../engine/workflows/upgrade/upgrade-record.ts';
 import { command } from '../../engine/model/command.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -27,13 +29,20 @@ be verified.`;
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeStatus);
     const plan = await readUpgradePlan(args.plan);
-    return withCluster(await planConnection(plan, flags), async ({ cluster, hosts }) => {
+    return withCluster(await planConnection(plan, flags), async (opened) => {
+      const { cluster, hosts } = opened;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
-      const report = upgradeReport(plan, list, UpgradeJournal.read(args.plan, plan.planId));
+      const own = UpgradeJournal.read(args.plan, plan.planId);
+      const report = upgradeReport(plan, list, [
+        ...own,
+        ...findMissingEvents(await recordsOf(opened, plan), plan.planId, own),
+      ]);
+      const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
       const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
       const run = command('upgrade run', [args.plan], { execute: true, ...typedConnection(flags) });
-      return upgradeAnswer(report, plan, list, isOver ? [] : [run], { hasHosts: hosts !== null });
+      const next = isOver || others.isRunning ? [] : [run];
+      return withChanges(upgradeAnswer(report, plan, list, next, { hasHosts: hosts !== null }), others);
     });
   }
 }

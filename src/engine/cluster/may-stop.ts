@@ -1,9 +1,11 @@
 // A server is stopped only if it is certain which member it is, the cluster can do without that member, and no data
 // ends with its process.
-import { RefusedError } from '../errors.ts';
-import type { MemberList } from '../live/member-list.ts';
+import { DriftError, RefusedError } from '../errors.ts';
+import { type LiveMember, type MemberList, nameOf } from '../live/member-list.ts';
+import type { RunningHook } from '../model/change-record.ts';
 import { describeLostFiles, type LostFile } from '../model/lost-files.ts';
 import { showList } from '../model/measure-words.ts';
+import { quorumOf } from '../model/raft.ts';
 import { serversOf, type SnapshotFileReport } from '../model/snapshot-file.ts';
 import { type Fact, observed, unknown } from './fact.ts';
 import { findClashes, identify, isAtAddress, type ListedMember, placeMembers, provenMember } from './identify.ts';
@@ -40,6 +42,71 @@ export function findHostToStop<Host extends HostFacts>(
 /** Whether the cluster would lose its majority without this member. */
 export function isNeededForMajority({ members, failuresTolerated }: MemberList, id: string | undefined): boolean {
   return failuresTolerated === 0 && members.some((each) => each.id === id && each.role === 'voter' && each.healthy);
+}
+
+type Hook = Pick<RunningHook, 'memberId'>;
+
+/**
+ * Returns the refusal if the other voters would be no majority while these are stopped, and otherwise null.
+ * @param hooks A member counts as down while a hook may stop it at any moment.
+ */
+export function refuseStop(
+  list: MemberList,
+  stopped: readonly LiveMember[],
+  hooks: readonly Hook[],
+): RefusedError | null {
+  const voters = list.members.filter(({ role }) => role === 'voter');
+  const names = showList(stopped.map(({ id }) => nameOf(list, id)));
+  const others = voters.filter((voter) => !stopped.some(({ id }) => id === voter.id));
+  return refuseMinority(list, others, quorumOf(voters.length), hooks, `the cluster needs ${names} for its majority`);
+}
+
+/** The same for a voter that is removed, which also lowers the size of the majority. */
+export function refuseRemoval(list: MemberList, { id }: LiveMember, hooks: readonly Hook[]): RefusedError | null {
+  const others = list.members.filter((member) => member.role === 'voter' && member.id !== id);
+  // The cluster itself refuses to remove its only voter.
+  if (others.length === 0) return null;
+  return refuseMinority(
+    list,
+    others,
+    quorumOf(others.length),
+    hooks,
+    `no majority would be up without ${nameOf(list, id)}`,
+  );
+}
+
+function refuseMinority(
+  list: MemberList,
+  others: readonly LiveMember[],
+  quorum: number,
+  hooks: readonly Hook[],
+  problem: string,
+): RefusedError | null {
+  const isHooked = (member: LiveMember): boolean => hooks.some(({ memberId }) => memberId === member.id);
+  const out = others.filter((member) => !member.healthy || isHooked(member));
+  if (others.length - out.length >= quorum) return null;
+  const reasons = out.map((member) =>
+    member.healthy
+      ? `the command that restarts ${nameOf(list, member.id)} may still be running`
+      : `${nameOf(list, member.id)} is down`,
+  );
+  const wayOn = out.some(({ healthy }) => healthy)
+    ? 'Wait until that command has ended'
+    : 'Start the voters that are down';
+  return new RefusedError(
+    'margin-lost',
+    `${problem}${out.length === 0 ? '' : `, because ${showList(reasons)}`}`,
+    `It was left running. ${out.length === 0 ? 'Add another voter' : wayOn}, then run the same command again`,
+  );
+}
+
+/** The refusal for a server that was to be stopped as part of a cluster without a majority. */
+export function refuseServingMember(name: string): DriftError {
+  return new DriftError(
+    'hosts-changed',
+    `${name} serves a cluster now, which it did not at the time of the preview`,
+    'It was left running. Run the command without --execute and --confirm to see the new preview',
+  );
 }
 
 /** A server, with what is known about the files that only its process has. */

@@ -13,7 +13,7 @@ interface Proven {
   readonly [proven]: true;
 }
 
-type StatedLoss = RunReport['loss'];
+export type StatedLoss = RunReport['loss'];
 export type Loss = StatedLoss & ({ readonly verdict: 'possible' | 'certain' } | Proven);
 
 /**

@@ -100,6 +100,8 @@ export interface GivenUpWrites {
 export interface RunReport {
   /** `partial` means that the cluster does not have all its voters yet. */
   readonly state: 'preview' | 'done' | 'partial' | 'undone';
+  /** Whether this command has changed anything. It is set with `--execute`. */
+  readonly changed?: boolean;
   readonly situation: Situation;
   /** The reason for the situation, as one sentence. */
   readonly summary: string;

@@ -58,8 +58,14 @@ export const MEMBERSHIP = {
       remedy: 'There is nothing to do, because the member needs no replacement.',
     },
     'margin-lost': {
-      cause: 'After the change, too few voters would be up to form a majority.',
-      remedy: 'Start the voters that are down first.',
+      cause:
+        'After the next step, too few voters would be up to form a majority. A member counts as down while the ' +
+        'restart command of an interrupted upgrade may still be running.',
+      remedy: 'Start the voters that are down first, or wait until that command has ended.',
+    },
+    'change-running': {
+      cause: 'Another command is changing this cluster. The message names who runs it, and since when.',
+      remedy: 'Wait until that command has ended. The lock of one that was killed ends after 15 seconds.',
     },
     'last-voter': {
       cause: 'The member is the only voter.',

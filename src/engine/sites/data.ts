@@ -7,6 +7,7 @@ import { listTree } from '../system/tree.ts';
 import { type Arrival, type Change, continueSwap, rootOf, stageChange, unfinishedJournal } from './data/change.ts';
 import { type ChangeNote, type HostJournal, listData, type Listing } from './data/listing.ts';
 import { type HostData, isKeyFile, isMainFile, isSpareFile } from './data/shape.ts';
+import { shellScript } from '../system/shell-script.ts';
 
 export type { HostData } from './data/shape.ts';
 
@@ -115,6 +116,18 @@ export async function undoDataChange(data: HostData, changeId: string): Promise<
   });
   await staged.swap();
   return { keptIn: keptIn(listing, staged.note) };
+}
+
+/** Whether one of the member's files was written after a change had ended, as by a server that ran on its result. */
+export async function isWrittenSince(listing: Listing, changeId: string): Promise<boolean> {
+  const { change } = journalsOf(listing, changeId);
+  if (change?.state !== 'done' || listing.files.length === 0) return false;
+  const { data, files } = listing;
+  const newest = files.toSorted((a, b) => b.modifiedMs - a.modifiedMs).slice(0, 8);
+  const args = [data.dataDir, change.name, ...newest.map(({ source }) => source)];
+  const result = await data.host.run(shellScript('sites/data/shell/find-written.sh'), args);
+  // Without an answer, it may have been.
+  return result.code !== 0 || result.stdout !== '';
 }
 
 /** The journals of a change and of its undo. @throws {UsageError} If the id cannot be a name. */

@@ -1,46 +1,73 @@
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { RefusedError } from '../errors.ts';
+import { printable } from '../model/control-characters.ts';
 import { tryParseJson } from '../model/is-record.ts';
 import { orElse } from '../system/or-else.ts';
 import { lockLost } from './script.ts';
-import type { HostLock } from './transport.ts';
+import type { Holder, HostLock } from './transport.ts';
 
-/** What a lock says about its holder. */
-export interface Holder {
-  readonly name: string;
-  readonly since: string;
-  /** The user and the machine of the process. */
-  readonly origin: string;
-  readonly pid: number;
-  /** Tells the locks of one process apart. */
-  readonly call: string;
-}
+export type { Holder };
 
 /** The calls of this process that have not been released. */
 const openCalls = new Set<string>();
 
-export function newHolder(name: string): Holder {
-  const call = randomBytes(8).toString('hex');
-  openCalls.add(call);
-  const origin = `${process.getuid?.()}@${os.hostname()}`;
-  return { name, since: new Date().toISOString(), origin, pid: process.pid, call };
+/** Tells the commands that a holder calls, for example from a hook, whose lock they share. */
+const CALLER_VARIABLE = 'RAFT_INSPECTOR_LOCK';
+const CALLER = /^[\da-f]{16}$/.exec(process.env[CALLER_VARIABLE] ?? '')?.[0];
+
+export function thisOrigin(): string {
+  return `${process.getuid?.()}@${os.hostname()}`;
 }
+
+export function newHolder(name: string): Holder {
+  const call = CALLER ?? randomBytes(8).toString('hex');
+  openCalls.add(call);
+  return { name, since: new Date().toISOString(), origin: thisOrigin(), pid: process.pid, call };
+}
+
+/** Until the returned function is called, the programs that this process starts share the holder's lock. */
+export function shareWithChildren({ call }: Holder): () => void {
+  process.env[CALLER_VARIABLE] = call;
+  return () => {
+    if (CALLER === undefined) Reflect.deleteProperty(process.env, CALLER_VARIABLE);
+  };
+}
+
+/** Whether the holder is a running command that has called this one. */
+export function isCaller(other: Holder): boolean {
+  return other.call === CALLER && other.pid !== process.pid && !hasEnded(other);
+}
+
+/** The lock of a command that shares that of its caller. */
+export const SHARED_LOCK: Held & HostLock = {
+  check: () => undefined,
+  isLost: () => false,
+  release: () => Promise.resolve(),
+};
 
 export function releaseHolder({ call }: Holder): void {
   openCalls.delete(call);
 }
 
 /** Whether the holder was a run of this user on this machine, and is over. */
-export function hasEnded(other: Holder, me: Holder): boolean {
-  if (other.origin !== me.origin) return false;
-  if (other.pid === me.pid) return !openCalls.has(other.call);
+export function hasEnded(other: Holder): boolean {
+  if (other.origin !== thisOrigin()) return false;
+  if (other.pid === process.pid) return !openCalls.has(other.call);
   return orElse(() => !process.kill(other.pid, 0), true);
 }
 
+/** Shows a time in ISO 8601 to the second. */
+export function showMoment(time: string): string {
+  return `${time.slice(0, 19).replace('T', ' ')} UTC`;
+}
+
+export function describeHolder({ name, since }: Holder): string {
+  return printable(`${name} since ${showMoment(since)}`);
+}
+
 export function lockRefusal(subject: string, other: Holder | null, leaseSeconds: number): RefusedError {
-  const who =
-    other === null ? 'another operator' : `${other.name} since ${other.since.slice(0, 19).replace('T', ' ')} UTC`;
+  const who = other === null ? 'another operator' : describeHolder(other);
   return new RefusedError(
     'hosts-locked',
     `${subject} is locked by ${who}`,
@@ -65,17 +92,15 @@ export interface Held {
  */
 export async function lockEach<T extends { readonly name: string }>(
   hosts: readonly T[],
-  holder: string,
+  me: Holder,
   acquire: (host: T, me: Holder) => Promise<Held>,
 ): Promise<HostLock> {
-  const me = newHolder(holder);
   const held: [T, Held][] = [];
   const check = (): void => {
     for (const [host, lock] of held) if (lock.isLost()) throw lockLost(host.name);
   };
   const release = async (): Promise<void> => {
     await Promise.all(held.splice(0).map(([, lock]) => lock.release()));
-    releaseHolder(me);
   };
   const take = async (host: T) => held.push([host, await acquire(host, me)]);
   const sorted = [...new Set(hosts)].sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -23,7 +23,7 @@ function guardScript(directory: string): string {
 }
 
 /** `Transport.lock` for hosts whose shell outlives the server. */
-export function lockWithScripts(hosts: readonly Host[], holder: string, options: LockOptions = {}): Promise<HostLock> {
+export function lockWithScripts(hosts: readonly Host[], holder: Holder, options: LockOptions = {}): Promise<HostLock> {
   return lockEach(hosts, holder, (host, me) => acquire(host, me, options));
 }
 
@@ -36,7 +36,7 @@ async function acquire(host: Host, me: Holder, options: LockOptions): Promise<He
     const waitedMs = performance.now() - firstRefusalAt;
     if (waitedMs > PATIENCE_MS) {
       const leaseMs = ((options.leaseSeconds ?? LEASE_SECONDS) + 3) * 1000;
-      if (answer === null || !hasEnded(answer, me) || waitedMs > leaseMs)
+      if (answer === null || !hasEnded(answer) || waitedMs > leaseMs)
         throw lockRefusal(host.name, answer, LEASE_SECONDS);
       if (!isAnnounced) options.progress?.(`waiting until the lock of an interrupted run on ${host.name} expires`);
       isAnnounced = true;

@@ -20,9 +20,9 @@ export interface Transport {
    */
   splitPlace(place: string): { readonly host: string; readonly path: string } | null;
   /** See `lockHosts`. */
-  lock(hosts: readonly Host[], holder: string, options: LockOptions): Promise<HostLock>;
-  /** Where a run on these hosts is recorded for other operators, if the platform has such a place. */
-  record?(hosts: readonly Host[]): Promise<SharedRecord>;
+  lock(hosts: readonly Host[], holder: Holder, options: LockOptions): Promise<HostLock>;
+  /** Where changes of these hosts are recorded, if the platform has one place for all of them. */
+  record?(hosts: readonly Host[]): Promise<RecordPlace>;
   /** The line that the operator types on this machine to run the shell command `line` on the target. */
   formatCommand(target: string, line: string): string;
 }
@@ -37,12 +37,30 @@ export interface TransportOptions {
 }
 
 /** A few small files that are kept beside the servers. */
-export interface SharedRecord {
+export interface RecordPlace {
   /** For sentences. */
-  readonly place: string;
-  read(): Promise<ReadonlyMap<string, Buffer>>;
-  /** Replaces all files at once. */
-  write(files: ReadonlyMap<string, Buffer>): Promise<void>;
+  readonly name: string;
+  /** Set if it is the one place for all servers of the cluster. */
+  readonly isShared?: true;
+  /** Set if it is on this machine, where other operators do not find it. */
+  readonly isPrivate?: true;
+  /** Returns the files by their names. */
+  read(): Promise<ReadonlyMap<string, string>>;
+  /** Replaces one file. @param obsolete Files of earlier versions, which only a shared place has, to remove with it. */
+  write(name: string, text: string, obsolete?: readonly string[]): Promise<void>;
+  /** Who holds the lock there, without taking it. */
+  readHolder?(): Promise<Holder | null>;
+}
+
+/** What a lock says about its holder. */
+export interface Holder {
+  readonly name: string;
+  readonly since: string;
+  /** The user and the machine of the process. */
+  readonly origin: string;
+  readonly pid: number;
+  /** Tells the locks of one process apart. */
+  readonly call: string;
 }
 
 export interface HostLock {

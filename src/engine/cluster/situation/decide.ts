@@ -5,7 +5,7 @@ import { answersAsMember, type HostFacts, mayHaveFiles } from '../view.ts';
 import { accountForWrites } from './accounts.ts';
 import { type Decision, type Draft, hostsWith, names } from './decision.ts';
 import { Deliberation } from './deliberation.ts';
-import { continueRebuild, discardOldMembers } from './earlier-rebuild.ts';
+import { continueRebuild, discardOldMembers, observeRebuild } from './earlier-rebuild.ts';
 import { type Answers, type CourseFacts, Inquiry, type OpenQuestions } from './facts.ts';
 import { fromDisks } from './from-disks.ts';
 import { describeAmount, isForeign, isUnused } from './judge.ts';
@@ -79,7 +79,7 @@ function choose(notes: Deliberation): Draft {
 
 function chooseFromData(notes: Deliberation): Draft {
   const clusters = groupClusters(notes.hosts).map((cluster) => checkForWrites(notes, checkForDefaults(notes, cluster)));
-  const { rebuild } = notes.facts.run;
+  const rebuild = observeRebuild(notes, clusters);
   if (rebuild !== null) {
     const conflict = discardOldMembers(notes, rebuild, clusters);
     if (conflict !== null) return conflict;

@@ -13,6 +13,39 @@ import { type ReadDisk, recordedMember, type ServingCluster } from './members.ts
 
 type BegunRebuild = NonNullable<RunFacts['rebuild']>;
 
+/**
+ * The rebuild as the hosts show it. A run that was killed before it verified its cluster of one says that nobody has
+ * joined. If somebody has, that cluster is in use, and its members must not be taken for those of the old one.
+ */
+export function observeRebuild(notes: Deliberation, clusters: readonly ServingCluster[]): BegunRebuild | null {
+  const { rebuild } = notes.facts.run;
+  if (rebuild === null || rebuild.stage === 'verified' || !hasGrown(notes, rebuild, clusters)) return rebuild;
+  notes.risks.push(
+    `Other members have joined the cluster that was rebuilt on ${rebuild.host}, so it is kept as it is now.`,
+  );
+  return { ...rebuild, stage: 'verified' };
+}
+
+function hasGrown(notes: Deliberation, rebuild: BegunRebuild, clusters: readonly ServingCluster[]): boolean {
+  const { host: name, memberId, former, stage } = rebuild;
+  const isNew = ({ id }: { readonly id: string }): boolean => id !== memberId && !former.ids.includes(id);
+  const own = clusters.find(({ hosts }) => names(hosts).includes(name));
+  // Before the source has its new data, it may only have returned to the old cluster.
+  if (own !== undefined)
+    return stage === 'rebuilt'
+      ? own.list.members.length > 1
+      : own.list.members.some(isNew) && !own.list.members.some(({ id }) => id !== memberId && former.ids.includes(id));
+  if (clusters.some(({ list }) => list.members.some(({ id }) => id === memberId) && list.members.some(isNew)))
+    return true;
+  if (stage !== 'rebuilt') return false;
+  const [disk] = notes.read(notes.hosts.filter((host) => host.name === name));
+  const { members = [], index = 0 } = disk?.evidence.report.confState ?? {};
+  return (
+    members.length > 1 &&
+    (members.some(isNew) || (notes.facts.product.rejoinsWithOldId && (index ?? 0) > former.lastIndex))
+  );
+}
+
 /** Gives up the data of old members, which may come back even with their majority. Returns the conflict, if there is one. */
 export function discardOldMembers(
   notes: Deliberation,
@@ -50,7 +83,6 @@ export function discardOldMembers(
 
 function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: readonly ServingCluster[]) {
   const unadded = notes.hosts.filter((host) => notes.historyOf(host).mayHoldOldData);
-  // Nobody can have joined a cluster that has not been verified yet.
   if (rebuild.stage !== 'verified') {
     // The loss of the rebuild covers the other hosts.
     const unseen = unadded.filter((host) => notes.historyOf(host).wasUnseen === true);

@@ -11,6 +11,7 @@ import {
   type MemberList,
   unknownMember,
 } from '../../live/member-list.ts';
+import { Gate } from '../change/gate.ts';
 import type { PlannedStep, MembershipPlan } from './plan.ts';
 import { tryStep } from '../../system/time-step.ts';
 import { type Clock, waitUntil } from '../../system/wait.ts';
@@ -41,7 +42,12 @@ interface WaitOptions extends Clock {
   readonly progress?: (text: string) => void;
 }
 
-type RunOptions = WaitOptions & Pick<ChangeOptions, 'controlsServer'> & { readonly journal: StepJournal };
+type RunOptions = WaitOptions &
+  Pick<ChangeOptions, 'controlsServer'> & {
+    readonly journal: StepJournal;
+    /** By default, a gate without a lock or a record. */
+    readonly gate?: Gate;
+  };
 
 export interface MembershipReport {
   readonly steps: readonly StepReport[];
@@ -160,7 +166,8 @@ async function takeStep(
       ? options.nowMs() < trustedUntil || (await isNearlyCaughtUp(cluster, step.target, options))
       : isTransient(error);
   const request = { changeId, expectedIndex: null, ...(options.controlsServer === true && { controlsServer: true }) };
-  return await retryChange((timeoutMs) => cluster.changeMembership(change, { ...request, timeoutMs }), {
+  const { gate = new Gate() } = options;
+  return await retryChange((timeoutMs) => gate.changeMembers(cluster, change, { ...request, timeoutMs }), {
     timeoutMs: endsAt - options.nowMs(),
     intervalMs: 100,
     maxIntervalMs: 1000,

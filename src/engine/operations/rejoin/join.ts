@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { findClashes, isAtAddress } from '../../cluster/identify.ts';
+import { findClashes, isAtAddress, provenMember } from '../../cluster/identify.ts';
 import { CheckFailedError, InspectorError, PartialError, RefusedError, UnreachableError } from '../../errors.ts';
 import type { MembershipChange } from '../../model/raft.ts';
 import { findInterruptedSetAside, finishInterruptedChange, installData, setDataAside } from '../../sites/data.ts';
@@ -14,18 +14,23 @@ import { type LiveMember, type MemberList, memberOf, toleranceOf } from '../../l
 import type { NewMember } from '../../live/membership-rules.ts';
 import { commandText } from '../../model/command.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
+import { isLockRefusal } from '../change/gate.ts';
 import { makeChangeId, planMembership } from '../members/plan.ts';
 import { changeSettings } from '../../sites/platforms.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { installedServer } from '../../sites/servers/installed-server.ts';
 import {
   ASK_MS,
+  type MembersWatch,
   POLL_MS,
   ServerEndedError,
   type StartOptions,
   waitUntilServing,
+  watchMembers,
   watchProcess,
 } from '../restart/start-server.ts';
+import { withConnection } from '../../live/with-connection.ts';
+import { configuredIdentity } from '../observe/probes.ts';
 import { retryChange } from '../../live/retry-change.ts';
 
 export interface JoinOptions extends StartOptions {
@@ -72,6 +77,15 @@ export async function prepareFirstMember(
   return applySettings(server, changeId, await rules.firstSettings(installedServer(server), first));
 }
 
+/** Stops the server on the host of a new member, unless it is a voter by now that the majority needs. */
+export async function stopJoiner(server: HostServer, { access, members, gate }: JoinOptions): Promise<void> {
+  const identity = await configuredIdentity(server);
+  const memberIn = (list: MemberList) => provenMember(list.members, { identity });
+  await withConnection(access.open(members), (cluster) =>
+    gate.stop({ name: server.host.name, service: server.service, permit: { kind: 'spare', cluster, memberIn } }),
+  );
+}
+
 /** Returns what the operator should know before the server gets a new id, as a sentence, or null. It only reads. */
 export async function checkNewIdentity(server: HostServer, issuing: Issuing): Promise<string | null> {
   return (await server.product.loadJoinRules()).newIdentityRisk(installedServer(server), issuing);
@@ -93,6 +107,10 @@ async function applySettings(server: HostServer, changeId: string, changes: NewS
   return changes.size === 0 ? [] : changeSettings(server, changeId, changes);
 }
 
+function isGateRefusal(error: InspectorError): boolean {
+  return isLockRefusal(error) || (error instanceof RefusedError && error.rule === 'joins-other-cluster');
+}
+
 /** The first attempt usually succeeds, and need not pay for the call. */
 function exceptFirst(call: (() => Promise<void>) | undefined): () => Promise<void> {
   let calls = 0;
@@ -102,6 +120,7 @@ function exceptFirst(call: (() => Promise<void>) | undefined): () => Promise<voi
 /** The way of one host into the cluster. It keeps no journal: each step is decided by what the host and the cluster show. */
 class Join {
   private changedFiles: string[] = [];
+  private readonly watch: MembersWatch;
 
   constructor(
     private readonly server: HostServer,
@@ -109,10 +128,15 @@ class Join {
     private readonly rules: JoinRules,
     private identity: ConfiguredIdentity,
     private cluster: LiveCluster,
-  ) {}
+  ) {
+    this.watch = watchMembers(
+      options.members.filter(({ host }) => host.name !== server.host.name),
+      options,
+    );
+  }
 
   async run(): Promise<Joined> {
-    if (this.needsFirstData) await finishInterruptedChange(this.server.data);
+    if (this.needsFirstData) await this.overwrite(() => finishInterruptedChange(this.server.data));
     const memberId = (await this.continueAttempt()) ?? (await this.begin());
     return { memberId, changedFiles: this.changedFiles };
   }
@@ -135,8 +159,12 @@ class Join {
   }
 
   private async giveUpAttempt(): Promise<void> {
-    await this.server.service.stop();
-    await setDataAside(this.server.data, `${this.options.changeId}-attempt-${Date.now()}`);
+    await stopJoiner(this.server, this.options);
+    await this.overwrite(() => setDataAside(this.server.data, `${this.options.changeId}-attempt-${Date.now()}`));
+  }
+
+  private overwrite<T>(work: () => Promise<T>): Promise<T> {
+    return this.options.gate.overwrite(this.server.host.name, work);
   }
 
   /** Finishes an earlier attempt. If its data is of no use, that is set aside too, and the result is null. */
@@ -167,7 +195,7 @@ class Join {
     const { server, options, rules } = this;
     const { joinsByItself, startsBeforeAdd } = server.product.membership;
     // A pod that has been made anew since the stop would start by itself.
-    if (this.needsFirstData) await server.service.stop();
+    if (this.needsFirstData) await stopJoiner(server, options);
     await this.removeOld();
     const installed = installedServer(server);
     const cluster = await this.describeCluster();
@@ -206,7 +234,8 @@ class Join {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-join-'));
     try {
       await this.rules.writeFirstData?.(directory, ids);
-      await installData(this.server.data, `${this.options.changeId}-member-${ids.memberId}`, directory);
+      const changeId = `${this.options.changeId}-member-${ids.memberId}`;
+      await this.overwrite(() => installData(this.server.data, changeId, directory));
     } finally {
       fs.rmSync(directory, { recursive: true, force: true });
     }
@@ -264,8 +293,8 @@ class Join {
   private async start(): Promise<void> {
     const { host, product, service } = this.server;
     this.options.progress?.(`starting ${product.title} on ${host.name}`);
-    await service.start().catch((error: unknown) => {
-      if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
+    await this.options.gate.start(host.name, service, this.options).catch((error: unknown) => {
+      if (!(error instanceof InspectorError) || error instanceof HostError || isGateRefusal(error)) throw error;
       throw new ServerEndedError(error.message, error.hint, { cause: error });
     });
   }
@@ -276,6 +305,7 @@ class Join {
     const { access } = options;
     const { introduce } = this.rules;
     const { memberId } = await waitUntilServing(server, options, {
+      watch: this.watch,
       introduce:
         introduce === null
           ? undefined
@@ -300,7 +330,7 @@ class Join {
           : list.members.find(({ id }) => id === memberId);
       if (member?.healthy === true && member.role === 'voter') return member.id;
       if (member !== undefined) seen = member.problem ?? 'it has no vote yet';
-      options.progress?.(`waiting for ${server.host.name} to become a voter: ${seen}`);
+      options.progress?.(`waiting for ${server.host.name} to become a voter: ${(await this.watch()) ?? seen}`);
       if (member?.healthy === true && !server.product.membership.joinsByItself)
         await this.change({ kind: 'promote', id: member.id }, list.clusterId, () =>
           checkProcess().then(() => this.refuseOtherState(member.id)),
@@ -334,7 +364,10 @@ class Join {
     const request = { changeId: makeChangeId(clusterId, change), expectedIndex: null, controlsServer: true };
     const attempt = async (timeoutMs: number): Promise<unknown> => {
       await checkProcess?.();
-      return this.cluster.changeMembership(change, { ...request, timeoutMs: Math.max(timeoutMs, ASK_MS) });
+      return this.options.gate.changeMembers(this.cluster, change, {
+        ...request,
+        timeoutMs: Math.max(timeoutMs, ASK_MS),
+      });
     };
     await retryChange(attempt, {
       timeoutMs: this.options.timeoutMs,
@@ -348,15 +381,23 @@ class Join {
 
   /** The members as the leader sees them. A cluster of one that has added a voter has no leader until that voter runs. */
   private async list(): Promise<MemberList> {
+    let trouble = '';
     const read = async (): Promise<MemberList | null> => {
       const list = await unlessUnreachable(this.cluster.memberList({ timeoutMs: 2 * ASK_MS }));
       const isUsable =
         list !== null && (list.leader !== null || this.findOwn(list).some((own) => this.isUnstarted(own)));
-      return isUsable ? list : null;
+      if (isUsable) return list;
+      const problem = await this.watch();
+      trouble = problem === null ? '' : `: ${problem}`;
+      this.options.progress?.(`waiting for a leader, so that ${this.server.host.name} can join${trouble}`);
+      return null;
     };
     const list = await waitUntil(read, { timeoutMs: this.options.timeoutMs, intervalMs: POLL_MS });
     if (list !== null) return list;
-    throw new UnreachableError(`${this.server.host.name} cannot join, because the cluster has no leader`, SEE_MEMBERS);
+    throw new UnreachableError(
+      `${this.server.host.name} cannot join, because the cluster has no leader${trouble}`,
+      SEE_MEMBERS,
+    );
   }
 
   private async describeCluster(): Promise<JoinedCluster> {

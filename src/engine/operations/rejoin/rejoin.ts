@@ -1,5 +1,5 @@
 import { setDataAside } from '../../sites/data.ts';
-import { joinHost, type JoinOptions } from './join.ts';
+import { joinHost, type JoinOptions, stopJoiner } from './join.ts';
 import { type Joiner, liftBlocks } from './lift-blocks.ts';
 
 /** How far a host has got on its way into the cluster. A server counts as `running` until this tool has stopped it. */
@@ -33,16 +33,17 @@ export class Rejoin {
 
   private async stop(): Promise<void> {
     if (this.stage !== 'running') return;
-    const { host, product, service } = this.joiner.server;
+    const { host, product } = this.joiner.server;
     this.options.progress?.(`stopping ${product.title} on ${host.name}`);
-    await service.stop();
+    await stopJoiner(this.joiner.server, this.options);
     this.stage = 'stopped';
   }
 
   async setAside(): Promise<void> {
     await this.stop();
     if (this.stage !== 'stopped') return;
-    const { keptIn } = await setDataAside(this.joiner.server.data, this.options.changeId);
+    const { host, data } = this.joiner.server;
+    const { keptIn } = await this.options.gate.overwrite(host.name, () => setDataAside(data, this.options.changeId));
     this.outcome.keptIn = keptIn;
     this.stage = 'set-aside';
   }

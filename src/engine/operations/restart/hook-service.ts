@@ -85,6 +85,11 @@ export class HookService implements Service {
     return this.run('restart');
   }
 
+  /** Waits for a command that an earlier run has started, and throws if it fails. */
+  async awaitEnd(verb: HookVerb): Promise<void> {
+    if (['running', 'ended'].includes(this.stateOf(verb).state)) await this.run(verb);
+  }
+
   forecast(): Promise<Forecast> {
     return forecastHooks(this.setup.commands);
   }

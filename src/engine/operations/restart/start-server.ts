@@ -6,14 +6,17 @@ import { reasonInLog } from '../../sites/services/server-log.ts';
 import type { Connection } from '../../live/connection.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import type { Issuing, SealRules } from '../../live/join-rules.ts';
+import { showList } from '../../model/measure-words.ts';
 import type { ManualStep } from '../../model/old-members.ts';
 import { runShell } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
 import { type ClusterAccess, withoutRoute } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
+import type { Gate, StartChecks } from '../change/gate.ts';
 
-export interface StartOptions extends Issuing {
+export interface StartOptions extends Issuing, Pick<StartChecks, 'checkJoins'> {
   readonly access: ClusterAccess;
+  readonly gate: Gate;
   /** The operator's command that unseals a server. It runs on this machine. Without it, the operator is waited for. */
   readonly unsealCommand?: string | undefined;
   readonly timeoutMs: number;
@@ -32,6 +35,7 @@ export const POLL_MS = 100;
 export const ASK_MS = 2000;
 const PROCESS_CHECK_MS = 500;
 const INTRODUCE_MS = 2000;
+const MEMBERS_CHECK_MS = 3000;
 /** A joining server stays sealed after the last key, until it has the cluster's data. */
 const UNSEAL_AGAIN_MS = 10_000;
 const UNSEAL_ATTEMPTS = 2;
@@ -55,7 +59,7 @@ export async function startServers(servers: readonly HostServer[], options: Star
         options.progress?.(texts.reduce((longest, next) => (next.length > longest.length ? next : longest)));
       };
       try {
-        await server.service.start();
+        await options.gate.start(server.host.name, server.service, options);
         await waitUntilServing(server, { ...options, progress }, { signal: failed.signal });
       } catch (error) {
         failed.abort(error);
@@ -83,21 +87,69 @@ export function watchProcess(server: HostServer): () => Promise<void> {
   };
 }
 
+/** A check for a polling loop. It returns what is wrong with other servers than the one that is waited for. */
+export type MembersWatch = () => Promise<string | null>;
+
+/**
+ * A server that joins needs the members, which may fail or restart in the meantime. The returned check asks them every
+ * few seconds, and unseals those that have come back sealed. It throws if they all have ended, or a host has lost its lock.
+ */
+export function watchMembers(members: readonly HostServer[], options: StartOptions): MembersWatch {
+  const unsealers = new Map<HostServer, () => Promise<string | null>>();
+  const ask = async (server: HostServer): Promise<{ problem: string; hasEnded: boolean }[]> => {
+    const where = `${server.product.title} on ${server.host.name}`;
+    const { state } = await options.access.ask(server, ASK_MS);
+    if (state === 'silent') return [{ problem: `${where} does not answer`, hasEnded: false }];
+    if (state === 'closed') return [{ problem: `${where} is down`, hasEnded: !(await server.service.isRunning()) }];
+    const { seal } = await server.product.loadJoinRules();
+    if (state !== 'sealed' || seal === null) return [];
+    const unseal = unsealers.get(server) ?? unsealer(server, seal, options);
+    unsealers.set(server, unseal);
+    return [{ problem: (await unseal()) ?? `${where} is sealed`, hasEnded: false }];
+  };
+  let checkedAt = performance.now();
+  let found: Awaited<ReturnType<typeof ask>> = [];
+  const haveAllEnded = (): boolean => found.length === members.length && found.every(({ hasEnded }) => hasEnded);
+  return async () => {
+    if (members.length > 0 && performance.now() - checkedAt >= MEMBERS_CHECK_MS) {
+      await options.gate.confirmLock();
+      // A supervisor gets until the next check to start them again.
+      const hadEnded = haveAllEnded();
+      found = (await Promise.all(members.map(ask))).flat();
+      checkedAt = performance.now();
+      if (hadEnded && haveAllEnded())
+        throw new UnreachableError(
+          `${showList(found.map(({ problem }) => problem))}, so no server can join`,
+          'Run the command again to see the new preview',
+        );
+    }
+    return found.length === 0 ? null : showList(found.map(({ problem }) => problem));
+  };
+}
+
+interface WaitCalls {
+  /** Is called now and then while the server has no cluster, and returns what is in the way. */
+  readonly introduce?: (() => Promise<string | null>) | undefined;
+  readonly watch?: MembersWatch;
+  readonly signal?: AbortSignal;
+}
+
 /**
  * Waits until a server that was started is unsealed and knows a leader.
- * @param introduce Is called now and then while the server has no cluster, and returns what is in the way.
  * @throws {InspectorError} Naming the host.
  */
 export async function waitUntilServing(
   server: HostServer,
   options: StartOptions,
-  { introduce, signal }: { introduce?: (() => Promise<string | null>) | undefined; signal?: AbortSignal } = {},
+  { introduce, watch, signal }: WaitCalls = {},
 ): Promise<EndpointState> {
   const { host, product } = server;
   const { seal } = await product.loadJoinRules();
   const checkProcess = watchProcess(server);
   const unseal = seal === null ? null : unsealer(server, seal, options);
-  const findObstacle = introducer(introduce, seal !== null);
+  const introduceAgain = introducer(introduce, seal !== null);
+  const findProblem = async (own: EndpointState): Promise<string> =>
+    (await watch?.()) ?? (await introduceAgain(own)) ?? own.problem ?? 'it knows no leader yet';
   const keys = deadline(options.unsealTimeoutMs ?? options.timeoutMs);
   const start = deadline(options.timeoutMs);
   const rejection = deadline(REJECTED_MS);
@@ -106,7 +158,7 @@ export async function waitUntilServing(
     const own = await options.access.ask(server, ASK_MS);
     if (own.state === 'serving' || signal?.aborted === true) return own;
     await checkProcess();
-    const problem = (await findObstacle(own)) ?? own.problem ?? 'it knows no leader yet';
+    const problem = await findProblem(own);
     const request = own.state === 'sealed' && unseal !== null ? await unseal() : null;
     options.progress?.(request ?? `waiting for ${product.title} on ${host.name}: ${problem}`);
     if (request !== null) {

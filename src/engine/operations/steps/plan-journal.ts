@@ -61,6 +61,11 @@ export class PlanJournal<Event extends PlanEvent> {
     this.recorder.record(this.withPlanId(event));
   }
 
+  /** Adds the events of a run from another directory, with their own times. */
+  adopt(events: readonly Event[]): void {
+    for (const { at, ...event } of events) this.recorder.record(event as unknown as Unstamped<Event>, new Date(at));
+  }
+
   /** See {@link StepRecorder.recordFailure}. */
   addFailure(event: Omit<Event, keyof PlanEvent>): void {
     this.recorder.recordFailure(this.withPlanId(event));

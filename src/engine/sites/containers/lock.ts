@@ -3,7 +3,16 @@
 import { RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError } from '../host.ts';
-import { hasEnded, type Held, type Holder, lockEach, lockRefusal, parseHolder } from '../lock-holder.ts';
+import {
+  hasEnded,
+  type Held,
+  type Holder,
+  isCaller,
+  lockEach,
+  lockRefusal,
+  parseHolder,
+  SHARED_LOCK,
+} from '../lock-holder.ts';
 import type { HostLock } from '../transport.ts';
 import type { ContainerHost } from './container-host.ts';
 import { HELPER_LABEL } from './helper.ts';
@@ -12,7 +21,7 @@ import { HELPER_LABEL } from './helper.ts';
 const PATIENCE_MS = 3000;
 const MAX_ATTEMPTS = 3;
 
-export function lockWithHelpers(hosts: readonly ContainerHost[], holder: string): Promise<HostLock> {
+export function lockWithHelpers(hosts: readonly ContainerHost[], holder: Holder): Promise<HostLock> {
   return lockEach(hosts, holder, acquire);
 }
 
@@ -25,20 +34,21 @@ async function acquire(host: ContainerHost, me: Holder): Promise<Held> {
     } catch (error) {
       // The name may have been taken by a helper that is gone by now.
       if (!(error instanceof HostError) || attempt === MAX_ATTEMPTS) throw error;
-      await awaitFree(host, name, me);
+      if ((await awaitFree(host, name)) === 'shared') return SHARED_LOCK;
     }
   }
 }
 
 /** @throws {RefusedError} If a command that still runs has the lock. */
-async function awaitFree(host: ContainerHost, name: string, me: Holder): Promise<void> {
+async function awaitFree(host: ContainerHost, name: string): Promise<'shared' | void> {
   const engine = await host.engine();
   const deadline = performance.now() + PATIENCE_MS;
   for (let other; (other = await engine.inspect(name)) !== null; await sleep(200)) {
-    if (performance.now() < deadline) continue;
     const holder = parseHolder(other.Config.Labels[HELPER_LABEL] ?? '');
+    if (holder !== null && isCaller(holder)) return 'shared';
+    if (performance.now() < deadline) continue;
     // A crash of the machine leaves a helper behind that does not run.
-    const isLeftOver = holder !== null && (hasEnded(holder, me) || other.State.Status === 'exited');
+    const isLeftOver = holder !== null && (hasEnded(holder) || other.State.Status === 'exited');
     if (isLeftOver) return void (await engine.call(['rm', '--force', other.Id]));
     throw new RefusedError(
       'hosts-locked',

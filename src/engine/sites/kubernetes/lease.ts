@@ -3,7 +3,7 @@
 import { RefusedError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import { waitUntil } from '../../system/wait.ts';
-import { hasEnded, lockRefusal, newHolder, parseHolder, releaseHolder } from '../lock-holder.ts';
+import { hasEnded, type Holder, isCaller, lockRefusal, parseHolder, SHARED_LOCK } from '../lock-holder.ts';
 import { lockLost } from '../script.ts';
 import type { HostLock, LockOptions } from '../transport.ts';
 import { hasStatus, unless } from './api.ts';
@@ -20,10 +20,9 @@ const HOLDER = 'raft-inspector/holder';
 const now = (): string => new Date().toISOString().replace('Z', '000Z');
 
 /** `Transport.lock` for the pods of a StatefulSet. */
-export async function takeLease(workload: Workload, name: string, options: LockOptions): Promise<HostLock> {
+export async function takeLease(workload: Workload, me: Holder, options: LockOptions): Promise<HostLock> {
   const { api, ownName, session } = workload;
   const { leaseSeconds = LEASE_SECONDS } = options;
-  const me = newHolder(name);
   const content = (resourceVersion?: string): object => ({
     metadata: {
       name: ownName,
@@ -31,13 +30,14 @@ export async function takeLease(workload: Workload, name: string, options: LockO
       labels: { [SESSION_LABEL]: session },
       annotations: { [HOLDER]: JSON.stringify(me) },
     },
-    spec: { holderIdentity: name, leaseDurationSeconds: leaseSeconds, acquireTime: now(), renewTime: now() },
+    spec: { holderIdentity: me.name, leaseDurationSeconds: leaseSeconds, acquireTime: now(), renewTime: now() },
   });
   for (;;) {
     const old = await api.get('leases', ownName);
     if (old !== null) {
       const other = parseHolder(old.metadata.annotations?.[HOLDER] ?? '');
-      const isOver = other !== null && hasEnded(other, me);
+      if (other !== null && isCaller(other)) return SHARED_LOCK;
+      const isOver = other !== null && hasEnded(other);
       if (!isOver && (await isRenewed(workload, old, leaseSeconds, options)))
         throw lockRefusal(`the StatefulSet ${workload.name}`, other, leaseSeconds);
       await endScriptsOf(workload, old);
@@ -47,8 +47,16 @@ export async function takeLease(workload: Workload, name: string, options: LockO
         ? api.create('leases', content())
         : api.patch('leases', ownName, content(old.metadata.resourceVersion))
     ).catch(unless([404, 409], null));
-    if (taken !== null) return hold(workload, taken, leaseSeconds * 1000, () => releaseHolder(me));
+    if (taken !== null) return hold(workload, taken, leaseSeconds * 1000);
   }
+}
+
+/** The holder of the Lease, if it is seen to renew it within a few beats. */
+export async function readLeaseHolder(workload: Workload): Promise<Holder | null> {
+  const lease = await workload.api.get('leases', workload.ownName);
+  const holder = parseHolder(lease?.metadata.annotations?.[HOLDER] ?? '');
+  if (lease === null || holder === null || hasEnded(holder)) return null;
+  return (await isRenewed(workload, lease, (2 * LEASE_SECONDS) / BEATS_PER_LEASE, {})) ? holder : null;
 }
 
 async function isRenewed({ api, ownName }: Workload, old: Lease, seconds: number, { progress }: LockOptions) {
@@ -74,7 +82,7 @@ async function endScriptsOf(workload: Workload, { metadata }: Lease): Promise<vo
   );
 }
 
-function hold(workload: Workload, taken: Lease, leaseMs: number, onRelease: () => void): HostLock {
+function hold(workload: Workload, taken: Lease, leaseMs: number): HostLock {
   const { api, ownName, session } = workload;
   const held = { version: taken.metadata.resourceVersion, renewedAt: performance.now(), isLost: false };
   let renewing: Promise<void> | null = null;
@@ -111,7 +119,6 @@ function hold(workload: Workload, taken: Lease, leaseMs: number, onRelease: () =
       clearInterval(timer);
       api.isPatient = false;
       workload.confirmLease = () => Promise.resolve();
-      onRelease();
       await renewing?.catch(() => undefined);
       const options = { preconditions: { resourceVersion: held.version } };
       // A lease that cannot be deleted expires.

@@ -1,42 +1,42 @@
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
-import { UnreadableError } from '../../errors.ts';
-import type { SharedRecord } from '../transport.ts';
+import { orElse } from '../../system/or-else.ts';
+import type { RecordPlace } from '../transport.ts';
 import { hasStatus } from './api.ts';
+import { readLeaseHolder } from './lease.ts';
 import type { Workload } from './workload.ts';
 
 const MAX_FILE_BYTES = 64 * 1024 ** 2;
 const PACKED = '.gz';
 
 /** Keeps the files in a ConfigMap beside the StatefulSet. They are compressed, since it holds at most 1 MiB. */
-export function recordOf(workload: Workload): SharedRecord {
+export function recordOf(workload: Workload): RecordPlace {
   const { api, ownName } = workload;
-  const place = `the ConfigMap ${api.namespace}/${ownName}`;
   return {
-    place,
+    name: `the ConfigMap ${api.namespace}/${ownName}`,
+    isShared: true,
     async read() {
       const entries = Object.entries((await api.get('configmaps', ownName))?.binaryData ?? {});
-      const unpack = async ([key, packed]: [string, string]): Promise<[string, Buffer]> => [
-        key.slice(0, -PACKED.length),
-        await promisify(zlib.gunzip)(Buffer.from(packed, 'base64'), { maxOutputLength: MAX_FILE_BYTES }),
-      ];
-      const files = await Promise.all(entries.map(unpack)).catch((cause: unknown) => {
-        throw new UnreadableError(place, 'is damaged', 'Delete it, if no run is unfinished', { cause });
-      });
-      return new Map(files);
+      // A file that cannot be unpacked is returned empty, which its reader takes for damage.
+      const unpack = (packed: string): string =>
+        orElse(
+          () => zlib.gunzipSync(Buffer.from(packed, 'base64'), { maxOutputLength: MAX_FILE_BYTES }).toString(),
+          '',
+        );
+      return new Map(entries.map(([key, packed]) => [key.slice(0, -PACKED.length), unpack(packed)]));
     },
-    async write(files) {
+    async write(name, text, obsolete = []) {
       await workload.confirmLease();
-      const binaryData = Object.fromEntries(
-        [...files].map(([name, content]) => [`${name}${PACKED}`, zlib.gzipSync(content).toString('base64')]),
-      );
+      const binaryData = { [`${name}${PACKED}`]: (await promisify(zlib.gzip)(text)).toString('base64') };
+      const removed = Object.fromEntries(obsolete.map((each) => [`${each}${PACKED}`, null]));
       try {
-        await api.patch('configmaps', ownName, { binaryData: { $patch: 'replace', ...binaryData } });
+        await api.patch('configmaps', ownName, { binaryData: { ...removed, ...binaryData } });
       } catch (error) {
         if (!hasStatus(error, 404)) throw error;
         const labels = { 'app.kubernetes.io/managed-by': 'raft-inspector' };
         await api.create('configmaps', { metadata: { name: ownName, labels }, binaryData });
       }
     },
+    readHolder: () => readLeaseHolder(workload),
   };
 }

@@ -50,3 +50,8 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     ...changes,
   };
 }
+
+/** Returns the service whose start is that of an upgrade. */
+export function startingAnew(service: Service): Service {
+  return extendService(service, { start: (onNotice) => service.startAnew?.() ?? service.start(onNotice) });
+}

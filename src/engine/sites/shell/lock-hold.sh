@@ -1,12 +1,9 @@
 # Takes the lock of this host, and keeps it for as long as lines arrive on its input.
 # Takes an id for this attempt, an id for the call, the holder, and the lease and the grace time in seconds.
 # Prints `held <directory>`, `busy <holder>` or `stuck <pid>`, and before that `waiting` if it waits for an earlier script.
-. ./describe-process.sh
+. ./lock-common.sh
 id=$1 call=$2 holder=$3 lease=$4 grace=$5
-base=${RAFT_INSPECTOR_LOCK_DIR:-/var/run/raft-inspector}
-[ -n "$RAFT_INSPECTOR_LOCK_DIR" ] || [ ! -d /run ] || base=/run/raft-inspector
 mine=$base/held.$id
-runs() { { read -r pid was < "$1"; } 2>/dev/null && describe "$pid" && [ "$born" = "$was" ]; }
 signal() { if [ "${group:-0}" -gt 1 ]; then kill -s "$1" -- "-$group"; else kill -s "$1" "$pid"; fi; } 2>/dev/null
 beat() { date +%s > "$1/beat.new" && mv -f "$1/beat.new" "$1/beat"; }
 finish() {
@@ -26,8 +23,7 @@ mkdir -p "$base/new.$id" && echo "$$ $born" > "$base/new.$id/keeper" && echo "$l
 # Each contender shows itself before it looks for others, so two of them cannot both find nobody.
 for other in "$base"/held.*; do
   case $other in "$base/held.$call"-*) continue ;; esac
-  { read -r last < "$other/beat" && read -r limit < "$other/lease"; } 2>/dev/null || last=0 limit=0
-  if runs "$other/keeper" && [ $(($(date +%s) - last)) -le "$limit" ]; then
+  if is_held "$other"; then
     printf 'busy %s\n' "$(cat "$other/holder" 2>/dev/null)"
     exit 0
   fi

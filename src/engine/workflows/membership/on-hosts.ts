@@ -4,13 +4,12 @@ import { findClashes, findExpectedMember, findNamedHost, provenMember } from '..
 import { findHostToStop } from '../../cluster/may-stop.ts';
 import { isBlank } from '../../cluster/situation/judge.ts';
 import { describeRisk } from '../../cluster/verdicts.ts';
-import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { DriftError, InspectorError, RefusedError, UsageError } from '../../errors.ts';
 import { unknownServiceError } from '../../sites/services/command-service.ts';
 import { measureData } from '../../sites/data.ts';
-import { lockHosts } from '../../sites/lock.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { resultOrError } from '../../live/failures.ts';
-import { type LiveMember, type MemberList, memberNamed } from '../../live/member-list.ts';
+import { resultOrError, unlessFailed } from '../../live/failures.ts';
+import { type LiveMember, type MemberList, memberNamed, memberOf } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { command } from '../../model/command.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -35,6 +34,8 @@ import {
 } from '../../operations/members/run.ts';
 import { NO_JOURNAL } from '../../operations/members/step-journal.ts';
 import type { ForecastOptions } from '../../operations/rejoin/forecast.ts';
+
+const LIST_MS = 10_000;
 
 /** A member that the operator named. Its address may be left to the settings of its host. */
 export interface NamedMember {
@@ -232,18 +233,14 @@ function describeMember(named: NamedMember, { identity: found, server }: SeenHos
 }
 
 export interface HostRunOptions extends Omit<StartOptions, 'access'> {
-  /** Is called before the first change. */
-  readonly onLocked: () => void;
   readonly journal: StepJournal;
-  /** Who is told to another operator. */
-  readonly holder: string;
 }
 
 /** What a run has left on the host of the new member. */
 export type HostOutcome = RejoinOutcome;
 
 /**
- * Runs the steps of a plan with the hosts locked. The first step that concerns the new member does all of them, from
+ * Runs the steps of a plan while the caller holds the lock. The first step that concerns the new member does all of them, from
  * setting the earlier data aside to the promotion.
  */
 export async function runOnHosts(
@@ -253,9 +250,8 @@ export async function runOnHosts(
   options: HostRunOptions,
 ): Promise<MembershipReport & { outcome: HostOutcome }> {
   const { server, leaving, member } = change;
-  const hosts = new Set([server, leaving, ...change.members].flatMap((other) => other?.host ?? []));
-  const lock = await lockHosts([...hosts], options.holder);
-  options.onLocked();
+  const { gate } = options;
+  await refuseOutdatedPlan(cluster, plan);
   const changeId = `member-${new Date().toISOString().replaceAll(/\D/g, '').slice(0, 17)}`;
   const rejoin = new Rejoin({ server, address: member.address }, change.isUnderWay ? 'set-aside' : 'running', {
     ...options,
@@ -267,16 +263,29 @@ export async function runOnHosts(
   const given = new Map<string, string>();
 
   const remove = async (step: PlannedStep): Promise<void> => {
-    // A server that gossips would join again, and any other one hands over the leadership when it is removed.
-    const stopsFirst = server.product.membership.beforeRemoval !== null;
-    if (stopsFirst) await leaving?.service.stop();
+    const memberIn = (list: MemberList) => memberOf(list, step.target);
+    const stop = async (): Promise<void> => {
+      if (leaving === null) return;
+      options.progress?.(`stopping ${leaving.product.title} on ${leaving.host.name}`);
+      await gate.stop({
+        name: leaving.host.name,
+        service: leaving.service,
+        permit: { kind: 'spare', cluster, memberIn },
+      });
+    };
+    // A server that gossips would join again, and any other one hands over the leadership when it is removed. One of two
+    // voters is needed for its own removal.
+    const stopsFirst = server.product.membership.beforeRemoval !== null && plan.after.voters.length > 1;
+    if (stopsFirst) await stop();
     const isHere = plan.members.some(({ id, addresses }) => id === step.target && addresses.includes(member.address));
     if (isHere) await rejoin.setAside();
     const controlsServer = isHere || leaving !== null;
     const only = { ...options, journal: NO_JOURNAL, progress: () => undefined, controlsServer, ...REAL_CLOCK };
     const { failure } = await runMembership(cluster, { ...plan, steps: [step] }, only);
-    if (failure !== null) throw failure;
-    if (!stopsFirst) await leaving?.service.stop();
+    if (failure === null) return stopsFirst ? undefined : stop();
+    // Its data is intact, and the majority may need it. If it was removed after all, it only joins again.
+    if (stopsFirst && leaving !== null) await unlessFailed(gate.start(leaving.host.name, leaving.service));
+    throw failure;
   };
   const join = async (step: PlannedStep): Promise<void> => {
     if (given.has(step.target)) return;
@@ -284,7 +293,7 @@ export async function runOnHosts(
   };
 
   const take = (step: PlannedStep) => (step.kind === 'remove' ? remove : join)(step).then(() => null);
-  const taken = await takeSteps(plan, { ...options, ...REAL_CLOCK }, take).finally(() => lock.release());
+  const taken = await takeSteps(plan, { ...options, ...REAL_CLOCK }, take);
   const { failure } = taken;
   if (failure !== null && !(failure instanceof InspectorError)) throw failure;
   // What an earlier run has done on a host is reported as done, even after a step that has failed now.
@@ -294,6 +303,21 @@ export async function runOnHosts(
   const touched = failure === null ? [] : [server, leaving ?? []].flat();
   const warnings = (await Promise.all(touched.map(findStopped))).flat();
   return { steps, failure, given, warnings, outcome: rejoin.outcome };
+}
+
+/** Another operator may have replaced the member since the plan was made. Its successor must not be set aside. */
+async function refuseOutdatedPlan(cluster: LiveCluster, { steps, members }: MembershipPlan): Promise<void> {
+  const removed = steps.find(({ kind, isDone }) => kind === 'remove' && !isDone);
+  const old = members.find(({ id }) => id === removed?.target);
+  if (old === undefined) return;
+  const list = await cluster.memberList({ timeoutMs: LIST_MS });
+  const now = list.members.find(({ addresses }) => addresses.some((address) => old.addresses.includes(address)));
+  if (now === undefined || (now.id === old.id && (old.healthy || !now.healthy))) return;
+  throw new DriftError(
+    'hosts-changed',
+    `${old.name} ${now.id === old.id ? 'is up again' : 'has been replaced'} since the preview`,
+    'Nothing was changed. Run the command without --execute and --confirm to see the new preview',
+  );
 }
 
 /** Says that a server is stopped, or that this cannot be found out. */

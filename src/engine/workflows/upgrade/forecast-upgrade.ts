@@ -8,7 +8,7 @@ import { orElse } from '../../system/or-else.ts';
 import { retry } from '../../system/wait.ts';
 import { forecastUnsealing, runChecks } from '../../operations/steps/forecasts.ts';
 import { forecastHooks } from '../../operations/restart/hook-service.ts';
-import { checkClaim } from '../../operations/restart/claim.ts';
+import { checkLeftClaim, runName } from '../../operations/change/claim.ts';
 import { findUnfinishedMember, isUpgraded, type UpgradeEvent } from './upgrade-journal.ts';
 import { preflight, restartOrder, type UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
@@ -38,10 +38,11 @@ export function forecastUpgrade(
   const patiently = <T>(ask: () => Promise<T>): Promise<T> =>
     retry(ask, { timeoutMs: request.settleMs, clock: request, retryOn: isTransient });
   const unsealer = services?.unsealer ?? { by: plan.hookRestart === null ? 'hand' : 'hook' };
+  const me = { kind: 'upgrade', run: runName(plan.planId, journal.place) } as const;
   const hasLeader = list.leader !== null;
   return runChecks([
     async () => request.refuseStops?.(),
-    async () => (hasLeader ? patiently(() => checkClaim(cluster, plan.planId, journal.place, connection)) : undefined),
+    async () => (hasLeader ? patiently(() => checkLeftClaim(cluster, me, connection)) : undefined),
     () => patiently(() => forecastCluster(cluster, plan, list, request)),
     async () => (plan.hookRestart === null ? undefined : forecastHooks({ restart: plan.hookRestart })),
     async () => services?.forecast(left, left.slice(0, Math.max(0, count))),

@@ -1,10 +1,10 @@
+import path from 'node:path';
 import { DeclinedError, InspectorError, RefusedError } from '../../errors.ts';
 import type { Service } from '../../sites/services/service.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { isTransient } from '../../live/failures.ts';
 import { handOver as transfer, longestGap, startProbing } from '../../live/leader-gap.ts';
-import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
-import { claimCluster } from '../../operations/restart/claim.ts';
+import { type LiveMember, type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
+import type { HookToRun, Pass, Permit } from '../../operations/change/gate.ts';
 import { forecastUpgrade } from './forecast-upgrade.ts';
 import { HookService } from '../../operations/restart/hook-service.ts';
 import { waitUntilRestarted } from './wait-for-restart.ts';
@@ -13,9 +13,8 @@ import { findUnfinishedMember, isUnfinished, isUpgraded, type UpgradeEvent } fro
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
 import { judgeWayBack, upgradeRules } from './version-rules.ts';
-import { type Clock, retry } from '../../system/wait.ts';
+import { type Clock } from '../../system/wait.ts';
 
-const ASK_MS = 5000;
 const PROBE_MS = 1000;
 const PROBE_EVERY_MS = 10;
 const HAND_OVER_MS = 15_000;
@@ -33,10 +32,6 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
   const { events } = run.journal;
   const { mostMembers = Infinity } = run;
   let isJudged = false;
-  // The claim fails while there is no leader. The loop waits for one, and claims again before the first restart.
-  await claimCluster(cluster, plan.planId, run.journal.place, run.settleMs, run.connection).catch((error: unknown) => {
-    if (!isTransient(error)) throw error;
-  });
   for (;;) {
     let list = await waitUntilStable(upgrade, 'restart', (now) => repeatFailedRestart(upgrade, now));
     const isNew = (member: LiveMember): boolean =>
@@ -50,6 +45,8 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     const [next] = rest;
     if (next === undefined || list.members.length - rest.length >= mostMembers) return;
     const checkedAt = run.nowMs();
+    // A restart command may have rebooted its host, which ends the lock there.
+    await run.gate.confirmLock();
     await (isJudged ? run.refuseStops?.() : refuseObstacles(upgrade, list));
     // Asking the hosts can take a while, in which another member may have failed.
     if (run.nowMs() - checkedAt > STALE_MS) list = await waitUntilStable(upgrade);
@@ -67,9 +64,6 @@ export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: U
     }
     if (memberOf(list, next.id)?.isLeader === true && (await handOver(upgrade, list)))
       list = await waitUntilStable(upgrade, 'hand-over');
-    // The leader may just have changed, so transient errors are retried.
-    const wait = { timeoutMs: run.settleMs, clock: run, retryOn: isTransient };
-    await retry(() => claimCluster(cluster, plan.planId, run.journal.place, ASK_MS, run.connection), wait);
     await restart(upgrade, memberOf(list, next.id) ?? next, list);
     if (run.oneStep || list.members.length - rest.length + 1 >= mostMembers) return;
   }
@@ -103,8 +97,9 @@ async function repeatFailedRestart(upgrade: Upgrade, list: MemberList | null): P
   run.progress(`starting ${name} again`);
   journal.add({ event: 'restart', member: id });
   await noteFailure(run, id, async () => {
-    if (service.kind !== 'hooks' && !(await service.isRunning())) journal.add({ event: 'stopped', member: id });
-    await service.start();
+    if (service instanceof HookService) return run.gate.start(name, service, { hook: hookOf(run, id) });
+    if (!(await service.isRunning())) journal.add({ event: 'stopped', member: id });
+    return run.services?.start(id, run.gate);
   });
   return true;
 }
@@ -125,11 +120,21 @@ function serviceOf(
   });
 }
 
-async function restartService(service: Service, id: string, { journal }: UpgradeRun): Promise<void> {
-  if (service instanceof HookService) return service.restart();
-  await service.stop();
-  journal.add({ event: 'stopped', member: id });
-  await service.start();
+function hookOf({ journal, restartMs }: UpgradeRun, memberId: string): HookToRun {
+  return { memberId, file: path.resolve(journal.restartFile(memberId)), timeoutMs: restartMs };
+}
+
+async function restartService(service: Service, pass: Pass, id: string, run: UpgradeRun): Promise<void> {
+  if (service instanceof HookService) return pass.restart(hookOf(run, id));
+  await pass.stop();
+  run.journal.add({ event: 'stopped', member: id });
+  await run.services?.start(id, run.gate);
+}
+
+/** With fewer than three voters, the operator has confirmed that every restart stops the cluster. */
+function permitFor({ cluster }: Upgrade, { id }: LiveMember, list: MemberList): Permit {
+  if (toleranceOf(list.members).voters < 3) return { kind: 'confirmed-outage' };
+  return { kind: 'spare', cluster, memberIn: (now) => memberOf(now, id) };
 }
 
 /** Whether a member's restart command is running or has run to its end. */
@@ -159,7 +164,7 @@ async function finishRestart(upgrade: Upgrade, member: LiveMember, name: string)
   const service = plan.hookRestart === null ? null : serviceOf(upgrade, { name, id: member.id, version: plan.from });
   if (hasHookRun(service)) {
     run.progress(`waiting for the restart command of ${name}`);
-    await service.restart();
+    await service.awaitEnd('restart');
   }
   await waitForReplication(upgrade, member, name);
   run.journal.add({ event: 'upgraded', member: member.id, isObserved: true });
@@ -196,22 +201,26 @@ async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   const mayBeDone = begun !== undefined && (plan.hookRestart === null || hasHookRun(service));
   // A run that was killed before it started the command has already journaled the restart.
   const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
-  if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
   const { stableMs } = upgradeRules(plan.kind);
   const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: stableMs } : null;
   const others = await connectThroughOthers(member.id, list, run);
   const presence =
     plan.from === plan.to && run.services === undefined ? await run.watchPresence(member, list, earlier) : null;
-  const gap = measureGap(others ?? cluster, run);
+  let gap = (): Promise<number> => Promise.resolve(0);
   let gapMs: number;
   let isObserved: boolean;
   let isConfirmed = false;
   try {
+    const [pass] = await run.gate.admit([{ name, service, permit: permitFor(upgrade, member, list) }]);
+    if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
+    gap = measureGap(others ?? cluster, run);
     isObserved = await noteFailure(run, member.id, async () => {
-      if (service === null) run.askPeople(member, name, () => (isConfirmed = presence !== null));
-      else {
+      if (service === null) {
+        await pass.stop();
+        run.askPeople(member, name, () => (isConfirmed = presence !== null));
+      } else {
         run.progress(`restarting ${name}`);
-        await restartService(service, member.id, run);
+        await restartService(service, pass, member.id, run);
       }
       return waitUntilRestarted(upgrade, {
         id: member.id,

@@ -1,7 +1,7 @@
 import { type Fact, observed } from '../../cluster/fact.ts';
 import { findHostToStop } from '../../cluster/may-stop.ts';
 import { RefusedError, UnreachableError } from '../../errors.ts';
-import { extendService, type Service } from '../../sites/services/service.ts';
+import { startingAnew } from '../../sites/services/service.ts';
 import { refusalHint } from '../../live/failures.ts';
 import type { LiveMember } from '../../live/member-list.ts';
 import type { Forecast } from '../../model/forecast.ts';
@@ -22,7 +22,7 @@ const VERSION_MS = 60_000;
 export async function serviceRestarts(
   plan: UpgradePlan,
   { servers, unusable }: FoundServers,
-  options: StartOptions,
+  options: Omit<StartOptions, 'gate'>,
 ): Promise<ServiceRestarts> {
   const hosts = await identifyServers(servers, options.access);
   const members = plan.members.map(({ id, name, address }) => ({ id, name, addresses: [address] }));
@@ -51,10 +51,6 @@ export async function serviceRestarts(
       );
     return server;
   };
-  const withStart = ({ service, ...server }: HostServer): Service => {
-    const anew = extendService(service, { start: (onNotice) => service.startAnew?.() ?? service.start(onNotice) });
-    return extendService(service, { start: () => startServers([{ ...server, service: anew }], options) });
-  };
   const forecastMember = (member: LiveMember): Promise<Forecast> => {
     const server = serverOf(member.id);
     return runChecks([
@@ -70,10 +66,14 @@ export async function serviceRestarts(
       runChecks(
         left.map((member) => async () => (next.includes(member) ? forecastMember(member) : void serverOf(member.id))),
       ),
-    serviceOf: (id) => withStart(serverOf(id)),
+    serviceOf: (id) => serverOf(id).service,
+    start(id, gate) {
+      const server = serverOf(id);
+      return startServers([{ ...server, service: startingAnew(server.service) }], { ...options, gate });
+    },
     findService(id) {
       const found = findHost(id);
-      return found.isKnown && found.value !== null ? withStart(found.value.server) : null;
+      return found.isKnown && found.value !== null ? found.value.server.service : null;
     },
   };
 }
@@ -82,7 +82,7 @@ export async function serviceRestarts(
  * After its start, a server is asked directly whether it serves. That can fail for one server alone, for example if its
  * host does not forward connections and a firewall is in front of it.
  */
-async function checkAnswers(server: HostServer, { access }: StartOptions): Promise<void> {
+async function checkAnswers(server: HostServer, { access }: Pick<StartOptions, 'access'>): Promise<void> {
   const [host] = await identifyServers([server], access);
   const answer = host?.state;
   if (answer == null || !['denied', 'closed', 'silent'].includes(answer.state)) return;

@@ -10,7 +10,7 @@ import { compareVersions, FULL_VERSION, parseVersion } from '../../model/version
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { unlessFailed, resultOrError } from '../../live/failures.ts';
 import { withConnection } from '../../live/with-connection.ts';
-import { readClaim } from '../../operations/restart/claim.ts';
+import { describeClaim, readClaim } from '../../operations/change/claim.ts';
 import { asPlanned, checkVersionChange, judgeWayBack, upgradeRules } from './version-rules.ts';
 
 const UPGRADE_FORMAT = 'raft-inspector/upgrade/v1';
@@ -133,12 +133,12 @@ export async function preflight(
   addCheck('versions', steps.length === 0, steps[0]?.message ?? describeStep(versions, from, to));
   checks.push(...checkRollback(cluster.kind, list.members, to));
   for (const { name, ok, detail } of clusterChecks(list)) addCheck(name, ok, detail, refusals(connection)[name]);
-  const claim = await readClaim(cluster, timeoutMs);
+  const claim = await readClaim(cluster);
   if (claim !== null)
     addCheck(
       'others',
       null,
-      `plan ${claim} is still in progress: finish it, or end it with upgrade abort, before this one runs`,
+      `another change is running or was interrupted (${describeClaim(claim)}): finish it before this one runs`,
     );
   // A cluster without a leader cannot answer, and is refused anyway.
   if (checkCluster === null || list.leader === null) return { checks, obstacles };

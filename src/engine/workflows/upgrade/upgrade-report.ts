@@ -28,6 +28,8 @@ export interface UpgradedMember {
 export interface UpgradeReport {
   /** `unverified`: no member is left to do, but a restart was not observed, or something does not answer. */
   readonly state: 'preview' | 'done' | 'unverified' | 'partial' | 'aborted' | 'running';
+  /** Whether this command changed anything. It is set with `--execute`. */
+  readonly changed?: boolean;
   readonly members: readonly UpgradedMember[];
   readonly longestGapMs: number | null;
   readonly wayBack: string;

@@ -3,6 +3,7 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { ConnectionFlags } from '../../model/command.ts';
 import type { Forecast } from '../../model/forecast.ts';
+import type { Gate } from '../../operations/change/gate.ts';
 import type { Unsealer } from '../../operations/steps/forecasts.ts';
 import type { UpgradeJournal } from './upgrade-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
@@ -17,8 +18,10 @@ export interface ServiceRestarts {
    * @param next Those of them that this run restarts, whose hosts must have the new program.
    */
   forecast(left: readonly LiveMember[], next: readonly LiveMember[]): Promise<Forecast>;
-  /** Its `start` resolves once the server is unsealed and knows a leader. @throws {RefusedError} If it has none. */
+  /** @throws {RefusedError} If it has none. */
   serviceOf(id: string): Service;
+  /** Resolves once the server is unsealed and knows a leader. */
+  start(id: string, gate: Gate): Promise<void>;
   /** The same, or null if the member is not found on exactly one host. */
   findService(id: string): Service | null;
   readonly unsealer: Unsealer;
@@ -26,6 +29,7 @@ export interface ServiceRestarts {
 
 export interface UpgradeRun extends Clock {
   readonly journal: UpgradeJournal;
+  readonly gate: Gate;
   /** The flags for the commands in hints. */
   readonly connection?: ConnectionFlags;
   /** The timeouts for a member to come back, and for the cluster to become stable. */

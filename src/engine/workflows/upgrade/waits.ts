@@ -11,7 +11,7 @@ import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { type Clock, retry, waitUntil } from '../../system/wait.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { isDenied, isTransient } from '../../live/failures.ts';
-import { trialKey } from '../../operations/restart/claim.ts';
+import { trialKey } from '../../operations/change/claim.ts';
 import { majorMinor } from '../../model/version.ts';
 import { listAfterElection } from '../../cluster/election.ts';
 import { confirmOtherVoters } from '../../live/confirm-voters.ts';

@@ -4,6 +4,7 @@ import path from 'node:path';
 import type { LiveCluster } from '../../../../src/engine/live/cluster.ts';
 import { openEtcdCluster } from '../../../../src/engine/products/etcd/live/etcd-cluster.ts';
 import { versionInUse } from '../../../../src/engine/workflows/upgrade/waits.ts';
+import { Gate } from '../../../../src/engine/operations/change/gate.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import { planUpgrade, preflight } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
@@ -73,6 +74,7 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
       await runUpgrade(cluster, plan, {
         ...time,
         journal,
+        gate: new Gate(),
         restartMs: 60_000,
         settleMs: 60_000,
         oneStep: false,

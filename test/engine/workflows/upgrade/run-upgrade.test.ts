@@ -3,10 +3,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UnreachableError, UsageError } from '../../../../src/engine/errors.ts';
 import type { KvAccess } from '../../../../src/engine/live/cluster.ts';
-import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MemberList } from '../../../../src/engine/live/member-list.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../../../src/engine/model/forecast.ts';
 import type { KvExpectation, KvFound } from '../../../../src/engine/model/kv.ts';
+import { Gate } from '../../../../src/engine/operations/change/gate.ts';
 import { reportForecast } from '../../../../src/engine/operations/steps/forecasts.ts';
 import { reportAftermath } from '../../../../src/engine/workflows/upgrade/aftermath.ts';
 import { forecastUpgrade } from '../../../../src/engine/workflows/upgrade/forecast-upgrade.ts';
@@ -98,6 +98,7 @@ describe('a rolling upgrade', () => {
         await new Promise((resolve) => setImmediate(resolve)); // restart commands are real processes
       },
       journal,
+      gate: new Gate(undefined, cluster.time),
       restartMs: 60_000,
       settleMs: 20_000,
       oneStep: false,
@@ -348,22 +349,18 @@ describe('a rolling upgrade', () => {
     assert.deepEqual(cluster.restarts, []);
     cluster.keys.delete(key);
     await run(plan, { oneStep: true });
-    await run(plan); // as after a kill: its note is still there
+    cluster.keys.set(key, Buffer.from(`${plan.planId} on ${journal?.place}`));
+    await run(plan);
     assert.equal(cluster.restarts.length, 3);
   });
 
-  it('asks again when the answer to its note was lost, as while leaders change', async () => {
-    cluster.keys = new Map();
-    const kv = cluster.kv();
-    const lost = [1, 2, 3];
-    const cas: KvAccess['cas'] = async (...words) => {
-      const answer = await kv.cas(...words);
-      if (lost.pop() !== undefined) throw new OutcomeUnknownError('cas: request timed out', '');
-      return answer;
+  it('stops no member if another one has failed since the cluster was found stable', async () => {
+    const through = async (): Promise<null> => {
+      cluster.change('n3', { healthy: false });
+      return null;
     };
-    cluster.kv = () => ({ ...kv, cas });
-    await run(planned());
-    assert.deepEqual([cluster.restarts.length, lost], [3, []]);
+    await assert.rejects(run(planned(), { through }), /margin-lost: the cluster needs n2 .* n3 is down/);
+    assert.deepEqual([cluster.restarts, journal?.events], [[], []]);
   });
 
   it('measures the gap where members give addresses to clients that lead nowhere from here', async () => {

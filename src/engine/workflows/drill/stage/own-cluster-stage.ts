@@ -1,7 +1,9 @@
 import fs from 'node:fs';
 import { InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
-import { nameOf } from '../../../live/member-list.ts';
+import { memberOf, nameOf } from '../../../live/member-list.ts';
+import { quorumOf } from '../../../model/raft.ts';
+import type { Pass, Permit } from '../../../operations/change/gate.ts';
 import { type ReportHost, STARTED_AGAIN } from '../../../model/drill-record.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
@@ -29,6 +31,7 @@ const RETRY_MS = 200;
 
 /** A cluster that was running before the drill, and has to run after it. Its members are controlled by their services. */
 export class OwnClusterStage extends ClusterStage {
+  private readonly passes = new Map<string, Pass>();
   readonly kind: ClusterKind;
   readonly environment = {};
   override readonly isShared = true;
@@ -105,7 +108,14 @@ export class OwnClusterStage extends ClusterStage {
   }
 
   start(id: string): Promise<void> {
-    return this.callService(id, 'start', 'start the service', () => this.control.service(id).start());
+    return this.callService(id, 'start', 'start the service', () => this.control.startMember(id));
+  }
+
+  /** The gate is asked first, so that its look is not measured as a part of the outage. */
+  override async kill(ids: readonly string[], signal?: Signal, label?: string): Promise<number> {
+    const isOutage = this.own.plan.isRecovery || ids.length > this.voting.size - quorumOf(this.voting.size);
+    await this.admit(ids, isOutage).catch(blameSetup);
+    return super.kill(ids, signal, label);
   }
 
   /** @throws {CouldNotRunError} When the operator's command did not stop them, or no endpoint answers any more. */
@@ -192,13 +202,35 @@ export class OwnClusterStage extends ClusterStage {
   private async stop(id: string, signal: Signal): Promise<void> {
     this.checkSignal();
     await this.control.beforeStop?.(id);
-    const service = this.control.service(id);
-    if (signal === 'SIGTERM')
-      return this.callService(id, 'stop', 'stop the service', () => service.stop()).catch(blameSetup);
-    const what = service.kind === 'pod' ? 'end the server in its pod' : 'kill the server with SIGKILL';
-    await this.callService(id, 'stop', what, async () => {
-      if ((await service.kill()) === 'shut-down') this.onlyShutsDown = true;
-    }).catch(blameSetup);
+    const isKill = signal !== 'SIGTERM';
+    const kill = this.control.service(id).kind === 'pod' ? 'end the server in its pod' : 'kill the server with SIGKILL';
+    await this.callService(id, 'stop', isKill ? kill : 'stop the service', () => this.usePass(id, isKill)).catch(
+      blameSetup,
+    );
+  }
+
+  /** @param isOutage Whether the drill takes the majority away on purpose, which the operator has confirmed. */
+  private async admit(ids: readonly string[], isOutage: boolean): Promise<void> {
+    const { control, own } = this;
+    const permitFor = (name: string, cluster: LiveCluster): Permit => {
+      if (isOutage) return { kind: 'drill-fault' };
+      const member = own.rows.find((row) => nameInDrill(row) === name)?.member ?? name;
+      const id = own.list.members.find((each) => nameOf(own.list, each.id) === member || each.name === member)?.id;
+      return { kind: 'spare', cluster, memberIn: (list) => memberOf(list, id ?? name) };
+    };
+    const passes = await control.live((cluster) =>
+      control.gate.admit(
+        ids.map((name) => ({ name, service: control.service(name), permit: permitFor(name, cluster) })),
+      ),
+    );
+    for (const [at, name] of ids.entries()) this.passes.set(name, passes[at] as Pass);
+  }
+
+  private async usePass(id: string, isKill: boolean): Promise<void> {
+    const pass = this.passes.get(id);
+    if (pass === undefined) throw new Error(`the gate has not admitted the stop of ${id}`);
+    this.passes.delete(id);
+    if ((await this.control.stopMember(id, pass, isKill)) === 'shut-down') this.onlyShutsDown = true;
   }
 
   /** Shows that each service stops and starts, at a time when the cluster can do without it. */
@@ -207,9 +239,9 @@ export class OwnClusterStage extends ClusterStage {
     const { victims } = this;
     for (const id of [...victims.toReversed(), ...this.members.filter((name) => !victims.includes(name))]) {
       await this.onHost(id, 'restart the service as a trial', async () => {
-        const service = this.control.service(id);
-        await service.stop();
-        await service.start();
+        await this.admit([id], false);
+        await this.usePass(id, false);
+        await this.control.startMember(id);
       });
       await this.waitUntilHealthy();
     }

@@ -6,7 +6,8 @@ import type { ReportHost } from '../../../model/drill-record.ts';
 import { type HookedMember, hookLine } from '../../../operations/restart/hook-service.ts';
 import { type Presence, watchPresence } from '../../../operations/restart/watch-presence.ts';
 import { productNamed } from '../../../products/index.ts';
-import { extendService, type Service } from '../../../sites/services/service.ts';
+import { Gate, type Pass } from '../../../operations/change/gate.ts';
+import type { Service } from '../../../sites/services/service.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { writesKeys } from '../engines.ts';
 import { CouldNotRunError, type MemberStatus } from '../stage/stage.ts';
@@ -42,14 +43,21 @@ export class DrillHooks implements MemberControl {
   constructor(
     private readonly options: DrillHookOptions,
     readonly journal: DrillJournal,
+    readonly gate: Gate,
   ) {}
 
   service(name: string): Service {
     const { hooks, cluster } = this.options;
-    const member = this.member(name);
-    const stop = (): Promise<void> => runStopHook(this.journal, member, hooks);
-    const start = (): Promise<void> => runStartHook(this.journal, member);
-    return extendService(hookService(this.journal, member, hooks, process.cwd(), cluster), { stop, kill: stop, start });
+    return hookService(this.journal, this.member(name), hooks, process.cwd(), cluster);
+  }
+
+  /** The operator's command decides which signal the process gets. */
+  stopMember(name: string, pass: Pass): Promise<void> {
+    return runStopHook(this.journal, this.member(name), this.options.hooks, pass);
+  }
+
+  startMember(name: string): Promise<void> {
+    return runStartHook(this.journal, this.member(name), this.gate);
   }
 
   commandLine(name: string, verb: keyof Hooks): string {
@@ -116,7 +124,7 @@ export class DrillHooks implements MemberControl {
   async putBack(): Promise<string[]> {
     for (const presence of this.watched.values()) presence.close();
     const down = this.journal.stoppedByHooks();
-    const starts = await Promise.allSettled(down.map(({ member }) => runStartHook(this.journal, member)));
+    const starts = await Promise.allSettled(down.map(({ member }) => runStartHook(this.journal, member, this.gate)));
     const failures = starts.flatMap((start) => (start.status === 'rejected' ? [(start.reason as Error).message] : []));
     if (failures.length > 0) await this.noteRunning();
     else if (this.watched.size > 0) failures.push(...(await this.findStillDown(down.length > 0 ? WELL_MS : STATUS_MS)));
@@ -175,7 +183,8 @@ export async function startEarlier(
   const names = down.map(({ member }) => member.name).join(', ');
   tell(`An earlier drill left ${names} down. Starting ${names} ...`);
   // A member whose command fails may have been started by hand. That is checked later.
-  await Promise.allSettled(down.map(({ member }) => runStartHook(journal, member, start)));
+  // The cluster's key cannot be taken yet, and a start takes nothing away.
+  await Promise.allSettled(down.map(({ member }) => runStartHook(journal, member, new Gate(), start)));
   return { kind: keys?.kind };
 }
 

@@ -1,9 +1,14 @@
 import fs from 'node:fs';
 import { observeCluster } from '../../../cluster/observe.ts';
 import { CheckFailedError, PartialError, UsageError } from '../../../errors.ts';
-import { measureData, setDataAside, undoDataChange } from '../../../sites/data.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import { journalsOf, measureData, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import type { Host } from '../../../sites/host.ts';
-import { type HostLock, lockHosts } from '../../../sites/lock.ts';
+import { placesBeside } from '../../../sites/record-places.ts';
+import { Change, type OpenRecord } from '../../../operations/change/change.ts';
+import type { Gate, Pass } from '../../../operations/change/gate.ts';
+import { readRecords } from '../../../operations/change/records.ts';
+import type { MemberList } from '../../../live/member-list.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { EndpointState } from '../../../live/endpoint-state.ts';
 import { unlessFailed } from '../../../live/failures.ts';
@@ -15,14 +20,13 @@ import type { HostServer, ServerHints } from '../../../sites/servers/find-server
 import { hostProbes } from '../../../operations/observe/probes.ts';
 import { findServers } from '../../../sites/servers/usable-servers.ts';
 import { startServers } from '../../../operations/restart/start-server.ts';
-import { operatorName } from '../../../operations/steps/operator.ts';
 import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
 import { undoRun } from '../../recover/run/undo.ts';
 import { observeStopped, type StoppedServer } from '../../../operations/restart/stopped-servers.ts';
-import { extendService, type Service } from '../../../sites/services/service.ts';
+import type { Service } from '../../../sites/services/service.ts';
 import type { MemberStatus } from '../stage/stage.ts';
 import type { DrillJournal } from './drill-journal.ts';
-import { type MemberControl, releaseOwnCluster } from './own-cluster.ts';
+import { describeDrill, type MemberControl, releaseOwnCluster } from './own-cluster.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -33,23 +37,42 @@ const START_MS = 180_000;
 
 export type DrillHostOptions = Pick<
   RunOptions,
-  'hosts' | 'hints' | 'access' | 'tool' | 'keys' | 'rehearsal' | 'unsealCommand' | 'authorityKey' | 'onWait'
+  | 'hosts'
+  | 'hints'
+  | 'access'
+  | 'tool'
+  | 'keys'
+  | 'rehearsal'
+  | 'unsealCommand'
+  | 'authorityKey'
+  | 'onWait'
+  | 'onWarning'
 >;
 
 /** Changes the hosts of a drill. Every change is in the journal before it is made, so it can always be taken back. */
 export class DrillHosts implements MemberControl {
   readonly reach = 'hosts';
+  private record: OpenRecord | null = null;
 
   private constructor(
     readonly options: DrillHostOptions,
     readonly journal: DrillJournal,
-    private lock: HostLock,
+    private readonly change: Change,
     public servers: readonly HostServer[] = [],
   ) {}
 
   /** Locks the hosts and finds their servers. @throws {RefusedError} `hosts-locked`. */
   static async open(options: DrillHostOptions, journal: DrillJournal): Promise<DrillHosts> {
-    const hosts = new DrillHosts(options, journal, await lockFor(options));
+    const { onWait: progress, onWarning: warn } = options;
+    const change = await Change.begin({
+      command: 'drill run',
+      kind: 'drill',
+      hosts: options.hosts,
+      lock: 'required',
+      progress,
+      warn,
+    });
+    const hosts = new DrillHosts(options, journal, change);
     try {
       await hosts.findServers();
     } catch (error) {
@@ -59,8 +82,24 @@ export class DrillHosts implements MemberControl {
     return hosts;
   }
 
-  release(): Promise<void> {
-    return this.lock.release();
+  get gate(): Gate {
+    return this.change.gate;
+  }
+
+  /** Takes the cluster's key, and begins the record. @throws {RefusedError} `upgrade-running`, `change-running`. */
+  async claim(runId: string, scenario: string, list: MemberList): Promise<void> {
+    await this.change.claim(() => this.options.access.open(this.servers));
+    const records = await readRecords(await placesBeside(this.servers));
+    this.change.heed(records);
+    this.record = this.change.record(records, describeDrill(runId, scenario, list));
+  }
+
+  async release(): Promise<void> {
+    try {
+      await this.record?.end(this.journal.unfinished() !== null);
+    } finally {
+      await this.change.release();
+    }
   }
 
   server(name: string): HostServer {
@@ -74,18 +113,16 @@ export class DrillHosts implements MemberControl {
   }
 
   service(name: string): Service {
-    const { service } = this.server(name);
-    return extendService(service, {
-      stop: async (onKill) => {
-        this.journal.add({ event: 'stop', hosts: [name] });
-        return service.stop(onKill);
-      },
-      kill: async () => {
-        this.journal.add({ event: 'stop', hosts: [name] });
-        return service.kill();
-      },
-      start: () => this.start([name]),
-    });
+    return this.server(name).service;
+  }
+
+  stopMember(name: string, pass: Pass, isKill: boolean): Promise<void | 'shut-down'> {
+    this.journal.add({ event: 'stop', hosts: [name] });
+    return isKill ? pass.kill() : pass.stop();
+  }
+
+  startMember(name: string): Promise<void> {
+    return this.startMembers([name]);
   }
 
   ask(name: string): Promise<EndpointState> {
@@ -108,10 +145,10 @@ export class DrillHosts implements MemberControl {
     }));
   }
 
-  private start(names: readonly string[]): Promise<void> {
+  private startMembers(names: readonly string[]): Promise<void> {
     const { access, unsealCommand, onWait: progress } = this.options;
     const servers = names.map((name) => this.server(name));
-    return startServers(servers, { access, unsealCommand, progress, timeoutMs: START_MS });
+    return startServers(servers, { access, gate: this.gate, unsealCommand, progress, timeoutMs: START_MS });
   }
 
   /** Returns where the data is now. */
@@ -120,7 +157,7 @@ export class DrillHosts implements MemberControl {
     if (await service.isRunning())
       throw new CheckFailedError(`something has started ${service.title} on ${name} again`, '');
     this.journal.add({ event: 'aside', hosts: [name] });
-    return (await setDataAside(data, runId)).keptIn;
+    return (await this.gate.overwrite(name, () => setDataAside(data, runId))).keptIn;
   }
 
   /** Recovers as `recover run` does. @throws {InspectorError} Unless the cluster ends at full strength. */
@@ -155,9 +192,10 @@ export class DrillHosts implements MemberControl {
   async putBack(): Promise<string[]> {
     const changes = this.journal.changes();
     if (changes === null) return [];
-    await this.renewLock();
+    // The lock ends with a dropped connection, which may be why the drill has to be taken back.
+    await this.gate.confirmLock();
     const keptIn = await this.restoreData();
-    await this.start(changes.hosts);
+    await this.startMembers(changes.hosts);
     await this.settle();
     return keptIn;
   }
@@ -200,16 +238,22 @@ export class DrillHosts implements MemberControl {
   private async restoreData(): Promise<string[]> {
     const { runId = '', setAside = [], isRecovering = false } = this.journal.changes() ?? {};
     if (setAside.length === 0) return [];
-    const { hosts, hints } = this.options;
+    const { hosts, hints, access } = this.options;
     this.journal.add({ event: 'putting-back' });
     const caseDir = this.journal.caseDir(runId);
-    const undone = isRecovering ? (await undoRun({ caseDir, hosts, hints, isLocked: true })).hosts : [];
+    const undone = isRecovering ? (await undoRun({ caseDir, hosts, hints, access, within: this.change })).hosts : [];
     await this.findServers();
     const own = await settleAll(
       setAside.map(async (host) => {
-        const { service, data } = this.server(host);
-        await service.stop();
-        return { host, keptIn: [(await undoDataChange(data, runId)).keptIn ?? []].flat() };
+        const server = this.server(host);
+        const { service, data } = server;
+        // The volume of a container may be readable only after its stop.
+        const isContained = server.host.container !== undefined;
+        const isBack = !isContained && journalsOf(await listData(data), runId).undo?.state === 'done';
+        const permit = isContained ? ({ kind: 'drill-fault' } as const) : ({ kind: 'idle', server, access } as const);
+        if (!isBack) await this.gate.stop({ name: host, service, permit });
+        const { keptIn } = await this.gate.overwrite(host, () => undoDataChange(data, runId));
+        return { host, keptIn: [keptIn ?? []].flat() };
       }),
     );
     return [...undone, ...own].flatMap(({ host, keptIn }) => keptIn.map((place) => `${host}:${place}`));
@@ -220,7 +264,7 @@ export class DrillHosts implements MemberControl {
     const { runId = '' } = this.journal.changes() ?? {};
     for (const name of names) {
       const { data, service } = this.server(name);
-      if (!(await service.isRunning())) await setDataAside(data, runId);
+      if (!(await service.isRunning())) await this.gate.overwrite(name, () => setDataAside(data, runId));
       if ((await measureData(data)).files > 0)
         throw new PartialError(`${name} has got new data since the drill in ${caseDir} set its old data aside`, '');
     }
@@ -232,7 +276,7 @@ export class DrillHosts implements MemberControl {
     onEvent?: RunOptions['onEvent'],
   ): Promise<RunReport> {
     const dataOnHosts = this.servers.some(({ host }) => host.container !== undefined);
-    const prepared = await prepareRun({ ...this.options, dataOnHosts, caseDir, onEvent, isLocked: true });
+    const prepared = await prepareRun({ ...this.options, dataOnHosts, caseDir, onEvent, within: this.change });
     try {
       if (prepared.conflict !== null) throw prepared.conflict;
       const { situation, summary } = prepared.preview;
@@ -259,16 +303,6 @@ export class DrillHosts implements MemberControl {
   private async findServers(): Promise<void> {
     this.servers = await findAllServers(this.options.hosts, this.options.hints);
   }
-
-  /** The lock ends with a dropped connection, which may be why the drill has to be taken back. */
-  private async renewLock(): Promise<void> {
-    try {
-      this.lock.check();
-    } catch {
-      await this.lock.release();
-      this.lock = await lockFor(this.options);
-    }
-  }
 }
 
 function roleOf(state: EndpointState['state'], isLeader: boolean): MemberStatus['role'] {
@@ -289,10 +323,6 @@ export async function confirmMembers(servers: readonly HostServer[], access: Clu
     const list = await cluster.memberList({ timeoutMs: 2 * ASK_MS });
     return confirmOtherVoters(cluster, list, list.leader, { timeoutMs: SIGN_OF_LIFE_MS, mayWrite });
   });
-}
-
-function lockFor({ hosts, onWait: progress }: DrillHostOptions): Promise<HostLock> {
-  return lockHosts(hosts, `${operatorName()}, drill run`, { progress });
 }
 
 /** @throws {UsageError} If an unfinished drill ran on other hosts than these. */

@@ -15,7 +15,7 @@ import { refuseStops } from '../../../operations/observe/lost-files.ts';
 import { checkNewIdentity } from '../../../operations/rejoin/join.ts';
 import { checkCommand } from '../../../operations/steps/check-command.ts';
 import { forecastUnsealing, runChecks, type Unsealer } from '../../../operations/steps/forecasts.ts';
-import { checkClaim } from '../../../operations/restart/claim.ts';
+import { checkLeftClaim } from '../../../operations/change/claim.ts';
 import { drillKeyStore, STAGING_PREFIX } from './staging-keys.ts';
 
 const ASK_MS = 10_000;
@@ -31,7 +31,7 @@ export interface ClusterNeeds {
 /** Finds what a drill needs from a running cluster and does not get. It only reads. */
 export function forecastCluster(cluster: LiveCluster, needs: ClusterNeeds): Promise<Forecast> {
   return runChecks([
-    () => checkClaim(cluster, needs.runId),
+    () => checkLeftClaim(cluster, { kind: 'drill', run: needs.runId }),
     async () => (needs.writesKeys ? checkKeys(cluster) : undefined),
     () => forecastUnsealing(cluster, needs.unsealer),
     // The rest of the drill is of use even if such a check fails.

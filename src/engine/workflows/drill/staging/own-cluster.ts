@@ -3,7 +3,8 @@ import type { LiveCluster } from '../../../live/cluster.ts';
 import { resultOrError } from '../../../live/failures.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import type { ReportHost } from '../../../model/drill-record.ts';
-import { claimCluster } from '../../../operations/restart/claim.ts';
+import type { Intent } from '../../../operations/change/change.ts';
+import type { Gate, Pass } from '../../../operations/change/gate.ts';
 import type { Service } from '../../../sites/services/service.ts';
 import type { MemberStatus } from '../stage/stage.ts';
 import type { DrillJournal } from './drill-journal.ts';
@@ -16,8 +17,12 @@ const PERMISSION_CHECK_MS = 5000;
 export interface MemberControl {
   readonly reach: Reach;
   readonly journal: DrillJournal;
-  /** The service records a stop in the journal before it makes it. */
+  readonly gate: Gate;
   service(name: string): Service;
+  /** Records the stop in the journal before it makes it. A pod says so if it could only be shut down. */
+  stopMember(name: string, pass: Pass, isKill: boolean): Promise<void | 'shut-down'>;
+  /** Resolves once the server serves, as far as that can be seen. */
+  startMember(name: string): Promise<void>;
   /** The command line that the service runs, if it is one of the operator's hooks. */
   commandLine?(name: string, verb: 'stop' | 'start'): string;
   beforeStop?(name: string): Promise<void>;
@@ -54,8 +59,13 @@ export interface OwnCluster {
   readonly recoverCommand: string | null;
 }
 
+/** What the record of a drill says about it. */
+export function describeDrill(runId: string, scenario: string, { members }: MemberList): Intent {
+  return { id: runId, intent: `the drill ${scenario}`, members: members.map(({ id }) => id), voters: members.length };
+}
+
 /**
- * Checks that the drill can write its keys, records in the cluster that it runs, and then calls `work`.
+ * Checks that the drill can write its keys, and then calls `work`.
  * @param openRoutes Opens the connections of the clients. They are closed afterwards.
  */
 export async function withOwnCluster<T>(
@@ -70,7 +80,6 @@ export async function withOwnCluster<T>(
     await control.live(async (cluster) => {
       if (prefix !== null) await tryKey(cluster, prefix);
       control.journal.noteKeys({ kind: product, clusterId, runId, prefix: prefix ?? '', upTo: 0 });
-      await claimCluster(cluster, runId);
     });
     for await (const route of openRoutes()) routes.push(route);
     return await work({ ...own, routes });
@@ -82,7 +91,7 @@ export async function withOwnCluster<T>(
 }
 
 /**
- * Removes the drill's keys and its claim. Returns the reason if that fails.
+ * Removes the drill's keys. Returns the reason if that fails.
  * @param count The exact number of keys, if it is known.
  */
 export async function releaseOwnCluster(control: MemberControl, count?: number): Promise<string | null> {

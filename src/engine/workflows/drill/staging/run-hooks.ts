@@ -4,6 +4,7 @@ import type { LiveCluster } from '../../../live/cluster.ts';
 import { cutHexNameFor, hexNameFor } from '../../../model/file-names.ts';
 import { sleep } from '../../../system/wait.ts';
 import { forgetCommand } from '../../../operations/steps/command-once.ts';
+import type { Gate, Pass } from '../../../operations/change/gate.ts';
 import {
   type HookCommands,
   type HookedMember,
@@ -31,11 +32,17 @@ export function hookService(
 }
 
 /** The member is recorded as stopped before the command starts. @throws {CheckFailedError} When the command fails. */
-export async function runStopHook(journal: DrillJournal, member: HookedMember, hooks: Hooks): Promise<void> {
+export async function runStopHook(
+  journal: DrillJournal,
+  member: HookedMember,
+  hooks: Hooks,
+  pass: Pass,
+): Promise<void> {
   const fileName = hexNameFor(member.id);
   for (const verb of ['stop', 'start']) forgetCommand(path.join(journal.directory, `${verb}-${fileName}`));
   journal.add({ event: 'stop', member, start: hooks.start, cwd: process.cwd(), fileName });
-  await hookService(journal, member, hooks).stop();
+  const file = path.resolve(commandFile(journal, 'stop', member));
+  await pass.stop({ hook: { memberId: member.id, file, timeoutMs: HOOK_MS } });
 }
 
 /**
@@ -43,19 +50,24 @@ export async function runStopHook(journal: DrillJournal, member: HookedMember, h
  * @param other A command to try if the recorded one fails, since the operator may have corrected it.
  * @throws {CheckFailedError} When every attempt fails.
  */
-export async function runStartHook(journal: DrillJournal, member: HookedMember, other?: string): Promise<void> {
+export async function runStartHook(
+  journal: DrillJournal,
+  member: HookedMember,
+  gate: Gate,
+  other?: string,
+): Promise<void> {
   const down = journal.stoppedByHooks().find((stopped) => stopped.member.id === member.id);
   if (down === undefined) return;
   let service = hookService(journal, member, { start: down.start }, down.cwd);
   if (other !== undefined && other !== down.start) {
     // The recorded command may not even start, if its working directory is gone.
-    const [first] = await Promise.allSettled([service.start()]);
+    const [first] = await Promise.allSettled([gate.start(member.name, service)]);
     if (first.status === 'fulfilled') return journal.noteStarted(member);
     service = hookService(journal, member, { start: other });
   }
   for (let attempt = 1; ; attempt += 1) {
     try {
-      await service.start();
+      await gate.start(member.name, service);
       return journal.noteStarted(member);
     } catch (error) {
       const isHanging = service.stateOf('start').state === 'running';

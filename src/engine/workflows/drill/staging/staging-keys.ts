@@ -3,7 +3,7 @@ import type { LiveCluster, DrillKeyStore } from '../../../live/cluster.ts';
 import type { KvRead } from '../../../model/kv.ts';
 import { type KvPort, parseMarks, type ProbePort } from '../traffic.ts';
 import type { DrillJournal, DrillKeys } from './drill-journal.ts';
-import { releaseCluster } from '../../../operations/restart/claim.ts';
+import { removeLeftKeys } from '../../../operations/change/claim.ts';
 
 /**
  * Removes the keys that the journal records. Returns the reason if that fails.
@@ -18,7 +18,7 @@ export async function removeDrillKeys(
   if (keys === null) return null;
   try {
     await removeKeys(cluster, { ...keys, upTo: count ?? keys.upTo });
-    await releaseCluster(cluster, keys.runId);
+    await removeLeftKeys(cluster, keys.runId);
     journal.noteRemoved();
     return null;
   } catch (error) {

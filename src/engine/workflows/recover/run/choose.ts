@@ -37,6 +37,8 @@ export interface Chosen {
   /** The ranking of the disks, if no cluster serves. */
   readonly pick: HostsPick | null;
   readonly forecast: Forecast;
+  /** Follows the join settings of a host again, just before its server starts. */
+  readonly checkJoins: (host: string) => Promise<Partial<Forecast>>;
 }
 
 /** Decides what to do with the surveyed hosts. It changes nothing on any of them. */
@@ -48,7 +50,7 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
   const warnings = describeUnsealing(bound.course, sources);
   const givingUp = await forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild);
   const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast, givingUp]);
-  return withProcedure({ ...bound, forecast: all }, sources);
+  return withProcedure({ ...bound, forecast: all, checkJoins: (host) => gatherer.checkJoinsAgain(host) }, sources);
 }
 
 /** The people who hold the keys may have to be woken first. */
@@ -96,6 +98,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   private readonly servers: readonly HostServer[];
   /** The peer addresses of the old voters that did not answer. */
   private readonly silent: string[] = [];
+  private readonly joinChecks = new Map<string, () => Promise<Partial<Forecast>>>();
 
   constructor(
     private readonly sources: Sources,
@@ -110,16 +113,11 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     this.servers = survey.hosts.map(({ server }) => server);
   }
 
-  override async otherVoters(about: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
-    const answers = await super.otherVoters(about);
-    const silent = about.voters.filter(({ id }) => answers.some((each) => each.id === id && each.life === 'silent'));
-    this.silent.push(...silent.flatMap(({ addresses }) => addresses));
-    return answers;
-  }
-
   /** A lost machine keeps both questions waiting, so they are asked together. */
   override async otherVoters(about: About<'otherVoters'>): Promise<AnswerTo<'otherVoters'>> {
     const [answers] = await Promise.all([super.otherVoters(about), this.witnesses.look(about.voters)]);
+    const silent = about.voters.filter(({ id }) => answers.some((each) => each.id === id && each.life === 'silent'));
+    this.silent.push(...silent.flatMap(({ addresses }) => addresses));
     return answers;
   }
 
@@ -158,6 +156,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     const isContinued = joiner.isRunning && isUnderWay(this.sources.runCase, joiner);
     const cluster = list && { list: listAtJoin(list, joiner, this.sources.survey.hosts, isContinued) };
     const isOnlyMember = this.disks.get(host)?.evidence.report.confState?.members.length === 1;
+    this.joinChecks.set(host, () => this.forecastJoins(about, list));
     const [outside, forecast, cutOff] = await Promise.all([
       this.forecastJoins(about, list),
       orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster)),
@@ -177,6 +176,10 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       },
       { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] },
     ]);
+  }
+
+  async checkJoinsAgain(host: string): Promise<Partial<Forecast>> {
+    return (await this.joinChecks.get(host)?.()) ?? {};
   }
 
   private async forecastJoins(

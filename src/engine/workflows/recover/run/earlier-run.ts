@@ -113,6 +113,17 @@ export function whyClusterIsAnother(journal: RunJournal, { clusterId }: Course):
   return `it was about cluster ${before}, and the hosts now hold cluster ${clusterId}`;
 }
 
+/**
+ * Whether others have brought the rebuilt cluster to full strength, so that any trouble now is a new incident. It must not
+ * inherit the source, the loss and the undo of the old one.
+ */
+export function wasFinishedByOthers(journal: RunJournal, { voters, hosts }: Course): boolean {
+  const wanted = journal.all('confirmed').at(-1)?.preview.voters.wanted ?? Infinity;
+  const added = new Set(journal.sinceRebuild('change').map(({ host }) => host));
+  const hasTrouble = hosts.some(({ action }) => action !== 'keep');
+  return hasTrouble && journal.sinceRebuild('rebuilt').length > 0 && voters >= wanted && voters > added.size + 1;
+}
+
 /** The digest stays the same if the file is renamed or packed. */
 export function identifySnapshot({ path, term, index, confState, state }: SnapshotFileReport) {
   const content = JSON.stringify([term, index, confState, state?.revision, state?.hash]);

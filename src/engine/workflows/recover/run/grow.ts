@@ -1,15 +1,14 @@
 import { findStateDifference } from '../../../cluster/compare-states.ts';
 import { provenMember } from '../../../cluster/identify.ts';
-import { isNeededForMajority } from '../../../cluster/may-stop.ts';
 import { findSilentOn } from '../../../cluster/observe.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
-import { mayHaveFiles } from '../../../cluster/view.ts';
+import { mayHaveFiles, provenCluster } from '../../../cluster/view.ts';
 import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { finishInterruptedChange } from '../../../sites/data.ts';
 import { HostError } from '../../../sites/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { confirmOtherVoters, markSilent, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
+import { markSilent } from '../../../live/confirm-voters.ts';
 import { isTransient } from '../../../live/failures.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -42,12 +41,15 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   const isRebuilt = hostsWith(course, 'recover', 'restore').length > 0;
   const isDisturbed = steps.journal.rebuild !== null || hostsWith(course, 'keep').length === 0;
   const first = course.hosts.filter(({ stopsFirst }) => stopsFirst).map(({ host }) => host);
+  // A member of the cluster that is kept waits for its turn, because the majority may need it.
+  const isOutside = (host: SurveyedHost): boolean =>
+    provenCluster(host) === null || hostsWith(course, 'keep').length === 0;
   const strays = isRebuilt
     ? []
-    : joiners.filter((host) => (isDisturbed || first.includes(host)) && !isUnderWay(steps, host));
+    : joiners.filter((host) => ((isDisturbed && isOutside(host)) || first.includes(host)) && !isUnderWay(steps, host));
   const copied = starters.filter(({ name }) => course.atRisk.some(({ host }) => host === name));
   await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
-  await settleAll(strays.map((host) => steps.stop(host)));
+  await steps.stop(strays);
 
   await startMembers(steps, course);
   await withCluster(steps, members, (cluster) => listMembers(cluster));
@@ -140,10 +142,7 @@ async function addHost(steps: Steps, host: SurveyedHost, members: readonly Surve
   const before = journal.rejoin(host.name);
   const isSetAside = isUnderWay(steps, host);
   const isContinued = before !== null && (before.stage === 'setting-aside' || isSetAside);
-  if (!isSetAside && !turn.isStopped) {
-    await withCluster(steps, members, (cluster) => refuseNeededVoter(cluster, host));
-    await steps.stop(host);
-  }
+  if (!isSetAside && !turn.isStopped) await withCluster(steps, members, (cluster) => stopSpare(steps, cluster, host));
   const changeId = isContinued ? before.changeId : journal.nextChangeId();
   if (!isContinued) journal.note({ event: 'change', host: host.name, changeId });
 
@@ -172,7 +171,8 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
   const { journal } = steps;
   await steps.take('set-aside', host, async () => {
     // An earlier attempt may have been interrupted while it gave a container its first data.
-    if (host.server.host.container !== undefined) await finishInterruptedChange(host.server.data);
+    if (host.server.host.container !== undefined)
+      await steps.gate.overwrite(host.name, () => finishInterruptedChange(host.server.data));
     await rejoin.setAside();
     const { keptIn } = rejoin.outcome;
     if (keptIn === null) return { skipped: 'there is no data' };
@@ -208,16 +208,15 @@ async function refuseCutOffJoiner(
 }
 
 /** The member may have recovered since the survey, and another one failed. */
-async function refuseNeededVoter(cluster: LiveCluster, host: SurveyedHost): Promise<void> {
-  const listed = await listMembers(cluster);
-  const leaving = findMember(listed, host)?.id ?? null;
-  const list = await confirmOtherVoters(cluster, listed, leaving, { timeoutMs: SIGN_OF_LIFE_MS, mayWrite: true });
-  if (!isNeededForMajority(list, leaving ?? undefined)) return;
-  throw new DriftError(
-    'hosts-changed',
-    `the cluster now needs ${host.name} for its majority`,
-    `Nothing was changed on ${host.name}. Run the command again to see the new preview`,
-  );
+async function stopSpare(steps: Steps, cluster: LiveCluster, host: SurveyedHost): Promise<void> {
+  await listMembers(cluster);
+  try {
+    await steps.stop([host], { kind: 'spare', cluster, memberIn: (list) => findMember(list, host) });
+  } catch (error) {
+    if (!(error instanceof RefusedError) || error.rule !== 'margin-lost') throw error;
+    const hint = `Nothing was changed on ${host.name}. Run the command again to see the new preview`;
+    throw new DriftError('hosts-changed', error.reason, hint);
+  }
 }
 
 /** A cluster takes no new member while others are down. The joining host's own member is left to its `Rejoin`. */
@@ -240,8 +239,8 @@ async function removeSilentMembers(steps: Steps, joiner: SurveyedHost, members: 
 
 async function changeMembers(steps: Steps, cluster: LiveCluster, request: { kind: 'promote' | 'remove'; id: string }) {
   const plan = planMembership(request, await listMembers(cluster), cluster.kind);
-  const { timeoutMs } = steps.startOptions;
-  const { failure } = await runMembership(cluster, plan, { ...REAL_CLOCK, timeoutMs, journal: NO_JOURNAL });
+  const { timeoutMs, gate } = steps.startOptions;
+  const { failure } = await runMembership(cluster, plan, { ...REAL_CLOCK, timeoutMs, gate, journal: NO_JOURNAL });
   if (failure !== null) throw failure;
 }
 

@@ -34,6 +34,8 @@ export type JournalEntry =
       readonly repo?: string | undefined;
       /** The change ids of earlier rebuilds and rejoins that their hosts do not show, and that no longer count. */
       readonly dropped?: readonly string[];
+      /** What an earlier run, which this one does not continue, may have lost. */
+      readonly earlierLoss?: RunReport['loss'] | undefined;
       /** The hosts on which the server was running. */
       readonly running: readonly string[];
     }
@@ -68,6 +70,7 @@ export interface RejoinAttempt extends HostChange {
  */
 export class RunJournal {
   private readonly recorder: StepRecorder<JournalLine>;
+  private abandoned: JournalLine | undefined;
 
   /** @param dropped The rebuilds and rejoins that this run has dropped. They are recorded only when it is confirmed. */
   constructor(
@@ -122,7 +125,13 @@ export class RunJournal {
 
   /** Whether the last incident has neither reached full strength nor been undone. */
   get isOpen(): boolean {
-    return this.lines.length > 0 && this.all('done').length + this.all('undone').length === 0;
+    const [first] = this.recorded;
+    return first !== undefined && first !== this.abandoned && this.all('done').length + this.all('undone').length === 0;
+  }
+
+  /** Takes the last incident for ended, because the cluster has overtaken it. The next confirmed line begins another. */
+  abandon(): void {
+    [this.abandoned] = this.recorded;
   }
 
   /** Whether an undo has begun and not ended. The run itself may have been finished. */

@@ -21,7 +21,10 @@ export async function fenceMissing(steps: Steps, { missing, workload }: Survey):
     hosts.map(async (host) => {
       const { name, orchestrator } = host;
       if (orchestrator === undefined || !names.includes(name)) return;
-      await steps.take('fence', host, () => orchestrator.fence(attested.some((pod) => pod.name === name)));
+      await steps.take('fence', host, async () => {
+        await steps.publish();
+        return orchestrator.fence(attested.some((pod) => pod.name === name));
+      });
     }),
   );
 }

@@ -6,6 +6,7 @@ import type { RunEvent } from '../../../model/run-report.ts';
 import type { OpenOptions } from '../../../sites/paths/open.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { ServerHints } from '../../../sites/servers/find-server.ts';
+import type { Change } from '../../../operations/change/change.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
 
 export interface RunOptions {
@@ -53,8 +54,10 @@ export interface RunOptions {
   readonly isPreview?: boolean;
   /** Set if `execute` follows without a question. The hosts are then locked before they are surveyed. */
   readonly isConfirmed?: boolean;
-  /** Set if the caller holds the lock on the hosts. */
-  readonly isLocked?: boolean;
+  /** Set if the run is a part of another change, whose lock it shares. It then continues no run of another operator. */
+  readonly within?: Change;
+  /** Receives what goes wrong with the lock or the record, and does not stop the run. */
+  readonly onWarning?: ((text: string) => void) | undefined;
   /** Called when a step begins, with `endedAt` null, and when it ends. */
   readonly onEvent?: ((event: RunEvent) => void) | undefined;
   /** Says what a step is waiting for. */

@@ -82,7 +82,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInstalled);
       if (begun === null && restored === null) await keepServerProgram(source, steps.options);
       await fenceMissing(steps, survey);
-      await settleAll(hosts.map((host) => steps.stop(host)));
+      await steps.stop(hosts);
 
       if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
       const decided: Rebuild | null = begun ?? restored;
@@ -108,9 +108,11 @@ function install(steps: Steps, source: SurveyedHost, { rebuild, plan, ...prepare
   const { options, runCase } = steps;
   const { changeId, memberId } = rebuild;
   return steps.take(plan === null ? 'restore' : 'apply', source, async () => {
-    const { keptIn } = await (plan === null
-      ? installData(dataOf(source, options), changeId, restoredIn(rebuild, runCase))
-      : applyRecovery(steps, plan, source, { ...prepared, changeId }));
+    const { keptIn } = await steps.gate.overwrite(source.name, () =>
+      plan === null
+        ? installData(dataOf(source, options), changeId, restoredIn(rebuild, runCase))
+        : applyRecovery(steps, plan, source, { ...prepared, changeId }),
+    );
     await prepareFirstMember(source.server, changeId, { memberId, authorityKey: options.authorityKey });
     return keptIn === null ? `${source.server.data.dataDir} was empty` : `the original files are in ${keptIn}`;
   });

@@ -162,6 +162,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
   const losses = [
     ...(rebuilt === undefined ? [main] : journal.all('rebuild')),
     ...previews.filter((preview) => preview.source === null || later.includes(preview)),
+    ...confirmed.flatMap(({ earlierLoss }) => (earlierLoss === undefined ? [] : { loss: earlierLoss })),
   ];
   const givenUp = state === 'undone' ? [] : listGivenUp(journal);
   const formerPlaces = previews.flatMap((preview) => describePlaces(preview.givenUp ?? []));

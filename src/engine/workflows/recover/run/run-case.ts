@@ -20,6 +20,7 @@ export class RunCase {
   journal: RunJournal;
   /** The change ids of the rebuilds and rejoins that this run has not found on their hosts. */
   readonly dropped = new Set<string>();
+  private abandonedAt: string | undefined;
   private lock: { release(): void } | null = null;
 
   constructor(readonly directory: string) {
@@ -59,6 +60,13 @@ export class RunCase {
   /** Reads what another command may have written before this one held a lock. */
   reload(): void {
     this.journal = new RunJournal(this.directory, this.dropped);
+    if (this.abandonedAt !== undefined && this.journal.recorded[0]?.at === this.abandonedAt) this.journal.abandon();
+  }
+
+  /** See `RunJournal.abandon`. */
+  abandon(): void {
+    this.abandonedAt = this.journal.recorded[0]?.at;
+    this.journal.abandon();
   }
 
   close(): void {
@@ -78,7 +86,8 @@ export function hostFlagsOfRun(journal: RunJournal, targets?: readonly string[])
   return {
     ...names,
     host: undefined,
-    ...(names.statefulset === undefined && flagsOfTargets(targets ?? last?.targets ?? [])),
+    ...(names.statefulset === undefined &&
+      flagsOfTargets((targets ?? last?.targets ?? []).filter((target) => target !== ''))),
     from: hints.from,
     'service-stop': hints.serviceStop,
     'service-start': hints.serviceStart,

@@ -1,10 +1,12 @@
 import crypto from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { judgeOutcome } from '../../../cluster/verdicts.ts';
+import { judgeOutcome, type StatedLoss, worstLoss } from '../../../cluster/verdicts.ts';
+import { provenCluster } from '../../../cluster/view.ts';
 import { DriftError, type InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { checkHost, type Host, type HostError } from '../../../sites/host.ts';
-import { type HostLock, lockHosts } from '../../../sites/lock.ts';
-import type { SharedRecord } from '../../../sites/transport.ts';
+import { placesBeside } from '../../../sites/record-places.ts';
+import { Change } from '../../../operations/change/change.ts';
+import { NO_RECORDS, readRecords } from '../../../operations/change/records.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
@@ -17,6 +19,7 @@ import {
   dropUnappliedRebuilds,
   identifySnapshot,
   refuseOtherSnapshot,
+  wasFinishedByOthers,
   whyClusterIsAnother,
   whyRebuildIsGone,
 } from './earlier-run.ts';
@@ -27,9 +30,11 @@ import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
-import { adoptRecordedRun, openRecord, publisherOf } from './shared-case.ts';
+import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
+import { claimCluster, describeOtherChanges } from './other-changes.ts';
+import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
-import { onReachable, type Survey, surveyHosts } from './survey.ts';
+import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
 
 export type { RunOptions };
 
@@ -44,6 +49,8 @@ export interface PreparedRun {
   readonly obstacles: readonly InspectorError[];
   /** Whether `execute` has anything to do or to record. */
   readonly hasWork: boolean;
+  /** The id that the cluster has now. It confirms the run as well as the id from before a rebuild does. */
+  readonly presentId: string | null;
   /** Whether it goes on with a rebuild that an earlier run has begun in this case, and so gives up nothing new. */
   readonly continuesRebuild: boolean;
   /**
@@ -79,10 +86,11 @@ export async function prepareRun(options: RunOptions): Promise<PreparedRun> {
 
 class Run {
   private runCase: RunCase;
-  private readonly notices: string[] = [];
-  private lock: HostLock | null = null;
+  private readonly notices = new Set<string>();
+  private change: Change | null = null;
   private backup: RunBackup = { snapshot: null };
-  private record: SharedRecord | null = null;
+  private records = NO_RECORDS;
+  private earlierLoss: StatedLoss | null = null;
   private isBegun = false;
   private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
@@ -92,10 +100,9 @@ class Run {
   }
 
   async prepare(): Promise<PreparedRun> {
-    const { isConfirmed = false, isLocked = false } = this.options;
+    const { isConfirmed = false, within } = this.options;
     this.backup = await openBackup(this.options);
-    this.record = await openRecord(this.options.hosts);
-    const isFinal = isConfirmed || isLocked;
+    const isFinal = isConfirmed || within !== undefined;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
     const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
     const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
@@ -112,6 +119,7 @@ class Run {
       conflict: first.course.conflict,
       obstacles: first.forecast.obstacles,
       hasWork,
+      presentId: first.course.clusterId,
       continuesRebuild: isRebuild && begun !== null && begun.stage !== 'verified',
       release: () => this.release(),
       soFar: () =>
@@ -130,51 +138,74 @@ class Run {
 
   async release(): Promise<void> {
     this.runCase.close();
-    await this.lock?.release();
-    this.lock = null;
+    await this.change?.release();
+    this.change = null;
   }
 
   /** Returns the hosts that cannot be reached. */
   private async lockReachable(known: readonly HostError[] = []): Promise<HostError[]> {
-    if (this.options.isLocked === true) return [];
+    const { within, onWait: progress, onWarning: warn } = this.options;
+    if (within !== undefined) return [];
     const hosts = this.options.hosts.filter(({ name }) => !known.some(({ host }) => host === name));
     const { found, missing } = await onReachable(hosts, async (host): Promise<Host> => (await checkHost(host), host));
-    this.lock = await lockHosts(found, `${operatorName()}, recover run`);
+    this.change = await Change.begin({
+      command: 'recover run',
+      kind: 'recovery',
+      hosts: found,
+      lock: 'strict',
+      progress,
+      warn,
+    });
     this.runCase.reload();
     return [...known, ...missing];
   }
 
   private async assess(missing: readonly HostError[]): Promise<Assessment> {
-    await this.followRecord();
-    const { options, runCase } = this;
-    if (runCase.journal.isUndoing)
-      throw new PartialError(
-        `the undo of the run in ${runCase.directory} was interrupted`,
-        'Finish it first. If the cluster has been repaired in another way since, add --case <new directory> instead',
-        {
-          next: [undoRunCommand(runCase.directory)],
-        },
-      );
+    const { options } = this;
     const survey = await surveyHosts(options, missing, {
-      meanwhile: (host) => readAhead(host, runCase, options),
-      isRebuilt: async () => runCase.journal.rebuild !== null,
+      meanwhile: (host) => readAhead(host, this.runCase, options),
+      isRebuilt: async (hosts) => {
+        await this.followRecord(hosts);
+        return this.runCase.journal.rebuild !== null;
+      },
     });
-    const chosen = await this.choose(survey);
+    const isLocked = this.change !== null;
+    const [chosen, others] = await Promise.all([
+      this.choose(survey),
+      describeOtherChanges(this.records, survey, options, isLocked),
+    ]);
     const { journal } = this.runCase;
-    const { pick, forecast, course: decided } = withFirstLoss(chosen, this.runCase);
-    const notices = [...this.notices, ...describeOldRun(journal, new Date())];
+    const { forecast, course: decided } = withFirstLoss(chosen, this.runCase);
+    this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
+    const notices = [...others, ...this.notices, ...describeOldRun(journal, new Date())];
     const course = { ...decided, risks: [...notices, ...decided.risks, ...forecast.warnings] };
     const preview = { ...previewCourse({ course, forecast }, survey, journal, options), startedAt: this.startedAt };
-    return { survey, course, pick, forecast, preview };
+    return { ...chosen, survey, course, preview: withEarlierLoss(preview, this.earlierLoss) };
   }
 
-  /** Another operator may have begun or continued the run. A caller that holds the lock begins one of its own. */
-  private async followRecord(): Promise<void> {
-    const { hosts, names = {}, caseDir, isLocked } = this.options;
-    if (this.record === null || isLocked === true) return;
-    this.runCase.close();
-    const recorded = await adoptRecordedRun(this.record, { hosts, names }, caseDir, 'open');
-    this.runCase = new RunCase(recorded ?? caseDir ?? unusedCase(hosts));
+  /** Another operator may have begun, continued or finished the run. */
+  private async followRecord(hosts: readonly SurveyedHost[]): Promise<void> {
+    const { options } = this;
+    this.records = await readRecords(await placesBeside(hosts.map(({ server }) => server)));
+    if (options.within === undefined) {
+      this.runCase.close();
+      const { directory, isOvertaken, notices, earlierLoss } = followRecord(
+        this.records,
+        this.runCase.journal,
+        options,
+      );
+      if (directory !== undefined) this.runCase = new RunCase(directory);
+      if (isOvertaken) this.runCase.abandon();
+      for (const notice of notices) this.notices.add(notice);
+      this.earlierLoss = earlierLoss;
+    }
+    const { journal, directory } = this.runCase;
+    if (journal.isUndoing)
+      throw new PartialError(
+        `the undo of the run in ${directory} was interrupted`,
+        'Finish it first. If the cluster has been repaired in another way since, add --case <new directory> instead',
+        { next: [undoRunCommand(directory)] },
+      );
   }
 
   private async choose(survey: Survey): Promise<Chosen> {
@@ -184,7 +215,24 @@ class Run {
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
     refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
     const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
-    return this.leaveCase(whyClusterIsAnother(this.runCase.journal, chosen.course)) ? this.choose(survey) : chosen;
+    const { journal } = this.runCase;
+    const isLeft = wasFinishedByOthers(journal, chosen.course)
+      ? this.closeCase()
+      : this.leaveCase(whyClusterIsAnother(journal, chosen.course));
+    return isLeft ? this.choose(survey) : chosen;
+  }
+
+  private closeCase(): true {
+    const { runCase, options } = this;
+    this.notices.add(
+      `The unfinished run in ${runCase.directory} is closed, because its cluster has got all its members since. This is a new run.`,
+    );
+    if (options.caseDir !== undefined) runCase.abandon();
+    else {
+      runCase.close();
+      this.runCase = new RunCase(unusedCase(options.hosts));
+    }
+    return true;
   }
 
   /** Begins a new case if there is a reason to. The old one stays as it is, because a disk may only be unmounted. */
@@ -196,7 +244,7 @@ class Run {
         `the ${problem}`,
         'Check that the data disks are mounted. For a new incident, name a new directory with --case',
       );
-    this.notices.push(`The ${problem}. This is a new run. If a data disk is only unmounted, mount it first.`);
+    this.notices.add(`The ${problem}. This is a new run. If a data disk is only unmounted, mount it first.`);
     this.runCase.close();
     this.runCase = new RunCase(unusedCase(this.options.hosts));
     return true;
@@ -219,9 +267,11 @@ class Run {
     throw hostsChanged(now.course);
   }
 
-  private async execute({ survey, course, pick, forecast, preview }: Assessment): Promise<RunReport> {
+  private async execute({ survey, course, pick, forecast, preview, checkJoins }: Assessment): Promise<RunReport> {
     if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
     const { runCase, options } = this;
+    const change = (options.within ?? this.change) as Change;
+    if (options.within === undefined) await claimCluster(change, survey, course, options.access);
     runCase.open();
     const { journal } = runCase;
     const runId = journal.isOpen ? journal.all('confirmed')[0]?.runId : undefined;
@@ -237,11 +287,13 @@ class Run {
       snapshot: this.backup.snapshot && identifySnapshot(this.backup.snapshot),
       repo: options.repo,
       dropped: [...runCase.dropped],
+      earlierLoss: this.earlierLoss ?? undefined,
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),
     });
     this.isBegun = true;
-    const publish = publisherOf(this.record, () => journal);
-    const steps = new Steps(runCase, options, this.lock, publish);
+    const members = survey.hosts.flatMap((host) => provenCluster(host)?.list.members.map(({ id }) => id) ?? []);
+    const record = change.record(this.records, describeRun(journal, [...new Set(members)]));
+    const steps = new Steps(runCase, options, change.gate, checkJoins, () => record.write());
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
       if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
@@ -252,18 +304,25 @@ class Run {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
-      await publish();
+      await record.end(state !== 'done', true);
       const report = withPodStates(incidentReport(journal, state, health), survey, pods);
       await keepReport(report, options.tool);
-      return report;
+      return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
     } catch (error) {
       this.serversNow = await observeServers(course);
-      await publish().catch(() => {});
+      await record.end(true).catch(() => {});
       // The report must not hide the error, which may be a full disk on this machine.
       if (journal.isOpen) await keepReport(incidentReport(journal, 'partial', null), options.tool).catch(() => {});
       throw error;
     }
   }
+}
+
+/** A cluster that needs nothing loses nothing, so the doubt is then only a note. */
+function withEarlierLoss(preview: RunReport, earlier: StatedLoss | null): RunReport {
+  if (earlier === null) return preview;
+  if (preview.situation === 'healthy') return { ...preview, risks: [...earlier.lines, ...preview.risks] };
+  return { ...preview, loss: worstLoss([earlier, preview.loss]) };
 }
 
 function hostsChanged({ summary }: Course): DriftError {
@@ -283,6 +342,7 @@ function newRunId(): string {
 function withoutChange({ preview, course }: Assessment): RunReport {
   return {
     ...preview,
+    changed: false,
     state: course.situation === 'healthy' ? judgeOutcome(course.health, preview.voters.wanted) : 'partial',
   };
 }

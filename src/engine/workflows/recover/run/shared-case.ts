@@ -1,112 +1,171 @@
-// Where the platform has a place for it, the journal and the plan of a run are also kept beside the servers, so that
-// another operator can finish or undo the run. That record is written before each change, and so is the one that counts.
+// The journal and the plan of a run are also in its record beside the servers, so that another operator can finish or
+// undo the run. That record is written before each change, and so is the one that counts.
 import fs from 'node:fs';
 import path from 'node:path';
-import { DriftError, UnreadableError, UsageError } from '../../../errors.ts';
-import type { Host } from '../../../sites/host.ts';
-import type { HostNames } from '../../../sites/named-hosts.ts';
-import type { SharedRecord } from '../../../sites/transport.ts';
-import { transportOf } from '../../../sites/transports.ts';
+import { DriftError, UsageError } from '../../../errors.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import type { Intent } from '../../../operations/change/change.ts';
+import type { Records } from '../../../operations/change/records.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
-import { findRunCases, RunCase, unusedCase } from './run-case.ts';
 import { pathExists } from '../../../system/permission.ts';
+import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
+import { incidentReport } from './report.ts';
+import { findRunCases, RunCase, unusedCase } from './run-case.ts';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
+const ID = /^[A-Za-z0-9-]{1,100}$/;
 
-/** Null if the platform of these hosts keeps no record. */
-export async function openRecord(hosts: readonly Host[]): Promise<SharedRecord | null> {
-  return (await transportOf(hosts[0]?.target ?? '').record?.(hosts)) ?? null;
+/** The last run that is recorded beside the servers. */
+export interface RecordedRun {
+  readonly runId: string;
+  readonly lines: readonly JournalLine[];
+  readonly files: ReadonlyMap<string, string>;
+  /** Whether the run or its undo has to be continued. */
+  readonly isUnfinished: boolean;
+  /** The runs that it has taken the place of. */
+  readonly replaces: readonly string[];
 }
 
-/** Returns a function that brings the record up to date. Its calls take turns, so that an old state never wins. */
-export function publisherOf(record: SharedRecord | null, journal: () => RunJournal): () => Promise<void> {
-  let last: Promise<unknown> = Promise.resolve();
-  const write = async (): Promise<void> => {
-    const { recorded, caseDir } = journal();
-    const plans = planNames(recorded).map((name) => [name, fs.readFileSync(path.join(caseDir, name))] as const);
-    await record?.write(new Map([[RUN_JOURNAL, Buffer.from(toText(recorded))], ...plans]));
+/** How this operator has named the hosts. */
+export type Naming = Pick<RunOptions, 'hosts' | 'names' | 'hints'>;
+
+/** What the record of a run says about it. The journal goes on growing. */
+export function describeRun(journal: RunJournal, members: readonly string[] = []): Intent {
+  const [first] = journal.all('confirmed');
+  const { summary, voters } = incidentReport(journal, 'partial', null);
+  return {
+    kind: 'recovery',
+    command: 'recover run',
+    id: first?.runId ?? '',
+    intent: summary,
+    members,
+    voters: voters.wanted,
+    update() {
+      const { recorded, caseDir } = journal;
+      const plans = planNames(recorded).map(
+        (name) => [name, fs.readFileSync(path.join(caseDir, name), 'utf8')] as const,
+      );
+      const files = { [RUN_JOURNAL]: toText(recorded.map(withoutCommands)), ...Object.fromEntries(plans) };
+      return { files, loss: incidentReport(journal, 'partial', null).loss };
+    },
   };
-  return () => (record === null ? Promise.resolve() : (last = last.then(write, write)).then(() => undefined));
+}
+
+/** The operator's commands may hold secrets. */
+function withoutCommands(line: JournalLine): JournalLine {
+  return line.event === 'confirmed' ? { ...line, hints: { kind: line.hints.kind } } : line;
+}
+
+/** Returns the run, or else why it is not known whether there is one. Null if there is none. */
+export function readRecordedRun({ found, oldFiles, doubts }: Records): RecordedRun | { readonly doubt: string } | null {
+  const files = found.recovery === undefined ? oldFiles : new Map(Object.entries(found.recovery.files));
+  if (found.recovery === undefined && !files.has(RUN_JOURNAL))
+    return doubts.recovery === undefined ? null : { doubt: doubts.recovery };
+  const lines = (files.get(RUN_JOURNAL) ?? '')
+    .trimEnd()
+    .split('\n')
+    .map((text) => tryParseJson(text));
+  const runId =
+    lines.every(isSoundLine) && planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name))
+      ? runIdOf(lines)
+      : undefined;
+  if (runId === undefined || !lines.every(isSoundLine)) return { doubt: 'its record is damaged' };
+  const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
+  const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
+  return { runId, lines, files, isUnfinished, replaces: found.recovery?.replaces ?? [] };
+}
+
+/** Checks the fields that the steps rely on. */
+function isSoundLine(line: unknown): line is JournalLine {
+  if (!isRecord(line) || typeof line['at'] !== 'string' || typeof line['event'] !== 'string') return false;
+  const { event, preview, hints, runId, rebuild, loss, changeId } = line;
+  const isId = (id: unknown): boolean => typeof id === 'string' && ID.test(id);
+  const isLoss = (value: unknown): boolean => isRecord(value) && Array.isArray(value['lines']);
+  if (event === 'change') return isId(changeId);
+  if (event === 'rebuild')
+    return (
+      isRecord(rebuild) &&
+      isRecord(rebuild['from']) &&
+      isRecord(rebuild['former']) &&
+      isId(rebuild['changeId']) &&
+      isLoss(loss)
+    );
+  if (event !== 'confirmed') return true;
+  if (
+    !isId(runId) ||
+    !isRecord(hints) ||
+    !isRecord(preview) ||
+    !isLoss(preview['loss']) ||
+    !isRecord(preview['voters'])
+  )
+    return false;
+  return [line['running'], preview['risks'], preview['hosts']].every(Array.isArray);
+}
+
+/** The case on this machine that holds this run, if there is one. */
+export function findOwnCase({ runId }: RecordedRun, caseDir: string | undefined): RunJournal | undefined {
+  const cases = caseDir === undefined ? findRunCases() : [new RunJournal(caseDir)];
+  return cases.find(({ recorded }) => runIdOf(recorded) === runId);
+}
+
+/** Whether a case has every line of the record. It may have more, if its command was killed before it recorded them. */
+export function isUpToDate({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
+  return lines.every(({ at, event }, index) => recorded[index]?.at === at && recorded[index].event === event);
 }
 
 /**
- * Returns the case that holds the recorded run, after copying into it what it lacks. Null if there is no such run.
- * @param wanted `open` leaves a finished run alone, unless a case on this machine has to learn that it is finished.
+ * Returns the case that holds the recorded run, after copying into it what it lacks.
+ * @throws {UsageError} If `caseDir` holds another run, or the case cannot be written.
  */
-export async function adoptRecordedRun(
-  record: SharedRecord,
-  { hosts, names }: { readonly hosts: readonly Host[]; readonly names: HostNames },
+export function adoptRecordedRun(
+  run: RecordedRun,
+  { hosts, names, hints }: Naming,
   caseDir: string | undefined,
-  wanted: 'open' | 'any',
-): Promise<string | null> {
-  const files = await record.read();
-  const lines = parseLines(files, record.place);
-  const runId = runIdOf(lines);
-  if (runId === undefined) return null;
-  const cases = caseDir === undefined ? findRunCases() : [new RunJournal(caseDir)];
-  const own = cases.find(({ recorded }) => runIdOf(recorded) === runId);
-  const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
-  // A new case is the way past an undo that must no longer be finished.
-  const isNewCase = own === undefined && caseDir !== undefined;
-  const isUnfinished = !has('undone') && (has('undoing') ? !isNewCase : !has('done'));
-  const isWanted = wanted === 'any' || isUnfinished;
-  if (own === undefined && !isWanted) return null;
+): string {
+  const own = findOwnCase(run, caseDir);
+  if (own !== undefined && isUpToDate(own, run)) return own.caseDir;
   if (own === undefined && caseDir !== undefined && pathExists(path.join(caseDir, RUN_JOURNAL)))
     throw new UsageError(
-      `${record.place} holds another run than ${caseDir}`,
+      `the record beside the servers holds another run than ${caseDir}`,
       'Leave out --case, or name a new directory',
     );
+  // Whoever may write the record must not be able to point this operator's commands at other hosts.
+  const adopted = run.lines.map((line): JournalLine => {
+    if (line.event !== 'confirmed') return line;
+    const targets = line.preview.hosts.map(({ host }) => hosts.find(({ name }) => name === host)?.target ?? '');
+    const { from, serviceStop, serviceStart, kind = line.hints.kind } = hints;
+    return { ...line, targets, names: names ?? {}, hints: { from, serviceStop, serviceStart, kind } };
+  });
   const directory = own?.caseDir ?? caseDir ?? unusedCase(hosts);
-  if (own === undefined || !hasAll(own, lines)) {
-    // Whoever may write the record must not be able to point this operator's commands at other hosts.
-    const safe = { targets: hosts.map(({ target }) => target), names };
-    const adopted = lines.map((line) =>
-      line.event === 'confirmed' ? { ...line, ...safe, hints: { kind: line.hints.kind } } : line,
-    );
-    writeCase(directory, [...(own?.earlier ?? []), ...adopted], files);
-  }
-  return isWanted ? directory : null;
+  writeCase(directory, [...(own?.earlier ?? []), ...adopted], run.files);
+  return directory;
 }
 
-/** @throws {DriftError} If another operator has gone on since this case was brought up to date. */
-export async function refuseNewerRecord(record: SharedRecord | null, journal: RunJournal): Promise<void> {
-  if (record === null || hasAll(journal, parseLines(await record.read(), record.place))) return;
+/** @throws {DriftError} If another operator has gone on with this run since its case was brought up to date. */
+export function refuseNewerRecord(records: Records, journal: RunJournal): void {
+  const run = readRecordedRun(records);
+  if (run === null || 'doubt' in run || isUpToDate(journal, run)) return;
+  // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
+  if (run.runId !== runIdOf(journal.recorded) && records.places[0]?.isShared !== true) return;
   throw new DriftError(
     'hosts-changed',
-    `${record.place} has changed since the preview, so somebody else has worked on this cluster`,
+    'the record beside the servers has changed since the preview, so somebody else has worked on this cluster',
     'Nothing was changed. Run the command again to see the new preview',
   );
 }
 
-function hasAll({ recorded }: RunJournal, lines: readonly JournalLine[]): boolean {
-  return lines.every(({ at, event }, index) => recorded[index]?.at === at && recorded[index].event === event);
-}
-
-function writeCase(directory: string, lines: readonly JournalLine[], files: ReadonlyMap<string, Buffer>): void {
+function writeCase(directory: string, lines: readonly JournalLine[], files: ReadonlyMap<string, string>): void {
   const runCase = new RunCase(directory);
   runCase.open();
   try {
     for (const [name, content] of files)
-      if (PLAN_NAME.test(name)) replaceDurably(REAL_FILES, path.join(directory, name), content.toString(), 0o600);
+      if (PLAN_NAME.test(name)) replaceDurably(REAL_FILES, path.join(directory, name), content, 0o600);
     replaceDurably(REAL_FILES, path.join(directory, RUN_JOURNAL), toText(lines), 0o600);
   } finally {
     runCase.close();
   }
-}
-
-function parseLines(files: ReadonlyMap<string, Buffer>, place: string): JournalLine[] {
-  const texts = files.get(RUN_JOURNAL)?.toString().trimEnd().split('\n') ?? [];
-  const lines = texts.map((text) => tryParseJson(text));
-  const isLine = (line: unknown): line is JournalLine =>
-    isRecord(line) &&
-    typeof line['at'] === 'string' &&
-    (line['event'] !== 'confirmed' || (isRecord(line['preview']) && isRecord(line['hints']))) &&
-    (line['event'] !== 'rebuild' || (isRecord(line['rebuild']) && isRecord(line['rebuild']['from'])));
-  if (lines.every(isLine) && planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name))) return lines;
-  throw new UnreadableError(place, 'is not the record of a run', 'Delete it, if no run is unfinished');
 }
 
 function planNames(lines: readonly JournalLine[]): string[] {
@@ -115,7 +174,7 @@ function planNames(lines: readonly JournalLine[]): string[] {
   );
 }
 
-function runIdOf([first]: readonly JournalLine[]): string | undefined {
+export function runIdOf([first]: readonly JournalLine[]): string | undefined {
   return first?.event === 'confirmed' ? first.runId : undefined;
 }
 

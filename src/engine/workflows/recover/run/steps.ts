@@ -1,4 +1,6 @@
-import type { HostLock } from '../../../sites/lock.ts';
+import { provenCluster } from '../../../cluster/view.ts';
+import type { Gate, Pass, Permit, StartChecks } from '../../../operations/change/gate.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import type { RunEvent, RunStep } from '../../../model/run-report.ts';
 import { timeStep } from '../../../system/time-step.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
@@ -21,9 +23,10 @@ export class Steps {
   constructor(
     readonly runCase: RunCase,
     readonly options: RunOptions,
-    private readonly lock: HostLock | null,
-    /** Brings the record beside the servers up to date, if there is one. */
-    private readonly publish: () => Promise<void> = () => Promise.resolve(),
+    readonly gate: Gate,
+    private readonly checkJoins: StartChecks['checkJoins'],
+    /** Brings the record beside the servers up to date. The gate does that for the steps that pass it. */
+    readonly publish: () => Promise<void>,
   ) {}
 
   get journal(): RunJournal {
@@ -34,6 +37,8 @@ export class Steps {
     const { access, unsealCommand, authorityKey, instruct, onWait } = this.options;
     return {
       access,
+      gate: this.gate,
+      checkJoins: this.checkJoins,
       unsealCommand,
       authorityKey,
       instruct,
@@ -53,7 +58,7 @@ export class Steps {
     host: { readonly name: string } | null,
     work: () => Promise<string | { skipped: string }>,
   ): Promise<void> {
-    this.lock?.check();
+    await this.gate.confirmLock();
     const where = { step, host: host?.name ?? null };
     const startedAt = new Date().toISOString();
     const end = (status: RunEvent['status'], detail: string): void => {
@@ -64,19 +69,32 @@ export class Steps {
     };
     this.journal.note({ event: 'step', ...where });
     this.options.onEvent?.({ ...where, startedAt, endedAt: null, status: 'interrupted', detail: '' });
-    const run = () => this.publish().then(work);
-    await timeStep(run, (ended) => {
+    await timeStep(work, (ended) => {
       if (ended.status === 'failed') end('failed', ended.message);
       else if (typeof ended.result === 'string') end('done', ended.result);
       else end('skipped', ended.result.skipped);
     });
   }
 
-  /** A server that is not running is stopped too, because its supervisor may be about to start it. */
-  stop(host: SurveyedHost): Promise<void> {
+  /**
+   * Stops servers together, or none of them if the gate refuses one. A server that is not running is stopped too,
+   * because its supervisor may be about to start it.
+   * @param permit By default, a server may serve a cluster only if the preview has shown that.
+   */
+  async stop(hosts: readonly SurveyedHost[], permit?: Permit): Promise<void> {
+    const { access } = this.options;
+    const asPreviewed = (host: SurveyedHost): Permit =>
+      provenCluster(host) === null ? { kind: 'idle', server: host.server, access } : { kind: 'confirmed-outage' };
+    const passes = await this.gate.admit(
+      hosts.map((host) => ({ name: host.name, service: host.server.service, permit: permit ?? asPreviewed(host) })),
+    );
+    await settleAll(hosts.map((host, at) => this.stopWith(passes[at] as Pass, host)));
+  }
+
+  private stopWith(pass: Pass, host: SurveyedHost): Promise<void> {
     return this.take('stop', host, async () => {
       let detail = host.server.service.title;
-      await host.server.service.stop((notice) => (detail = notice));
+      await pass.stop({ onKill: (notice) => (detail = notice) });
       this.stopped.add(host);
       return detail;
     });

@@ -3,7 +3,12 @@ import { findInterruptedSetAside, finishInterruptedChange, undoDataChange } from
 import { unfinishedJournal } from '../../../sites/data/change.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import type { Host } from '../../../sites/host.ts';
-import { lockHosts } from '../../../sites/lock.ts';
+import { placesBeside } from '../../../sites/record-places.ts';
+import type { ClusterAccess } from '../../../sites/servers/access.ts';
+import { Change } from '../../../operations/change/change.ts';
+import type { Gate, Permit } from '../../../operations/change/gate.ts';
+import { readRecords } from '../../../operations/change/records.ts';
+import { examineUndo } from './examine-undo.ts';
 import type { HostNames } from '../../../sites/named-hosts.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -13,18 +18,19 @@ import { findDependents } from '../../../operations/restart/dependents.ts';
 import type { HostServer, ServerHints } from '../../../sites/servers/find-server.ts';
 import { refuseStops } from '../../../operations/observe/lost-files.ts';
 import { findServer, undoSettingsChange } from '../../../sites/platforms.ts';
-import { operatorName } from '../../../operations/steps/operator.ts';
-import type { HostChange, RunJournal } from './journal.ts';
+import type { RunJournal } from './journal.ts';
 import { liftBlocksOn, hostPart } from '../../../operations/rejoin/lift-blocks.ts';
 import { incidentReport, keepReport } from './report.ts';
 import { RunCase } from './run-case.ts';
-import { openRecord, publisherOf, refuseNewerRecord } from './shared-case.ts';
+import { describeRun, refuseNewerRecord, runIdOf } from './shared-case.ts';
 import { transportOf } from '../../../sites/transports.ts';
 import { settleAll } from '../../../system/parallel.ts';
 
 /** The answer of `recover undo` for a case of `recover run`. */
 export interface RunUndoReport {
   readonly state: 'preview' | 'undone' | 'already-undone';
+  /** Whether this command has changed anything. It is set with `--execute`. */
+  readonly changed?: boolean;
   readonly caseDir: string;
   /** The word for `--confirm`. */
   readonly confirm: string;
@@ -58,16 +64,21 @@ export interface UndoRunOptions {
   /** They must include every host that the run has touched. */
   readonly hosts: readonly Host[];
   readonly hints: ServerHints;
-  readonly isLocked?: boolean;
+  readonly access: ClusterAccess;
+  /** Returns the error if the operator has not accepted that the writes of the new cluster are taken back. */
+  readonly refuseLoss?: (() => Error) | undefined;
+  /** Set if the undo is a part of another change, whose lock it shares. */
+  readonly within?: Change;
+  readonly onWarning?: (text: string) => void;
 }
 
 /** The hosts and hints that the runs of an incident were given. */
 export function hostsOfRun(journal: RunJournal): { targets: string[]; hints: ServerHints; names: HostNames } {
   const confirmed = journal.all('confirmed');
   const byName = new Map(
-    confirmed.flatMap(({ preview, targets }) =>
-      preview.hosts.map(({ host }, at) => [host, targets[at] ?? host] as const),
-    ),
+    confirmed
+      .flatMap(({ preview, targets }) => preview.hosts.map(({ host }, at) => [host, targets[at] ?? host] as const))
+      .filter(([, target]) => target !== ''),
   );
   const { hints = {}, names = {} } = confirmed.at(-1) ?? {};
   return { targets: [...byName.values()], hints, names };
@@ -135,7 +146,8 @@ export function movedOnError({ caseDir }: RunUndoReport, next: readonly Command[
  * Puts the data and settings of every host back as they were before a run, and starts the servers that were running
  * then. The data of the rebuilt cluster is set aside. An interrupted undo is finished by calling this again.
  */
-export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoRunOptions): Promise<RunUndoReport> {
+export async function undoRun(options: UndoRunOptions): Promise<RunUndoReport> {
+  const { caseDir, hosts, within, onWarning: warn } = options;
   const runCase = new RunCase(caseDir);
   runCase.open();
   try {
@@ -151,12 +163,18 @@ export async function undoRun({ caseDir, hosts, hints, isLocked = false }: UndoR
         'Name all its hosts',
       );
     const touched = hosts.filter(({ name }) => preview.hosts.some(({ host }) => host === name));
-    const lock = isLocked ? null : await lockHosts(touched, `${operatorName()}, recover undo`);
+    const change =
+      within ??
+      (await Change.begin({ command: 'recover undo', kind: 'recovery', hosts: touched, lock: 'strict', warn }));
     try {
-      const options = { hints, isLocked, fenced: hosts.filter(({ name }) => preview.unfences?.includes(name)) };
-      return { ...preview, state: 'undone', hosts: await putBack(journal, preview, touched, options) };
+      return {
+        ...preview,
+        state: 'undone',
+        changed: true,
+        hosts: await putBack(journal, preview, touched, change, options),
+      };
     } finally {
-      await lock?.release();
+      if (within === undefined) await change.release();
     }
   } finally {
     runCase.close();
@@ -167,76 +185,70 @@ async function putBack(
   journal: RunJournal,
   preview: RunUndoReport,
   hosts: readonly Host[],
-  { hints, isLocked, fenced }: Pick<UndoRunOptions, 'hints' | 'isLocked'> & { readonly fenced: readonly Host[] },
+  change: Change,
+  { hints, access, refuseLoss, within, hosts: named }: UndoRunOptions,
 ) {
+  const { gate } = change;
   const servers = await settleAll(hosts.map((host) => findServer(host, hints)));
   const rows = preview.hosts.flatMap((row) =>
     servers.filter(({ host }) => host.name === row.host).map((server) => ({ row, server })),
   );
-  const changed = rows.filter(({ row }) => row.isChanged).map(({ server }) => server);
-  await refuseStops(changed);
-  const found = (await settleAll(changed.map(listChangesInEffect))).flat();
-  refuseLaterChange(journal, found);
-  const record = await openRecord(hosts);
-  if (isLocked !== true) await refuseNewerRecord(record, journal);
-  const publish = publisherOf(record, () => journal);
+  const [{ pending, found, hasMovedOn, refusal }, records] = await Promise.all([
+    examineUndo(journal, servers, access),
+    placesBeside(servers).then(readRecords),
+  ]);
+  if (within === undefined) refuseNewerRecord(records, journal);
+  if (refusal !== null) throw refusal;
+  if (hasMovedOn && refuseLoss !== undefined) throw refuseLoss();
+  await refuseStops(pending);
+  if (within === undefined && hasMovedOn) await change.claim(() => access.open(pending), 'check');
+  const permitFor = (server: HostServer): Permit =>
+    refuseLoss === undefined ? { kind: 'confirmed-outage' } : { kind: 'idle', server, access };
+  const passes = await gate.admit(
+    pending.map((server) => ({ name: server.host.name, service: server.service, permit: permitFor(server) })),
+  );
   journal.note({ event: 'undoing', found });
-  await publish();
+  // The record of a later run stays, because that may have to be continued or undone.
+  const isSuperseded = records.found.recovery?.replaces.includes(runIdOf(journal.recorded) ?? '') === true;
+  const record = isSuperseded ? null : change.record(records, describeRun(journal));
   // Old and new members must never meet, so all are stopped before any data goes back.
-  await settleAll(changed.map(({ service }) => service.stop()));
+  await settleAll(passes.map((pass) => pass.stop()));
   const undone = await settleAll(
     rows.map(async ({ row, server }) => {
-      const keptIn: string[] = [];
-      if (row.isChanged) await finishUnlistedChange(server, journal);
-      for (const { changeId } of journal.changes.filter(({ host }) => host === row.host).reverse()) {
-        await undoSettingsChange(server, changeId);
-        keptIn.push(...[(await undoDataChange(server.data, changeId)).keptIn ?? []].flat());
-      }
+      const keptIn = row.isChanged ? await gate.overwrite(row.host, () => undoChanges(server, journal)) : [];
       // With its old data, the server belongs to the old cluster again, and needs the old voters for a majority.
       return { ...row, keptIn, unblocked: await liftBlocksOn(server.host, preview.unblocks) };
     }),
   );
-  const started = await settleAll(rows.map(async ({ row, server }) => row.isStarted && startAgain(server)));
+  const started = await settleAll(rows.map(async ({ row, server }) => row.isStarted && startAgain(server, gate)));
   // A caller that holds the lock has stopped servers itself, and starts them when their data is back.
-  if (isLocked !== true) await settleAll(rows.map(async ({ server }) => server.service.release?.()));
+  if (within === undefined) await settleAll(rows.map(async ({ server }) => server.service.release?.()));
+  const fenced = named.filter(({ name }) => preview.unfences?.includes(name));
   await settleAll(fenced.map(async ({ orchestrator }) => orchestrator?.unfence()));
   // The revision has gone back by the bump, and programs that have seen the raised one would wait for it.
   if (journal.all('starting').length > 0 && journal.all('rebuild').some(({ rebuild }) => rebuild.isKubernetes))
-    await settleAll(servers.map(async (server) => (await findDependents(server)).restart()));
+    await settleAll((await settleAll(servers.map(findDependents))).map((dependents) => dependents.restart()));
   journal.note({ event: 'undone' });
-  await publish();
+  await record?.end(false, true);
   await keepReport(incidentReport(journal, 'undone', null));
   return undone.map((row, at) => ({ ...row, isStarted: started[at] === true }));
 }
 
-/** A container is left out, because its volume may be readable only after its stop. For pods, the shared record shows a later run. */
-async function listChangesInEffect({ data, host }: HostServer): Promise<HostChange[]> {
-  if (host.container !== undefined) return [];
-  const names = (await listData(data)).journals.map(({ name }) => name);
-  return names
-    .flatMap((name) => /^change-(.+)$/.exec(name)?.[1] ?? [])
-    .filter((changeId) => !names.includes(`undo-${changeId}`))
-    .map((changeId) => ({ host: host.name, changeId }));
-}
-
-/** The rest of an interrupted undo would stop a cluster that was rebuilt in the meantime, and mix its data with the old. */
-function refuseLaterChange(journal: RunJournal, now: readonly HostChange[]): void {
-  const before = journal.all('undoing')[0]?.found;
-  if (before === undefined) return;
-  const known = [...before, ...journal.changes].map(({ changeId }) => changeId);
-  const later = now.find(({ changeId }) => !known.includes(changeId));
-  if (later === undefined) return;
-  throw new RefusedError(
-    'other-plan',
-    `another command has changed the data on ${later.host} (${later.changeId}) since this undo was interrupted`,
-    'Nothing was changed. To keep the present cluster, leave this undo unfinished. To go back, undo the later recovery first',
-  );
+/** Returns where the data of the rebuilt cluster is now. */
+async function undoChanges(server: HostServer, journal: RunJournal): Promise<string[]> {
+  const keptIn: string[] = [];
+  await finishUnlistedChange(server, journal);
+  for (const { changeId } of journal.changes.filter(({ host }) => host === server.host.name).reverse()) {
+    await undoSettingsChange(server, changeId);
+    keptIn.push(...[(await undoDataChange(server.data, changeId)).keptIn ?? []].flat());
+  }
+  return keptIn;
 }
 
 /** A pod that was in a crash loop may have been seen running, and now fails as it did then. */
-async function startAgain({ service }: HostServer): Promise<boolean> {
+async function startAgain({ host, service }: HostServer, gate: Gate): Promise<boolean> {
   try {
-    await service.start();
+    await gate.start(host.name, service);
     return true;
   } catch (error) {
     if (service.release === undefined || !(error instanceof PartialError)) throw error;

@@ -2,13 +2,28 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { DrillJournal } from '../../../../../src/engine/workflows/drill/staging/drill-journal.ts';
+import { Gate } from '../../../../../src/engine/operations/change/gate.ts';
+import type { HookedMember } from '../../../../../src/engine/operations/restart/hook-service.ts';
 import {
+  type Hooks,
+  hookService,
   noteStillDown,
-  runStartHook,
-  runStopHook,
+  runStartHook as startThroughGate,
+  runStopHook as stopWithPass,
 } from '../../../../../src/engine/workflows/drill/staging/run-hooks.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 import { shellQuote } from '../../../../../src/engine/model/shell-quote.ts';
+
+const gate = new Gate();
+
+async function runStopHook(journal: DrillJournal, member: HookedMember, hooks: Hooks): Promise<void> {
+  const service = hookService(journal, member, hooks);
+  const [pass] = await gate.admit([{ name: member.name, service, permit: { kind: 'drill-fault' } }]);
+  await stopWithPass(journal, member, hooks, pass);
+}
+
+const runStartHook = (journal: DrillJournal, member: HookedMember, other?: string) =>
+  startThroughGate(journal, member, gate, other);
 
 describe('drill: the journal of a running cluster', function () {
   this.timeout(60_000);

@@ -15,8 +15,17 @@ describe('the time of a loss, for a described disk', () => {
     fs.mkdirSync(caseDir, { recursive: true });
     const report = { clusterId: 'c', memberId: 'm', lastEntry: { term: 2, index }, lastWritten: `2026-03-14T${time}Z` };
     const loss = { verdict: 'unknown', safeTo, inDoubt: safeTo < index ? {} : null, statement: `1-${safeTo} is safe.` };
-    const disks = [{ host: { name: 'n1' }, reading: { report, records: () => [] } }];
-    const pick = { disks, outcome: { report: { source: 'n1', loss } } } as unknown as DiskPick<RankedDisk>;
+    const disks = [
+      {
+        host: { name: 'n1' },
+        reading: { report, records: () => [] },
+        evidence: { report: { store: 'etcd' }, findings: [] },
+      },
+    ];
+    const pick = {
+      disks,
+      outcome: { report: { source: 'n1', loss, quorum: { voters: 3 } } },
+    } as unknown as DiskPick<RankedDisk>;
     return withFirstTime(describeLoss(pick), pick, caseDir).lines.join(' ');
   }
 

@@ -1,102 +1,203 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
+import { Change } from '../../../../../src/engine/operations/change/change.ts';
+import { readRecords } from '../../../../../src/engine/operations/change/records.ts';
 import type { Host } from '../../../../../src/engine/sites/host.ts';
-import type { SharedRecord } from '../../../../../src/engine/sites/transport.ts';
+import type { RecordPlace } from '../../../../../src/engine/sites/transport.ts';
+import { followRecord } from '../../../../../src/engine/workflows/recover/run/follow-record.ts';
 import { type JournalEntry, RunJournal } from '../../../../../src/engine/workflows/recover/run/journal.ts';
-import {
-  adoptRecordedRun,
-  publisherOf,
-  refuseNewerRecord,
-} from '../../../../../src/engine/workflows/recover/run/shared-case.ts';
-import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
+import type { RunOptions } from '../../../../../src/engine/workflows/recover/run/options.ts';
+import { chooseCase } from '../../../../../src/engine/workflows/recover/run/run-case.ts';
+import { describeRun, refuseNewerRecord } from '../../../../../src/engine/workflows/recover/run/shared-case.ts';
 import { runJson } from '../../../../helpers/cli.ts';
+import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-const NAMED = { hosts: [{ name: 'etcd-0', target: 'k8s://a/etcd-0' } as Host], names: { statefulset: 'a/etcd' } };
+const HOSTS = [{ name: 'etcd-0', target: 'k8s://a/etcd-0' } as Host];
+const NAMES = { statefulset: 'a/etcd' };
+const LOSS = { verdict: 'possible', lines: ['Writes after entry 7 may be lost.'] };
 
-const confirmed = (runId: string) =>
-  ({
+function confirmed(runId: string): JournalEntry {
+  const preview = {
+    summary: 'The majority is lost.',
+    source: 'etcd-0',
+    loss: LOSS,
+    risks: [],
+    hosts: [{ host: 'etcd-0', action: 'recover' }],
+    voters: { healthy: 0, wanted: 3 },
+  };
+  const hints = { serviceStop: 'stop --password secret' };
+  return {
     event: 'confirmed',
     runId,
-    preview: {},
+    by: 'alice',
+    preview,
     targets: ['root@other'],
-    hints: { serviceStop: 'reboot' },
+    hints,
+    running: [],
+  } as unknown as JournalEntry;
+}
+
+const rebuild = (plan: string) =>
+  ({
+    event: 'rebuild',
+    rebuild: { host: 'etcd-0', changeId: 'c-1', from: { plan }, former: {} },
+    loss: LOSS,
   }) as unknown as JournalEntry;
-const rebuild = (plan: string) => ({ event: 'rebuild', rebuild: { from: { plan } } }) as unknown as JournalEntry;
 
 describe('the record of a run beside its servers', () => {
+  const before = process.cwd();
   let root: string;
-  let files: ReadonlyMap<string, Buffer>;
-  /** Stands in for the ConfigMap. */
-  const record: SharedRecord = {
-    place: 'the record',
-    read: async () => files,
-    write: async (all) => void (files = all),
-  };
-  const events = (name: string): string[] => new RunJournal(path.join(root, name)).lines.map(({ event }) => event);
-  const adopt = (name: string, wanted: 'open' | 'any' = 'open') =>
-    adoptRecordedRun(record, NAMED, path.join(root, name), wanted);
+  let files: Map<string, string>;
+  let isShared: boolean;
 
-  function note(name: string, ...entries: JournalEntry[]): () => Promise<void> {
-    fs.mkdirSync(path.join(root, name), { recursive: true });
-    const journal = new RunJournal(path.join(root, name));
-    for (const entry of entries) journal.note(entry);
-    return publisherOf(record, () => journal);
+  /** Stands in for a host, or for the ConfigMap. */
+  const place = (): RecordPlace => ({
+    name: 'the record',
+    ...(isShared && { isShared }),
+    read: async () => files,
+    write: async (name, text, obsolete = []) => {
+      files.set(name, text);
+      for (const each of obsolete) files.delete(each);
+    },
+  });
+  const records = () => readRecords([place()]);
+  const events = (name: string): string[] => new RunJournal(name).lines.map(({ event }) => event);
+
+  /** Each operator has a working directory. */
+  function workAs(operator: string): void {
+    fs.mkdirSync(path.join(root, operator), { recursive: true });
+    process.chdir(path.join(root, operator));
   }
 
-  beforeEach(() => void ([root, files] = [temporaryDirectory('raft-inspector-record-'), new Map()]));
-  afterEach(() => fs.rmSync(root, { recursive: true }));
+  async function follow(caseDir?: string) {
+    const options = { hosts: HOSTS, names: NAMES, hints: {}, caseDir } as unknown as RunOptions;
+    return followRecord(await records(), new RunJournal(caseDir ?? chooseCase(HOSTS)), options);
+  }
 
-  it("brings the journal and the plan to another case, with that operator's own hosts", async () => {
-    const publish = note('first', confirmed('1'), rebuild('plan.json'));
-    fs.writeFileSync(path.join(root, 'first/plan.json'), 'the plan');
+  function note(caseDir: string, ...entries: JournalEntry[]): () => Promise<void> {
+    fs.mkdirSync(caseDir, { recursive: true });
+    const journal = new RunJournal(caseDir);
+    for (const entry of entries) journal.note(entry);
+    return async () => {
+      const change = await Change.begin({ command: 'recover run', kind: 'recovery', hosts: [], lock: 'strict' });
+      await change.record(await records(), describeRun(journal)).end(journal.isOpen, true);
+      await change.release();
+    };
+  }
+
+  async function beginRebuild(): Promise<void> {
+    workAs('alice');
+    const publish = note('case-etcd-0', confirmed('1'), rebuild('plan.json'), { event: 'rebuilt' });
+    fs.writeFileSync('case-etcd-0/plan.json', 'the plan');
     await publish();
-    assert.equal(await adopt('second'), path.join(root, 'second'));
-    assert.equal(fs.readFileSync(path.join(root, 'second/plan.json'), 'utf8'), 'the plan');
-    const [line] = new RunJournal(path.join(root, 'second')).all('confirmed');
-    assert.deepEqual([line?.targets, line?.hints, line?.names], [['k8s://a/etcd-0'], {}, NAMED.names]);
+  }
+
+  beforeEach(() => void ([root, files, isShared] = [temporaryDirectory('raft-inspector-record-'), new Map(), false]));
+  afterEach(() => {
+    process.chdir(before);
+    fs.rmSync(root, { recursive: true });
   });
 
-  it('keeps lines that were not yet published, until somebody else has continued the run', async () => {
-    await note('first', confirmed('1'))();
-    note('first', { event: 'rebuilt' });
-    await adopt('first');
-    assert.deepEqual(events('first'), ['confirmed', 'rebuilt']);
-
-    await adopt('second');
-    await note('second', { event: 'done' })();
-    assert.equal(await adopt('first'), null);
-    assert.deepEqual(events('first'), ['confirmed', 'done']);
-    assert.equal(await adopt('third'), null);
-    assert.equal(await adopt('third', 'any'), path.join(root, 'third'));
+  it("brings the journal and the plan to an empty directory, with that operator's own hosts", async () => {
+    await beginRebuild();
+    assert.doesNotMatch([...files.values()].join(), /secret/);
+    workAs('bob');
+    const { directory, notices } = await follow();
+    assert.equal(directory, 'case-etcd-0');
+    assert.match(notices.join(), /continues the run that alice began/);
+    assert.equal(fs.readFileSync('case-etcd-0/plan.json', 'utf8'), 'the plan');
+    const [line] = new RunJournal('case-etcd-0').all('confirmed');
+    assert.deepEqual([line?.targets, line?.hints, line?.names], [['k8s://a/etcd-0'], {}, NAMES]);
   });
 
-  it('refuses a case that lacks what another operator has recorded since', async () => {
-    await note('first', confirmed('1'))();
-    const first = new RunJournal(path.join(root, 'first'));
-    await refuseNewerRecord(record, first);
-    await adopt('second');
-    await note('second', { event: 'done' })();
-    await assert.rejects(refuseNewerRecord(record, first), { rule: 'hosts-changed' });
+  it('keeps lines that were not yet recorded, until somebody else has finished the run', async () => {
+    await beginRebuild();
+    note('case-etcd-0', { event: 'serving' });
+    assert.equal((await follow()).directory, undefined);
+    assert.equal(events('case-etcd-0').at(-1), 'serving');
+    const stale = new RunJournal('case-etcd-0');
+    refuseNewerRecord(await records(), stale);
+
+    workAs('bob');
+    await follow();
+    await note('case-etcd-0', { event: 'done' })();
+    const finished = await records();
+    assert.throws(() => refuseNewerRecord(finished, stale), { rule: 'hosts-changed' });
+    workAs('alice');
+    assert.equal((await follow()).directory, 'case-etcd-0.2');
+    assert.deepEqual(events('case-etcd-0'), ['confirmed', 'rebuild', 'rebuilt', 'done']);
+    workAs('carol');
+    assert.deepEqual(await follow(), { notices: [], earlierLoss: null });
   });
 
-  it('is found by recover status before it has a plan', async () => {
-    await note('first', confirmed('1'))();
-    await adopt('case-etcd-0');
-    const { exit, next } = runJson(['recover', 'status'], { cwd: root }).envelope;
-    assert.deepEqual([exit.code, next], [8, ['raft-inspector recover run --statefulset a/etcd --case case-etcd-0']]);
+  it('begins a new run in a new case on hosts, with the stated loss, and that closes the first case', async () => {
+    await beginRebuild();
+    workAs('bob');
+    const { directory, earlierLoss } = await follow('mine');
+    assert.equal(directory, undefined);
+    assert.deepEqual(earlierLoss, {
+      verdict: 'possible',
+      lines: [`The unfinished recovery has stated: ${LOSS.lines[0]}`],
+    });
+    await note('mine', confirmed('2'), { event: 'done' })();
+    workAs('alice');
+    const again = await follow();
+    assert.equal(again.directory, 'case-etcd-0.2');
+    assert.match(again.notices.join(), /case-etcd-0 is closed/);
+    assert.equal((await follow('case-etcd-0')).isOvertaken, true);
   });
 
-  it('is not copied over the case of another run', async () => {
-    await note('first', confirmed('1'))();
-    note('second', confirmed('2'));
-    await assert.rejects(adopt('second'), /the record holds another run than/);
+  it('continues a run that could not be recorded, in preference to an older one that was', async () => {
+    await beginRebuild();
+    workAs('bob');
+    await new Promise((resolve) => setTimeout(resolve, 5));
+    note('case-etcd-0', confirmed('2'));
+    assert.deepEqual(await follow(), { notices: [], earlierLoss: null });
   });
 
-  it('is refused if it names a plan outside the case', async () => {
-    const publish = note('first', confirmed('1'), rebuild('../plan.json'));
-    fs.writeFileSync(path.join(root, 'plan.json'), '');
-    await publish();
-    await assert.rejects(adopt('second'), /is not the record of a run/);
+  it('calls the earlier loss unknown if the record is damaged, or names a plan outside the case', async () => {
+    workAs('alice');
+    fs.writeFileSync('plan.json', '');
+    await note('case-etcd-0', confirmed('1'), rebuild('../plan.json'))();
+    workAs('bob');
+    for (const text of [files.get('recovery.json') ?? '', '{"format":1', '']) {
+      files.set('recovery.json', text);
+      const { directory, earlierLoss } = await follow();
+      assert.deepEqual([directory, earlierLoss?.verdict], [undefined, 'possible']);
+      assert.match(earlierLoss?.lines[0] ?? '', /not known .* damaged/);
+    }
+  });
+
+  describe('in a ConfigMap', () => {
+    beforeEach(() => void (isShared = true));
+
+    it('is continued in a new case, and is not copied over the case of another run', async () => {
+      await beginRebuild();
+      workAs('bob');
+      assert.equal((await follow('mine')).directory, 'mine');
+      note('other', confirmed('2'), { event: 'done' });
+      await assert.rejects(follow('other'), /holds another run than/);
+    });
+
+    it('is read from the files of a07ea5fc, which the next write replaces', async () => {
+      await beginRebuild();
+      files = new Map(
+        ['run.ndjson', 'plan.json'].map((name) => [name, fs.readFileSync(`case-etcd-0/${name}`, 'utf8')]),
+      );
+      workAs('bob');
+      assert.equal((await follow()).directory, 'case-etcd-0');
+      await note('case-etcd-0', { event: 'done' })();
+      assert.deepEqual([...files.keys()], ['recovery.json']);
+    });
+
+    it('is found by recover status before it has a plan', async () => {
+      workAs('alice');
+      await note('case-etcd-0', confirmed('1'))();
+      workAs('bob');
+      await follow();
+      const { exit, next } = runJson(['recover', 'status'], { cwd: process.cwd() }).envelope;
+      assert.deepEqual([exit.code, next], [8, ['raft-inspector recover run --statefulset a/etcd --case case-etcd-0']]);
+    });
   });
 });

@@ -1,0 +1,65 @@
+// Judges the undo of a recovery by what the hosts show now. The journal knows only what its own commands have done.
+import { RefusedError } from '../errors.ts';
+import type { MemberList } from '../live/member-list.ts';
+import { showList } from '../model/measure-words.ts';
+
+/** A host on which the run has stopped the server, or replaced the data. */
+export interface UndoHost {
+  readonly name: string;
+  /** Whether the run's data is in place there, or may be, so that the undo replaces it. */
+  readonly isPending: boolean;
+  readonly isRunning: boolean;
+  /** Whether a file was written after the run had put it there. */
+  readonly isWritten: boolean;
+  /** The ids of the changes to its data that other commands have made since the run began, and have not undone. */
+  readonly laterChanges: readonly string[];
+  /** The members, if its server runs on the run's data and answers. */
+  readonly list: MemberList | null;
+}
+
+export interface UndoVerdict {
+  /** Whether the undo may take writes back that the journal knows nothing of. */
+  readonly hasMovedOn: boolean;
+  readonly refusal: RefusedError | null;
+}
+
+/** @param knownIds The ids of the old members, and that of the rebuilt one. */
+export function judgeUndo(hosts: readonly UndoHost[], knownIds: readonly string[]): UndoVerdict {
+  const pending = hosts.filter(({ isPending }) => isPending);
+  return {
+    hasMovedOn: pending.some(
+      ({ isRunning, isWritten, laterChanges }) => isRunning || isWritten || laterChanges.length > 0,
+    ),
+    refusal: pending.length === 0 ? null : (refuseLaterChange(hosts) ?? refuseNewMembers(pending, knownIds)),
+  };
+}
+
+/** A member that was only replaced goes back with the others. After any other change, old and new data would meet. */
+function refuseLaterChange(hosts: readonly UndoHost[]): RefusedError | null {
+  for (const { name, isPending, laterChanges } of hosts) {
+    const later = laterChanges.find((changeId) => !isPending || !changeId.startsWith('member-'));
+    if (later !== undefined)
+      return new RefusedError(
+        'other-plan',
+        `another command has changed the data on ${name} (${later}) since this run began`,
+        'Nothing was changed. To keep the present cluster, leave this run as it is. To go back, undo the later recovery first',
+      );
+  }
+  return null;
+}
+
+/** Members that the undo does not stop would go on serving the new cluster, and meet the old one. */
+function refuseNewMembers(pending: readonly UndoHost[], knownIds: readonly string[]): RefusedError | null {
+  for (const { list } of pending) {
+    const healthy = list?.members.filter((member) => member.healthy) ?? [];
+    const added = healthy.filter(({ id }) => !knownIds.includes(id));
+    if (added.length > 0 && healthy.length > pending.length)
+      return new RefusedError(
+        'other-plan',
+        `the cluster now has the members ${showList(healthy.map(({ name, id }) => name || id))}, and this run has ` +
+          `changed only ${showList(pending.map(({ name }) => name))}`,
+        'Nothing was changed. To keep the present cluster, leave this run as it is. To go back, first remove the members that were added since',
+      );
+  }
+  return null;
+}

@@ -1,0 +1,9 @@
+# Prints the name and the content of each file of a record, each followed by a zero byte.
+# Takes the name of the record, and the limit in bytes for a file.
+. ./state.sh
+for file in "$state/changes/$1"/*.json; do
+  [ -f "$file" ] || continue
+  printf '%s\0' "${file##*/}"
+  head -c "$2" -- "$file" | tr -d '\000' || exit
+  printf '\0'
+done

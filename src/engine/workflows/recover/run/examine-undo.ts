@@ -1,0 +1,76 @@
+import { judgeUndo, type UndoHost, type UndoVerdict } from '../../../cluster/may-undo.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import { withConnection } from '../../../live/with-connection.ts';
+import { isWrittenSince, journalsOf } from '../../../sites/data.ts';
+import { type Listing, listData } from '../../../sites/data/listing.ts';
+import type { ClusterAccess } from '../../../sites/servers/access.ts';
+import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { settleAll } from '../../../system/parallel.ts';
+import type { HostChange, RunJournal } from './journal.ts';
+
+const LIST_MS = 3000;
+
+export interface ExaminedUndo extends UndoVerdict {
+  /** The servers that have to be stopped. */
+  readonly pending: readonly HostServer[];
+  /** The changes of any command that are in effect on the hosts. */
+  readonly found: readonly HostChange[];
+}
+
+/** Looks at the servers that a run has touched, and judges its undo. It only reads. */
+export async function examineUndo(
+  journal: RunJournal,
+  servers: readonly HostServer[],
+  access: ClusterAccess,
+): Promise<ExaminedUndo> {
+  const hosts = await settleAll(servers.map((server) => examineHost(journal, server, access)));
+  const knownIds = journal.all('rebuild').flatMap(({ rebuild }) => [...rebuild.former.ids, rebuild.memberId ?? '']);
+  return {
+    ...judgeUndo(hosts, knownIds),
+    pending: servers.filter((_, at) => hosts[at]?.isPending),
+    found: hosts.flatMap(({ name, inEffect }) => inEffect.map((changeId) => ({ host: name, changeId }))),
+  };
+}
+
+async function examineHost(
+  journal: RunJournal,
+  server: HostServer,
+  access: ClusterAccess,
+): Promise<UndoHost & { readonly inEffect: readonly string[] }> {
+  const { host, service, data } = server;
+  const own = journal.changes.filter((change) => change.host === host.name).map(({ changeId }) => changeId);
+  // The volume of a container may be readable only after its stop. For pods, the shared record shows a later run.
+  const [isRunning, listing] = await Promise.all([service.isRunning(), host.container ? null : listData(data)]);
+  const inEffect = listing === null ? [] : listChangesInEffect(listing);
+  const isPending = listing === null ? own.length > 0 : own.some((changeId) => isLeftToUndo(listing, changeId));
+  const last = own.findLast((changeId) => inEffect.includes(changeId));
+  const asked =
+    isPending &&
+    isRunning &&
+    withConnection(access.open([server]), (cluster) => cluster.memberList({ timeoutMs: LIST_MS }));
+  const [list, isWritten] = await Promise.all([
+    asked === false ? null : unlessFailed(asked),
+    listing !== null && last !== undefined && isWrittenSince(listing, last),
+  ]);
+  const laterChanges = listing === null ? [] : inEffect.filter((changeId) => isLaterChange(journal, listing, changeId));
+  return { name: host.name, isPending, isRunning, isWritten, laterChanges, list, inEffect };
+}
+
+function listChangesInEffect({ journals }: Listing): string[] {
+  const names = journals.map(({ name }) => name);
+  return names.flatMap((name) => /^change-(.+)$/.exec(name)?.[1] ?? []).filter((id) => !names.includes(`undo-${id}`));
+}
+
+function isLeftToUndo(listing: Listing, changeId: string): boolean {
+  const { change, undo } = journalsOf(listing, changeId);
+  return change !== undefined && undo?.state !== 'done';
+}
+
+/** A join makes changes that the journal does not list, under ids that begin with one that it does. */
+function isLaterChange(journal: RunJournal, listing: Listing, changeId: string): boolean {
+  if (journal.changes.some((own) => `${changeId}-`.startsWith(`${own.changeId}-`))) return false;
+  // What an interrupted undo has found was judged then.
+  const seen = journal.all('undoing')[0]?.found?.filter(({ host }) => host === listing.data.host.name) ?? [];
+  if (seen.length > 0) return !seen.some((each) => each.changeId === changeId);
+  return (journalsOf(listing, changeId).change?.at ?? '') > (journal.lines[0]?.at ?? '');
+}

@@ -1,0 +1,116 @@
+// Decides which run a command continues: the one in its own case, the one that is recorded beside the servers, or none.
+import type { StatedLoss } from '../../../cluster/verdicts.ts';
+import { printable } from '../../../model/control-characters.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { Records } from '../../../operations/change/records.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import { showMoment } from '../../../sites/lock-holder.ts';
+import { type Course, hostsWith } from './course.ts';
+import type { RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
+import { chooseCase, unusedCase } from './run-case.ts';
+import {
+  adoptRecordedRun,
+  findOwnCase,
+  isUpToDate,
+  readRecordedRun,
+  type RecordedRun,
+  runIdOf,
+} from './shared-case.ts';
+
+export interface Followed {
+  /** Set if the case is another one, or its journal has been rewritten. */
+  readonly directory?: string;
+  /** Set if the run in the operator's own case must not be continued. */
+  readonly isOvertaken?: true;
+  readonly notices: readonly string[];
+  /** What a run that is not continued here may have lost. */
+  readonly earlierLoss: StatedLoss | null;
+}
+
+const NOTHING: Followed = { notices: [], earlierLoss: null };
+
+/** @param local The journal of the case that the command has chosen by itself. */
+export function followRecord(records: Records, local: RunJournal, options: RunOptions): Followed {
+  const run = readRecordedRun(records);
+  if (run === null) return NOTHING;
+  if ('doubt' in run) return local.isOpen ? NOTHING : unknownRun(run.doubt);
+  const localId = runIdOf(local.recorded);
+  const isOther = local.isUnfinished && localId !== run.runId;
+  const isOvertaken = isOther && run.replaces.includes(localId ?? '');
+  // This command's run could not be recorded, or was begun by an earlier version.
+  const isLater = (local.lines[0]?.at ?? '') > (run.lines[0]?.at ?? '');
+  if (isOther && !isOvertaken && (isLater || !run.isUnfinished)) return NOTHING;
+
+  const followed = followRun(run, records, local, options);
+  if (!isOvertaken) return followed;
+  const closed = `The unfinished run in ${local.caseDir} is closed, because ${operatorsOf(run)} has made another one since.`;
+  const elsewhere =
+    options.caseDir === undefined ? { directory: unusedCase(options.hosts) } : { isOvertaken: true as const };
+  return { ...elsewhere, ...followed, notices: [closed, ...followed.notices] };
+}
+
+function followRun(run: RecordedRun, records: Records, local: RunJournal, options: RunOptions): Followed {
+  const { caseDir, hosts } = options;
+  const own = findOwnCase(run, caseDir);
+  if (own !== undefined && isUpToDate(own, run))
+    return own.caseDir === local.caseDir || !own.isUnfinished ? NOTHING : { ...NOTHING, directory: own.caseDir };
+  if (own === undefined && !run.isUnfinished) return NOTHING;
+  // On hosts, a new case has always begun a new run. Anywhere, it is the way past an undo that must not be finished.
+  const isUndoing = run.lines.some(({ event }) => event === 'undoing');
+  if (own === undefined && caseDir !== undefined && (records.places[0]?.isShared !== true || isUndoing))
+    return leftUnfinished(run, records);
+  const directory = adoptRecordedRun(run, options, caseDir);
+  if (!run.isUnfinished) return { ...NOTHING, directory: caseDir ?? chooseCase(hosts) };
+  const notices = own === undefined ? [`This continues the run that ${describeBeginning(run)}.`] : [];
+  return { directory, notices, earlierLoss: null };
+}
+
+function operatorsOf({ lines }: RecordedRun): string {
+  return printable(showList([...new Set(lines.flatMap((line) => (line.event === 'confirmed' ? line.by : [])))]));
+}
+
+function describeBeginning(run: RecordedRun): string {
+  return `${operatorsOf(run)} began on ${printable(showMoment(run.lines[0]?.at ?? ''))}`;
+}
+
+function leftUnfinished(run: RecordedRun, { found, doubts }: Records): Followed {
+  const notices = [
+    `The run that ${describeBeginning(run)} is unfinished. This is a new one. To continue that run, leave out --case.`,
+  ];
+  if (!run.lines.some(({ event }) => event === 'rebuilt')) return { notices, earlierLoss: null };
+  const stated = doubts.recovery === undefined ? found.recovery?.loss : null;
+  if (stated == null) return { ...unknownRun('its record does not say'), notices };
+  const lines = stated.lines.map((line) => `The unfinished recovery has stated: ${printable(line)}`);
+  return { notices, earlierLoss: stated.verdict === 'none' ? null : { verdict: stated.verdict, lines } };
+}
+
+function unknownRun(reason: string): Followed {
+  const line = `It is not known what an earlier recovery has lost, because ${reason}.`;
+  return { notices: [], earlierLoss: { verdict: 'possible', lines: [line] } };
+}
+
+/**
+ * A cluster of one that is to get more members may be half of a recovery. If its host shows that its data was put there,
+ * and nothing records by whom, this returns the loss as unknown.
+ */
+export async function findUnrecordedRebuild(
+  course: Course,
+  journal: RunJournal,
+  records: Records,
+): Promise<StatedLoss | null> {
+  const [only, other] = hostsWith(course, 'keep');
+  const isGrowing = other === undefined && course.voters === 1 && hostsWith(course, 'rejoin', 'join').length > 0;
+  if (only === undefined || !isGrowing || only.server.host.container !== undefined) return null;
+  if (journal.isOpen || records.found.recovery !== undefined) return null;
+  const { journals } = await listData(only.server.data);
+  const installed = journals.find(
+    ({ name, leavesNoFiles, plan }) =>
+      name.startsWith('change-') &&
+      (leavesNoFiles === false || plan !== null) &&
+      !journals.some((each) => each.name === name.replace('change-', 'undo-')),
+  );
+  if (installed === undefined) return null;
+  return unknownRun(`${only.name} got new data on ${printable(showMoment(installed.at))}, and has no record of that`)
+    .earlierLoss;
+}

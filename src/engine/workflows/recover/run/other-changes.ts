@@ -1,0 +1,49 @@
+// What a run has to do with the changes of other commands.
+import { provenCluster } from '../../../cluster/view.ts';
+import { groupClusters } from '../../../cluster/situation/members.ts';
+import { withConnection } from '../../../live/with-connection.ts';
+import { asSentence } from '../../../model/measure-words.ts';
+import type { Change } from '../../../operations/change/change.ts';
+import { findOtherChanges } from '../../../operations/change/notices.ts';
+import type { Records } from '../../../operations/change/records.ts';
+import type { ClusterAccess } from '../../../sites/servers/access.ts';
+import { type Course, hostsWith } from './course.ts';
+import type { RunOptions } from './options.ts';
+import type { Survey } from './survey.ts';
+
+/** The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out. */
+export async function describeOtherChanges(
+  records: Records,
+  { hosts }: Survey,
+  { access, within }: RunOptions,
+  hasLock: boolean,
+): Promise<string[]> {
+  if (within !== undefined) return [];
+  const serving = hosts.filter((host) => provenCluster(host) !== null).map(({ server }) => server);
+  const list = groupClusters(hosts)[0]?.list ?? null;
+  const sight = { list, connection: {}, hasLock, isOwn: ({ kind }: { kind: string }) => kind === 'recovery' };
+  const others = { ...records, doubts: { ...records.doubts, recovery: undefined } };
+  const { findings } = await (hasLock || serving.length === 0
+    ? findOtherChanges(others, { ...sight, cluster: null })
+    : withConnection(access.open(serving), (cluster) => findOtherChanges(others, { ...sight, cluster })));
+  return findings.map(({ message }) => asSentence(message));
+}
+
+/**
+ * Takes the key of a cluster that serves and is kept. Any other one is only checked, because a write would change what
+ * the preview has compared, and would make an empty cluster look used.
+ * @throws {RefusedError} `upgrade-running`, `change-running`.
+ */
+export async function claimCluster(
+  change: Change,
+  { hosts }: Survey,
+  course: Course,
+  access: ClusterAccess,
+): Promise<void> {
+  const kept = hostsWith(course, 'keep');
+  const serving = kept.length > 0 ? kept : hosts.filter((host) => provenCluster(host) !== null);
+  if (serving[0] === undefined) return;
+  const isUsed = (provenCluster(serving[0])?.contents?.revision ?? Infinity) > 1;
+  const isHeld = kept.length > 0 && kept.length < course.hosts.length && isUsed;
+  await change.claim(() => access.open(serving.map(({ server }) => server)), isHeld ? 'hold' : 'check');
+}

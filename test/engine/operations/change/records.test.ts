@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { chooseRecord, isOvertaken, withRecordedRemoval } from '../../../../src/engine/cluster/changes.ts';
+import type { ChangeRecord } from '../../../../src/engine/model/change-record.ts';
+import { formatCommand } from '../../../../src/engine/model/command.ts';
+import { Change } from '../../../../src/engine/operations/change/change.ts';
+import { findOtherChanges } from '../../../../src/engine/operations/change/notices.ts';
+import { readRecords } from '../../../../src/engine/operations/change/records.ts';
+import { placesBeside } from '../../../../src/engine/sites/record-places.ts';
+import type { HostServer } from '../../../../src/engine/sites/servers/find-server.ts';
+import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
+import { localHost } from '../../../helpers/local-host.ts';
+import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+
+const IDS = ['n1', 'n2', 'n3'];
+
+describe('the record of a change on its hosts', () => {
+  let root: string;
+  let warnings: string[];
+
+  const serverOn = (name: string, dataDir = '/data') =>
+    ({
+      host: localHost(name, { RAFT_INSPECTOR_STATE: path.join(root, name) }),
+      product: { name: 'etcd' },
+      data: { dataDir },
+    }) as unknown as HostServer;
+  const read = async (names: readonly string[], dataDir?: string) =>
+    readRecords(await placesBeside(names.map((name) => serverOn(name, dataDir))));
+  const fileOn = (name: string): string => {
+    const changes = path.join(root, name, 'changes');
+    return path.join(changes, fs.readdirSync(changes)[0] ?? '', 'member.json');
+  };
+
+  async function replace(names: readonly string[], id: string, steps: readonly string[], isOpen = true): Promise<void> {
+    const warn = (text: string): void => void warnings.push(text);
+    const change = await Change.begin({ command: 'member replace', kind: 'member', hosts: [], lock: 'optional', warn });
+    const intent = {
+      id,
+      args: ['n3', 'n4; reboot'],
+      intent: 'replace n3\u001b[2J',
+      members: IDS,
+      voters: 3,
+      leaving: ['n3'],
+    };
+    const record = change.record(await read(names), intent);
+    for (const step of steps) await change.announce(step);
+    await record.end(isOpen);
+    await change.release();
+  }
+
+  beforeEach(() => void ([root, warnings] = [temporaryDirectory('raft-inspector-records-'), []]));
+  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  it('is found on any one of them, with the newest steps, and only for its own cluster', async () => {
+    await replace(['a', 'b'], '1', ['remove n3']);
+    await replace(['b', 'c'], '1', ['start n4']);
+    assert.deepEqual((await read(['a'])).found.member?.steps, ['remove n3']);
+    assert.deepEqual((await read(['a', 'c'])).found.member?.steps, ['remove n3', 'start n4']);
+    assert.deepEqual((await read(['a', 'c'], '/other')).found, {});
+    assert.equal(fs.statSync(fileOn('a')).mode & 0o777, 0o600);
+  });
+
+  it('is not left by a command that has taken no step', async () => {
+    await replace(['a'], '1', []);
+    assert.deepEqual(fs.readdirSync(root), []);
+  });
+
+  it('is shown as text, with a command that names the hosts of the operator who reads it', async () => {
+    await replace(['a'], '1', ['remove n3']);
+    const sight = { cluster: null, list: listOf([member('n1'), member('n2')]), connection: { host: ['x,y'] } };
+    const { findings, next } = await findOtherChanges(await read(['a']), sight);
+    assert.match(findings[0]?.message ?? '', /is not finished.*replace n3\\x1b\[2J\. Its last step was: remove n3/);
+    assert.deepEqual(next.map(formatCommand), ["raft-inspector member replace n3 'n4; reboot' --host x,y"]);
+  });
+
+  it('is reported as damaged only if no host has a sound copy', async () => {
+    await replace(['a', 'b'], '1', ['remove n3']);
+    fs.truncateSync(fileOn('a'), 40);
+    assert.deepEqual((await read(['a', 'b'])).doubts, {});
+    assert.deepEqual((await read(['a'])).doubts, { member: 'its record is damaged (a)' });
+  });
+
+  it('stops nothing if it cannot be written, and says so once if no host can take it', async () => {
+    fs.writeFileSync(path.join(root, 'a'), '');
+    await replace(['a', 'b'], '1', ['remove n3']);
+    assert.deepEqual(warnings, []);
+    await replace(['a'], '1', ['remove n3', 'start n4']);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0] ?? '', /cannot be recorded for other operators \(a: /);
+  });
+});
+
+describe('the judgment of a record', () => {
+  const record = (rest: Partial<ChangeRecord>) =>
+    ({
+      kind: 'member',
+      id: '1',
+      serial: 1,
+      replaces: [],
+      isOpen: true,
+      updatedAt: '1',
+      members: IDS,
+      voters: 3,
+      leaving: [],
+      ...rest,
+    }) as ChangeRecord;
+  const whole = (...ids: string[]) => listOf(ids.map((id) => member(id)));
+
+  it('prefers a change to the one that it has replaced, whatever the clocks say', () => {
+    const later = record({ id: '2', replaces: ['1'], updatedAt: '0' });
+    assert.deepEqual(chooseRecord([record({ serial: 9 }), later]), { record: later, rival: null });
+  });
+
+  it('names an unfinished change of which the newest one knows nothing', () => {
+    const [first, second] = [record({}), record({ id: '2', updatedAt: '2' })];
+    assert.deepEqual(chooseRecord([first, second]), { record: second, rival: first });
+    assert.equal(chooseRecord([record({ isOpen: false }), second]).rival, null);
+  });
+
+  it('closes a change only if the cluster shows its goal, or is another one', () => {
+    assert.equal(isOvertaken(record({}), whole('n1', 'n2', 'n4')), true);
+    assert.equal(isOvertaken(record({}), whole('m1')), true);
+    assert.equal(isOvertaken(record({ kind: 'recovery' }), whole('m1', 'm2', 'm3')), true);
+    for (const list of [null, whole(...IDS), whole('n1', 'n2'), listOf([member('n1'), member('n2'), down('n4')])])
+      assert.equal(isOvertaken(record({}), list), false);
+    assert.equal(isOvertaken(record({ kind: 'recovery' }), whole('m1')), false);
+    assert.equal(isOvertaken(record({ kind: 'upgrade', voters: null }), whole(...IDS)), false);
+  });
+
+  it('takes a name for removed only if a change of this cluster was to remove it', () => {
+    const removing = record({ leaving: [['n3', 'third']] });
+    assert.deepEqual(withRecordedRemoval(whole('n1', 'n2'), 'third', removing).removedIds, ['n3', 'third']);
+    assert.deepEqual(withRecordedRemoval(whole('n1', 'n2'), 'thrid', removing).removedIds, []);
+    assert.deepEqual(withRecordedRemoval(whole(...IDS), 'third', removing).removedIds, []);
+    assert.deepEqual(withRecordedRemoval(whole('m1'), 'third', removing).removedIds, []);
+  });
+});
