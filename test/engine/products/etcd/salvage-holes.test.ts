@@ -41,6 +41,26 @@ describe('the salvage of an etcd member with holes in its log', () => {
       assertExact(member);
     });
 
+    it('doubts an uncommitted end of the log whose term is not that of the db', () => {
+      const member = open('authentication');
+      const { entries } = member;
+      const tail = entries.length - 20;
+      const newest = Buffer.alloc(17);
+      newest.writeUInt32BE(etcdReader.read(member.data, {}).report.state?.revision ?? 0, 4);
+      member.losePages(newest.fill('_', 8, 9));
+      const older = entries.map((entry) => ({ ...entry, term: entries[0]!.term }));
+      member.rewriteLog((log, lose) => {
+        commit(log, older.slice(0, 100));
+        lose(() => commit(log, older.slice(100, 110)));
+        commit(log, older.slice(110, tail));
+        for (const entry of older.slice(tail)) log.entry({ ...entry, data: putRequest('ghost', 'never committed') });
+        log.entry({ ...older.at(-1)!, index: older.at(-1)!.index + 1, data: Buffer.alloc(0) });
+      });
+      const { result, ranges } = member.salvage();
+      assert.equal(result, 'partial');
+      assert.ok(ranges.some(({ by, from }) => by === 'entry' && from === entries[tail]?.index));
+    });
+
     it('proves pages of transactions and leases between several holes', () => {
       const member = open('kubernetes');
       for (const text of [member.valueAt(84), member.valueAt(168)]) member.losePages(text);

@@ -70,7 +70,7 @@ export class FixtureMember {
   }
 
   /** Zeroes every page of the db that holds this text, whether it is in use or freed. */
-  losePages(text: string): void {
+  losePages(text: string | Buffer): void {
     const content = readUsed(this.db);
     for (let at = content.indexOf(text); at >= 0; at = content.indexOf(text, at + 1)) {
       let id = Math.floor(at / PAGE_BYTES);

@@ -126,6 +126,7 @@ export function rebuildBase(
   const { startable } = source.reading.report;
   const { db, name } = parts.backend;
   const applied = db?.consistentIndex ?? 0;
+  refuseReplacedLog(source, parts);
   const fault = dbFault(source, parts, 'rebuilt') ?? (applied === 0 ? 'its db has applied nothing' : null);
   if (fault === null && db !== null && logContinuesFrom(parts, applied))
     return { db: name, content: db, applied, ...withV2Keys(source, parts, { applied, minor, oversized }) };
@@ -146,6 +147,19 @@ export function rebuildBase(
     'db-unusable',
     `${fault ?? gap}, and the log cannot replace it: ${incomplete}`,
     'The keys are stored only in the db. Choose another member as the source, or restore a snapshot file with snapshot restore',
+  );
+}
+
+/** If the end of a log is lost, entries may reappear that a later leader had replaced. They must not replace the db. */
+function refuseReplacedLog({ reading }: SourceDirectory, { backend: { db }, log }: MemberParts): void {
+  if (db?.members.some(({ id }) => id === reading.report.memberId) !== true) return;
+  const applied = db.consistentIndex ?? 0;
+  const logged = log.survey.run.termAt(applied);
+  if (logged === null || logged >= (db.term ?? 0)) return;
+  throw new RefusedError(
+    'db-unusable',
+    `its db has applied entry ${db.term}/${applied}, and its log holds only the older entry ${logged}/${applied}`,
+    'The db is newer than the log. Choose another member as the source, or give member/snap/db to snapshot restore',
   );
 }
 

@@ -147,10 +147,26 @@ export class Salvager implements Disposable {
       { log: remains.upTo(applied), logUse, supplies: this.listSupplies(view), others },
       doubts,
     );
+    const newest = this.own?.views[0];
+    if (newest !== undefined && !(view === newest && db.isEndProven)) this.doubtUncommitted(newest, doubts);
     const advanced = later && applyLaterEntries(db, later, Math.max(applied, log.last));
     if (advanced === null) doubtKeptEntries(db, base, log);
     for (const cut of remains.cut) nameCutWrites(cut, doubts);
     return advanced ?? db;
+  }
+
+  /** A later leader may have replaced the end of the log, in records that are lost. The db's newest term can rule that out. */
+  private doubtUncommitted(view: View, doubts: Doubts): void {
+    const { log, member } = this;
+    const committed = log.survey.hardState?.commit ?? 0;
+    // A killed server often has not recorded the commit of its very last entries, and etcd 3.4 records no term.
+    const mayDiffer = view.applied < log.last || (view.applied === log.last && bucketOf(view, 'meta').rows.has('term'));
+    const isOpen = committed < view.applied && mayDiffer && !this.hasSameTerm(view);
+    if (!isOpen || member.logUse !== 'all-stretches') return;
+    doubts.addEntries(committed + 1, null);
+    doubts.addLoss(
+      `The entries after ${committed} may have been replaced, so their keys may have values that were never committed.`,
+    );
   }
 
   private *listSupplies(except: View | null): Generator<Supply> {

@@ -71,9 +71,14 @@ export function change(type: 'add' | 'remove' | 'learner', name: Name): Step {
   return { change: type === 'remove' ? [1, name] : [type === 'add' ? 0 : 3, name, context] };
 }
 
-export function makeDb(file: string, applied: number, version: string, members: readonly Name[]): void {
-  const index = Buffer.alloc(8);
-  index.writeBigUInt64BE(BigInt(applied));
+function counter(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}
+
+export function makeDb(file: string, applied: number, version: string, members: readonly Name[], term?: number): void {
+  const index = counter(applied);
   const revision = Buffer.alloc(17);
   revision.writeBigUInt64BE(2n);
   revision[8] = 0x5f;
@@ -86,6 +91,10 @@ export function makeDb(file: string, applied: number, version: string, members: 
     { name: 'key', items: [[revision, Buffer.from('0a01611002180220012a0131', 'hex')]] },
     { name: 'members', inline: true, items: listed },
     { name: 'members_removed', inline: true, items: [] },
-    { name: 'meta', inline: true, items: [row('consistent_index', index)] },
+    {
+      name: 'meta',
+      inline: true,
+      items: [row('consistent_index', index), ...(term === undefined ? [] : [row('term', counter(term))])],
+    },
   ]);
 }

@@ -37,6 +37,12 @@ describe('etcd rebuild target', () => {
       record.type === 'entry' ? `${record.term}/${record.index} ${record.kind}` : 'damage',
     );
 
+  it('does not replace a db by log entries that a later leader had overwritten', async () => {
+    const root = make({ log: [STORED, ...puts('y', 'z')], commit: 4, applied: null });
+    makeDb(path.join(root, 'member/snap/db'), 5, '3.5.0', ['n1', 'n2', 'n3'], 3);
+    await assert.rejects(stageWhole(root, {}, made), /db-unusable: .*applied entry 3\/5.*older entry 2\/5/);
+  });
+
   it('gives a new cluster id on demand, with the entries that the db has not applied', async () => {
     const root = make({ log: [STORED, ...puts('y', 'z')], commit: 5, applied: 4 });
     const { draft, directory, reading } = await staged(root, { newClusterId: 'new' });
