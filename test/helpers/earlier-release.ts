@@ -20,10 +20,10 @@ export const KILL_POINTS: readonly KillPoint[] = [
 ];
 
 /** Gives the tests of the enclosing `describe` the directory of the build, and skips them if there can be none. */
-export function useEarlierRelease(): () => string {
+export function useEarlierRelease(commit: Parameters<typeof releasedBuild>[0] = CASE_RELEASE): () => string {
   let directory = '';
   before(function () {
-    const built = releasedBuild(CASE_RELEASE);
+    const built = releasedBuild(commit);
     if ('missing' in built) return skipWithout(this, built.missing);
     directory = path.resolve(built.bin, '../..');
     // The laptop's user must be able to enter the build.

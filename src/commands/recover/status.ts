@@ -6,7 +6,13 @@ import { answerFor, locateDisks, elsewhereLines } from '../../cli/recover/disk-c
 import { siteOf } from '../../cli/recover/data-site.ts';
 import { statusLines } from '../../cli/render/apply.ts';
 import { executeFlags } from '../../cli/frame/change-command.ts';
-import { EXIT, PartialError, UsageError } from '../../engine/errors.ts';
+import { withChanges } from '../../cli/cluster/changes.ts';
+import { hostFlags, namesHosts } from '../../cli/cluster/live-flags.ts';
+import { openRun } from '../../cli/recover/undo-run.ts';
+import { findOtherChanges, type OtherChanges } from '../../engine/operations/change/notices.ts';
+import { readRecords } from '../../engine/operations/change/records.ts';
+import { placesBeside } from '../../engine/sites/record-places.ts';
+import { EXIT, InspectorError, PartialError, UsageError } from '../../engine/errors.ts';
 import type { RecoveryStatus } from '../../engine/model/apply-report.ts';
 import {
   memberDirectory,
@@ -42,14 +48,37 @@ export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
   static override summary = 'Show the progress of a recovery and the next step';
   static override description = `Reads the journal, which is stored with the data and written before and after each
 step. Exits 8 if a step was started but not finished. If the host of a finished recover run cannot be reached, it shows
-what the case directory has recorded.`;
-  static override examples = ['', '5c2e91 --json'];
-  static override commonFlags = ['case', 'json'];
+what the case directory has recorded. If you name the hosts, it shows their last run, even if someone else started it.`;
+  static override examples = ['', '--host etcd-1,etcd-2,etcd-3', '5c2e91 --json'];
+  static override commonFlags = ['case', 'host', 'json'];
   static override args = { plan: planArg };
   static override flags = {
     data: textFlag('<[host:]dir>', 'Data directory, if it differs from the one in the plan'),
     ...caseFlags,
+    ...hostFlags,
   };
+
+  /** With hosts, the run is the one that is recorded there, which anybody may have begun. */
+  protected override async execute(): Promise<Answer<RecoveryStatus>> {
+    const { args, flags } = await this.parse(RecoverStatus);
+    const run = namesHosts(flags) ? await openRun(flags) : null;
+    if (run === null) return super.execute();
+    const look = async (): Promise<OtherChanges> => {
+      const found = await run.findServers();
+      const records = await readRecords(found instanceof InspectorError ? [] : await placesBeside(found.servers));
+      return findOtherChanges(records, {
+        cluster: null,
+        list: null,
+        connection: {},
+        isOwn: ({ kind }) => kind === 'recovery',
+      });
+    };
+    const others = await look().finally(() => run.opened?.close());
+    const [running] = others.isRunning ? others.findings : [];
+    if (running !== undefined) throw new PartialError(running.message, running.fix);
+    const plan = await this.openPlan(args.plan, run.journal.caseDir, flags.data);
+    return withChanges(await this.about([plan], flags.data), others);
+  }
 
   /** A run has no plan before its servers are stopped, and none at all if it restores or replaces members. */
   protected override async openPlan(word: string | undefined, given: string | undefined, dataDir?: string) {

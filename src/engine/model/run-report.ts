@@ -28,6 +28,7 @@ export type RunStep =
   | 'rehearse'
   | 'apply'
   | 'restore'
+  | 'block'
   | 'start'
   | 'verify'
   | 'restart-clients'

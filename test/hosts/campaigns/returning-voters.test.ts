@@ -1,5 +1,6 @@
 // Two of three voters are switched off, the cluster is rebuilt without them, and they come back with their old data.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { productNamed } from '../../../src/engine/products/index.ts';
 import { describeReturningVoters, isBlockCommand } from '../../../src/engine/workflows/recover/run/returning-voters.ts';
@@ -29,11 +30,17 @@ class NewCluster {
   ) {}
 
   /** The old voters have writes that the new cluster lacks, and the new cluster has writes that they lack. */
-  async rebuild(how: Rebuild): Promise<void> {
+  async rebuild(how: Rebuild, more: readonly string[] = []): Promise<void> {
     const { bed, hosts } = this;
     this.keys = await writeKeys(bed, 'before', 3);
     await waitFor('host 3 to have the keys', async () => isDeepStrictEqual(await bed.readAll(3), this.keys));
-    const flags = [...ownFlags(bed), '--target-members', String(hosts.length), '--skip-rehearsal'];
+    const flags = [
+      ...(more.includes('--unseal-command') ? [] : ownFlags(bed)),
+      '--target-members',
+      String(hosts.length),
+      '--skip-rehearsal',
+      ...more,
+    ];
     if (how === 'restore') {
       const saved = await bed.cli(['snapshot', 'save', '-o', 'night.snap', ...bed.hostFlags()]);
       assert.equal(saved.code, 0, saved.stdout + saved.stderr);
@@ -185,6 +192,39 @@ for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
         });
       });
   }
+
+describe('old voters of Vault that return during the run', function () {
+  this.timeout(900_000);
+  const getBed = useBed({ product: 'vault' });
+
+  /** Switches the old hosts on once the run has looked for them for the last time. */
+  async function rebuildWhileTheyReturn(flags: readonly string[]): Promise<NewCluster> {
+    const bed = getBed();
+    const cluster = new NewCluster(bed, [3]);
+    const hold = `touch ~/waiting; until [ -e ~/back ]; do sleep 0.2; done; vault operator unseal $(cat ~/unseal.key)`;
+    const rebuilding = cluster.rebuild('recover', [...flags, '--unseal-command', hold]);
+    await Promise.race([rebuilding, waitFor('the start', () => fs.existsSync(bed.laptopPath('waiting')), 300_000)]);
+    await Promise.all([1, 2].map((n) => bed.powerOn(n)));
+    await Promise.all([1, 2].map((n) => bed.installer.afterStart?.(bed, n)));
+    // Without the blocks, they are only to be found, and must not take the new cluster over before the run has ended.
+    if (flags.length === 0) await Promise.all([1, 2].map((n) => bed.root(n, 'systemctl kill -s STOP vault')));
+    await bed.laptop('touch back');
+    await rebuilding;
+    return cluster;
+  }
+
+  it('do not reach the new cluster with --block-old-voters', async () => {
+    await (await rebuildWhileTheyReturn(['--block-old-voters'])).assertUndisturbed('blocked');
+  });
+
+  it('are named at the end of a run without it', async () => {
+    const bed = getBed();
+    await bed.reset();
+    await bed.laptop('rm -rf back waiting case-*');
+    const cluster = await rebuildWhileTheyReturn([]);
+    assert.match(cluster.notes[0] ?? '', /Old voters have come back during this run.* vault-1 at .* vault-2 at /);
+  });
+});
 
 describe('blocks of old voters that the operator has left in place', function () {
   this.timeout(900_000);

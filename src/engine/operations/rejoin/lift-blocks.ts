@@ -1,5 +1,7 @@
-// Finds and lifts the routing rules that `describeReturningVoters` advises. Other rules of a host are left alone.
+// Sets, finds and lifts the routing rules that `describeReturningVoters` advises. Other rules of a host are left alone.
 import net from 'node:net';
+import { CheckFailedError } from '../../errors.ts';
+import { showList } from '../../model/measure-words.ts';
 import { readNetwork } from '../../sites/addresses.ts';
 import { machineOf } from '../../sites/containers/container-host.ts';
 import type { Host } from '../../sites/host.ts';
@@ -37,6 +39,17 @@ export async function liftBlocksOn(host: Host, machines: readonly string[]): Pro
   return runScript('lift', host, Object.values(resolved).flat());
 }
 
+/** @throws {CheckFailedError} Unless the host then shows a rule for each of these IP addresses. */
+export async function setBlocksOn(host: Host, addresses: readonly string[]): Promise<void> {
+  const blocked = await runScript('set', host, addresses);
+  const open = addresses.filter((address) => !blocked.includes(address));
+  if (open.length > 0)
+    throw new CheckFailedError(
+      `${host.name} could not add a routing rule that blocks ${showList(open)}`,
+      'Install iproute2 there, or block the old voters in another way and leave out --block-old-voters',
+    );
+}
+
 async function visitMembers(action: 'find' | 'lift', { server, address }: Joiner, members: readonly HostServer[]) {
   const machine = machineOf(server.host);
   if (machine === null) return [];
@@ -48,7 +61,7 @@ async function visitMembers(action: 'find' | 'lift', { server, address }: Joiner
   return names.flat();
 }
 
-async function runScript(action: 'find' | 'lift', host: Host, addresses: readonly string[]): Promise<string[]> {
+async function runScript(action: 'find' | 'lift' | 'set', host: Host, addresses: readonly string[]): Promise<string[]> {
   const script = shellScript('operations/rejoin/shell/blocks.sh');
   const ips = new Set(addresses.filter((each) => net.isIP(each) !== 0));
   const { stdout } = await (machineOf(host) ?? host).run(script, [action, String(BLOCK_PRIORITY), ...ips]);

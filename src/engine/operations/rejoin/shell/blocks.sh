@@ -1,5 +1,6 @@
 # Prints each of the addresses that a routing rule against old voters blocks. With "lift", it also removes the rules.
-# Usage: blocks.sh find|lift PRIORITY ADDRESS...
+# With "set", it first adds those that are missing.
+# Usage: blocks.sh find|lift|set PRIORITY ADDRESS...
 action=$1
 priority=$2
 shift 2
@@ -14,6 +15,12 @@ for address; do
       echo "$address"
     done
   else
+    if [ "$action" = set ]; then
+      case $(ip "$family" rule show) in
+        *"$priority:"*" to $address unreachable"*) ;;
+        *) ip "$family" rule add priority "$priority" unreachable to "$address" ;;
+      esac
+    fi
     ip "$family" rule show 2>/dev/null | while read -r number _ _ _ target kind _; do
       if [ "$number $target $kind" = "$priority: $address unreachable" ]; then echo "$address"; fi
     done

@@ -19,6 +19,7 @@ const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
   apply: 'apply the plan',
   restore: 'restore the snapshot',
   fence: 'keep the old member from starting',
+  block: 'block the old voters',
   start: 'start the service',
   verify: 'verify the result',
   'restart-clients': 'restart the clients',

@@ -35,6 +35,7 @@ import { keepEvidence } from '../../../operations/install/case/keep-evidence.ts'
 import { planText } from '../../../operations/install/plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../../../operations/restore/restore.ts';
 import { describeNeeds } from './backup.ts';
+import { blockOldVoters } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
 import { type HostsPick, lossAfterStop, pickAgain, planRecovery } from './ranking.ts';
@@ -91,7 +92,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       return { ...prepared, plan, isBegun: begun !== null };
     },
     install: (data) => install(steps, source, data),
-    start: (data) => start(steps, source, data),
+    start: (data) => blockOldVoters(steps, course).then(() => start(steps, source, data)),
     verify: (data) => verify(steps, source, data),
   });
 }

@@ -36,7 +36,7 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
-  const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
+  const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal, options);
   return {
     state: 'preview',
     situation: course.situation,
@@ -72,14 +72,14 @@ export function previewCourse(
 }
 
 /** The advice about the hosts that cannot be reached, and about old voters without a host. */
-function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
+function describeAbsent(course: Course, survey: Survey, journal: RunJournal, options: RunOptions) {
   const isChanging = course.situation !== 'conflict';
   const pods = listMissingPods(survey, servesThroughMissing(course, survey));
   // The advice for pods takes the place of that for machines.
   if (pods.length > 0)
     return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
   const missing = survey.missing.map(({ host }) => host);
-  const oldVoters = describeOldVoters(course, survey);
+  const oldVoters = describeOldVoters(course, survey, options);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
@@ -110,7 +110,11 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
   ];
 }
 
-function describeOldVoters({ oldVoters, hosts, procedure }: Course, { workload }: Survey): string[] {
+function describeOldVoters(
+  { oldVoters, hosts, procedure, source }: Course,
+  { workload }: Survey,
+  { blocksOldVoters }: RunOptions,
+): string[] {
   const product = hosts[0]?.host.server.product;
   if (oldVoters === null || product === undefined) return [];
   const { voters, formerCount, rebuild } = oldVoters;
@@ -129,7 +133,11 @@ function describeOldVoters({ oldVoters, hosts, procedure }: Course, { workload }
         `aside. ${product.recovery.returningVoters[rebuild].effect}`,
     ];
   const members = hosts.map(({ host, move }) => ({ host: host.name, address: move?.to ?? host.identity.address }));
-  const lines = describeReturningVoters({ ...facts, members });
+  const lines = describeReturningVoters({
+    ...facts,
+    members,
+    run: source === null ? undefined : blocksOldVoters ? 'blocks' : 'offers',
+  });
   // The commands that block a machine are typed on the machines of the members.
   return hosts.some(({ host }) => machineOf(host.server.host) === null) ? lines.slice(0, 1) : lines;
 }

@@ -12,6 +12,8 @@ export interface ReturningVotersFacts {
   /** The number of voters that the old cluster had. */
   readonly formerVoterCount: number;
   readonly rebuild: 'recover' | 'restore';
+  /** Set if `recover run` is about to start the new cluster, and so can set the blocks. */
+  readonly run?: 'blocks' | 'offers' | undefined;
   /** The hosts of the new cluster with their peer addresses, which are never blocked. */
   readonly members?: readonly { readonly host: string; readonly address: string | null }[];
 }
@@ -62,12 +64,21 @@ function showVoter({ id, name, addresses }: OldVoter): string {
   return hosts.length === 0 || hosts.includes(label) ? label : `${label} (${hosts.join(', ')})`;
 }
 
-function describeBlock({ voters, members = [] }: ReturningVotersFacts): string[] {
+/** The names and IP addresses that belong only to old voters. */
+export function listMachinesToBlock({
+  voters,
+  members = [],
+}: Pick<ReturningVotersFacts, 'voters' | 'members'>): string[] {
   const own = new Set(members.flatMap(({ host, address }) => [host.toLowerCase(), hostPart(address ?? '')]));
-  const targetsOf = ({ addresses }: OldVoter): string[] =>
-    addresses.flatMap((address) => hostPart(address) ?? []).filter((host) => !own.has(host) && !isLocal(host));
-  const targets = [...new Set(voters.flatMap(targetsOf))];
-  const others = voters.filter((voter) => targetsOf(voter).length === 0).map(({ id, name }) => name ?? id);
+  const machines = voters.flatMap(({ addresses }) => addresses.flatMap((address) => hostPart(address) ?? []));
+  return [...new Set(machines.filter((host) => !own.has(host) && !isLocal(host)))];
+}
+
+function describeBlock({ voters, members = [], run }: ReturningVotersFacts): string[] {
+  const targets = listMachinesToBlock({ voters, members });
+  const others = voters
+    .filter((voter) => listMachinesToBlock({ voters: [voter], members }).length === 0)
+    .map(({ id, name }) => name ?? id);
   const unblocked =
     others.length === 0
       ? []
@@ -75,13 +86,16 @@ function describeBlock({ voters, members = [] }: ReturningVotersFacts): string[]
   if (targets.length === 0) return unblocked;
   const where = members.length === 0 ? 'every host of the new cluster' : showList(members.map(({ host }) => host));
   return [
-    `Unless you are sure that no old voter can start, run this on ${where} as soon as the recovery has ended:`,
+    run === 'blocks'
+      ? `Because of --block-old-voters, this is run on ${where} before the new cluster starts:`
+      : `Unless you are sure that no old voter can start, run this on ${where} as soon as the recovery has ended:`,
     ...targets.map(blockCommand),
     ...(targets.every((host) => net.isIP(host) !== 0)
       ? []
       : ['Check first that no name leads to a new member by now.']),
     'This blocks all traffic to those machines, also that of other programs, and lasts until the host reboots. ' +
       'Before you add such a machine again, stop its server and lift its block with "del" in place of "add".',
+    ...(run === 'offers' ? ['With --block-old-voters, the run does this itself before the new cluster starts.'] : []),
     ...unblocked,
   ];
 }

@@ -10,6 +10,7 @@ import { NO_RECORDS, readRecords } from '../../../operations/change/records.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
+import { describeReturnedVoters } from './block-voters.ts';
 import { type Chosen, chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { readAhead } from './disks.ts';
@@ -298,14 +299,15 @@ class Run {
       const [source] = hostsWith(course, 'recover', 'restore');
       if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
       const health = await growCluster(steps, course);
-      const pods = await awaitReadyPods(survey, true);
+      const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
       const state = judgeOutcome(health, preview.voters.wanted);
       if (state === 'done') {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
       await record.end(state !== 'done', true);
-      const report = withPodStates(incidentReport(journal, state, health), survey, pods);
+      const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
+      const report = { ...incident, risks: [...returned, ...incident.risks] };
       await keepReport(report, options.tool);
       return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
     } catch (error) {
