@@ -10,12 +10,14 @@ import { readRecords } from '../../../../src/engine/operations/change/records.ts
 import { placesBeside } from '../../../../src/engine/sites/record-places.ts';
 import type { HostServer } from '../../../../src/engine/sites/servers/find-server.ts';
 import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 import { localHost } from '../../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const IDS = ['n1', 'n2', 'n3'];
 
 describe('the record of a change on its hosts', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   let root: string;
   let warnings: string[];
 
