@@ -236,5 +236,6 @@ export const CASES_ELSEWHERE: Readonly<Record<string, readonly [file: string, ti
     'kubeadm',
     'brings it back from a lagging survivor, after the two other hosts were reinstalled',
   ],
+  'recover status': ['second-operator', 'takes no new write back without a warning, whoever undoes the run'],
   'recover undo': ['recover-run', 'recovers from the last survivor, and undoes that'],
 };
