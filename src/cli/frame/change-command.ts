@@ -21,6 +21,9 @@ export const changeFlags = {
   }),
 };
 
+/** The answer of a change. With `--execute`, it says whether this command has changed anything. */
+export type Executed<T> = T & { readonly changed?: boolean };
+
 /** A change that the operator has requested. */
 export interface ConsentRequest {
   readonly execute: boolean;

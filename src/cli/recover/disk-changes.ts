@@ -5,7 +5,7 @@ import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { type OnStep, type Prepared, toRefusal, reportedStep } from '../../engine/operations/install/run-steps.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { isLabMember, refusalFindings } from './after-apply.ts';
-import { consentTo, executeFlags } from '../frame/change-command.ts';
+import { consentTo, executeFlags, type Executed } from '../frame/change-command.ts';
 import { withPartialResult } from '../frame/failure.ts';
 import type { Style } from '../render/style.ts';
 import { type Command, commandText, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';
@@ -78,6 +78,11 @@ export class DiskChanges<Report extends ApplyReport | UndoReport> {
 
   get answer(): Report {
     return this.answerWith(this.disks);
+  }
+
+  /** The answer after `settle` has returned null. */
+  get result(): Executed<Report> {
+    return { ...this.answer, changed: this.changed.length > 0 };
   }
 
   *lines(style: Style): Generator<string> {

@@ -14,7 +14,8 @@ export function* runbookLines(
   const { state, title, next } = standing;
   const over = standing.steps.filter(({ state }) => state === 'done' || state === 'skipped').length;
   const isStopped = findings.some(({ severity }) => severity === 'error');
-  yield* head(style, isStopped ? 'STOPPED' : capitals(state), title, `${over} of ${steps.length} steps done`);
+  const verdict = capitals(state === 'done' && standing.changed === false ? 'already-done' : state);
+  yield* head(style, isStopped ? 'STOPPED' : verdict, title, `${over} of ${steps.length} steps done`);
   yield* table(style, standing.steps, [
     { header: '', cell: (row) => String(standing.steps.indexOf(row) + 1), align: 'right' },
     { header: 'STEP', cell: (row) => row.id },

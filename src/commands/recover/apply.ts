@@ -12,7 +12,7 @@ import {
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { othersFlags } from '../../cli/recover/asking-others.ts';
 import { CaseCommand, backupFlags, caseFlags, planArg } from '../../cli/recover/case-command.ts';
-import { changeFlags } from '../../cli/frame/change-command.ts';
+import { changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { type Disk, DiskChanges, locateDisks } from '../../cli/recover/disk-changes.ts';
 import { applyLines } from '../../cli/render/apply.ts';
 import { warningLines } from '../../cli/render/screen.ts';
@@ -30,7 +30,7 @@ import { command, type Command, formatCommand, withFlags } from '../../engine/mo
 import { isOnHost, sourceOnHost } from '../../engine/operations/install/plan/source-place.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 
-export default class RecoverApply extends CaseCommand<ApplyReport> {
+export default class RecoverApply extends CaseCommand<Executed<ApplyReport>> {
   static override summary = 'Back up the data and apply the plan';
   static override description = `Changes the data of a stopped member as recover plan described, so that it can start
 without the lost members. Without --execute, this command only previews the change. With --execute, you must confirm
@@ -65,7 +65,7 @@ original data.`;
     ...changeFlags,
   };
 
-  protected async execute(): Promise<Answer<ApplyReport>> {
+  protected async execute(): Promise<Answer<Executed<ApplyReport>>> {
     const { args, flags } = await this.parse(RecoverApply);
     const overrides = this.checkOverrides(OVERRIDES['recover apply']);
     if (flags.into !== undefined && !isOnHost(flags.into) && parseHostPath(flags.into) !== null)
@@ -120,7 +120,7 @@ original data.`;
         screen: (style) => [...preview.screen(style), ...warningLines(warnings, style)],
       };
     }
-    const { answer } = changes;
+    const answer = changes.result;
     const steps = [
       ...startWords(plan, answer.result === answer.dataDir ? null : answer.result),
       verify === null ? verifyByHand(plan) : formatCommand(verify),

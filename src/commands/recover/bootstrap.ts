@@ -9,7 +9,7 @@ import {
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, shortestPlanName, planInCase, backupFlags, caseFlags } from '../../cli/recover/case-command.ts';
 import { othersFlags } from '../../cli/recover/asking-others.ts';
-import { changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { changeFlags, consentTo, executeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { factFlags, planBasis, refuseWithoutSource, surveyAndPick } from '../../cli/recover/survey-pick.ts';
 import { givenFlags, placeArg } from '../../cli/flags/common.ts';
 import { originals, placeFlags } from '../../cli/flags/places.ts';
@@ -42,7 +42,7 @@ export interface BootstrapReport {
   apply: ApplyReport;
 }
 
-export default class RecoverBootstrap extends CaseCommand<BootstrapReport> {
+export default class RecoverBootstrap extends CaseCommand<Executed<BootstrapReport>> {
   static override summary = 'Pick, plan and apply in one command';
   static override description = `Use this command when only one data directory is left. Without --execute, it previews
 the plan and shows anything that blocks it. With --execute, you must confirm with the cluster id.
@@ -70,7 +70,7 @@ data.`;
     ...factFlags,
   };
 
-  protected async execute(): Promise<Answer<BootstrapReport>> {
+  protected async execute(): Promise<Answer<Executed<BootstrapReport>>> {
     const { args, flags } = await this.parse(RecoverBootstrap);
     const lifted = this.checkOverrides(OVERRIDES['recover bootstrap']);
     const places = listPlaces(args.place, flags.from);
@@ -128,7 +128,7 @@ data.`;
     const apply = await prepared.run(this.showSteps(['backup', 'build', 'check', 'swap']));
     const verify = await verifyCommand(plan, shortestPlanName(planFile, caseDir, flags.case));
     return {
-      data: { plan, planFile, apply },
+      data: { plan, planFile, apply, changed: apply.state !== 'already-applied' },
       findings: [...outcome.findings, ...resultFindings(plan)],
       findingsDecide: false,
       next: verify === null ? [] : [verify],

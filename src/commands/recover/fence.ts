@@ -7,11 +7,11 @@ import { fence, type FenceReport } from '../../engine/operations/install/fence.t
 import { caseDirectories, planFiles } from '../../engine/operations/install/case/case-files.ts';
 import { givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { command } from '../../engine/model/command.ts';
-import { changeFlags } from '../../cli/frame/change-command.ts';
+import { changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { siteOf } from '../../cli/recover/data-site.ts';
 import { REAL_WORLD } from '../../engine/operations/install/world.ts';
 
-export default class RecoverFence extends CaseCommand<FenceReport> {
+export default class RecoverFence extends CaseCommand<Executed<FenceReport>> {
   static override summary = 'Keep an old member from starting again';
   static override description = `An old member that comes back after a recovery can disturb the new cluster, or re-form
 the old one with other old members.
@@ -43,7 +43,7 @@ It refuses to fence a directory that a running server is using, or the data that
     execute: changeFlags.execute,
   };
 
-  protected async execute(): Promise<Answer<FenceReport>> {
+  protected async execute(): Promise<Answer<Executed<FenceReport>>> {
     const { args, flags } = await this.parse(RecoverFence);
     // None of its refusals can be overridden safely.
     this.checkOverrides([]);
@@ -57,7 +57,7 @@ It refuses to fence a directory that a running server is using, or the data that
     // The plan found here belongs to another cluster: this disk is not part of its case.
     if (plan !== null && report.planId === null) this.keepIn(null);
     return {
-      data: report,
+      data: { ...report, ...(flags.execute && { changed: report.state === 'fenced' || report.state === 'lifted' }) },
       next: report.state === 'preview' ? [again] : [],
       screen: (style) => fenceLines(report, lift, style),
     };

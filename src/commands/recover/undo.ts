@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, type OpenedPlan, caseFlags, planArg } from '../../cli/recover/case-command.ts';
-import { changeFlags } from '../../cli/frame/change-command.ts';
+import { changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { DiskChanges, type DisksOfPlan, locateDisks } from '../../cli/recover/disk-changes.ts';
 import { undoableLines, undoLines } from '../../cli/render/apply.ts';
 import { EXIT, RefusedError } from '../../engine/errors.ts';
@@ -38,7 +38,7 @@ interface UndoList {
 /** The requested plan, the command as it was given, and the plan's disks. */
 type Asked = { plan: RecoveryPlan; given: ToolCommand<'recover undo'>; caseDir: string | null; disks: DisksOfPlan };
 
-export default class RecoverUndo extends CaseCommand<UndoReport | UndoList | RunUndoReport> {
+export default class RecoverUndo extends CaseCommand<Executed<UndoReport> | UndoList | RunUndoReport> {
   static override summary = 'Restore the data as it was before recover run or recover apply';
   static override description = `After recover run, this puts the old data and settings back on every host, and starts
 the servers that were running before. If you name the hosts, it undoes their last run, even if someone else started it.
@@ -71,7 +71,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     ...changeFlags,
   };
 
-  protected async execute(): Promise<Answer<UndoReport | UndoList | RunUndoReport>> {
+  protected async execute(): Promise<Answer<Executed<UndoReport> | UndoList | RunUndoReport>> {
     const { args, flags } = await this.parse(RecoverUndo);
     const overrides = this.checkOverrides(OVERRIDES['recover undo']);
     const run = args.plan === undefined && flags.data === undefined ? await openRun(flags) : null;
@@ -109,7 +109,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     });
     if (preview !== null) return preview;
     return {
-      data: changes.answer,
+      data: changes.result,
       next: [
         command(
           'inspect member',

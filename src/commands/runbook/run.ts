@@ -116,7 +116,8 @@ recorded in the journal.`;
     } finally {
       journal.close();
     }
-    const standing = runbookReport(runbook, journal.events);
+    const changed = journal.events.slice(events.length).some(({ event }) => event !== 'run');
+    const standing = { ...runbookReport(runbook, journal.events), changed };
     const resume = again(journal.events);
     if (failure === null) return answerWith(standing, [], standing.next === null ? [] : [resume]);
     const isAsking = failure instanceof DeclinedError;

@@ -1,6 +1,6 @@
 import { repoFlag, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
+import { ChangeCommand, changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { capitals, findingLines, head, table } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
@@ -20,7 +20,7 @@ const REASONS: Readonly<Record<KeepReason, string>> = {
   unexplained: 'keep: see the finding below',
 };
 
-export default class SnapshotPrune extends ChangeCommand<PruneData> {
+export default class SnapshotPrune extends ChangeCommand<Executed<PruneData>> {
   static override summary = 'Remove old backups from a repository';
   static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that
 only they need. It never removes anything that is needed to restore the newest intact backup. A snapshot counts for
@@ -40,7 +40,7 @@ Without --execute, this command only previews the change.`;
     execute: changeFlags.execute,
   };
 
-  protected async execute(): Promise<Answer<PruneData>> {
+  protected async execute(): Promise<Answer<Executed<PruneData>>> {
     const { flags } = await this.parse(SnapshotPrune);
     const { keep, 'keep-within': keepWithinMs, 'remove-unexplained': removesUnexplained, execute: act } = flags;
     const repo = requireRepo(flags);
@@ -70,7 +70,7 @@ Without --execute, this command only previews the change.`;
     const { objects, bytes } = report.removed;
     const state = act ? 'done' : 'preview';
     return {
-      data: { state, repository: repo, ...report },
+      data: { state, repository: repo, ...report, ...(act && { changed: objects > 0 || report.joined > 0 }) },
       findings,
       next: act || objects === 0 ? [] : [again],
       screen: (style) => [

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
+import { ChangeCommand, changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { refuseCredentials } from '../../cli/cluster/client-environment.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
 import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
@@ -36,7 +36,7 @@ import { explainDenial } from '../../engine/system/denial.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
 
-export default class SnapshotRestore extends ChangeCommand<RestoreData> {
+export default class SnapshotRestore extends ChangeCommand<Executed<RestoreData>> {
   static override summary = 'Restore a snapshot into a new data directory';
   static override description = `Creates the data directory of a one-member cluster with new ids. To restore all hosts
 in one step, use recover run with --snapshot or --repo instead. The command accepts snapshots of etcd, Consul, Nomad,
@@ -83,7 +83,7 @@ hosts.`;
     execute: changeFlags.execute,
   };
 
-  protected async execute(): Promise<Answer<RestoreData>> {
+  protected async execute(): Promise<Answer<Executed<RestoreData>>> {
     const { args, flags } = await this.parse(SnapshotRestore);
     const overrides = this.checkOverrides(OVERRIDES['snapshot restore']);
     requireFileOrRepo(args.snapshot !== undefined, flags);
@@ -127,6 +127,7 @@ hosts.`;
     return {
       data: {
         ...report,
+        ...(flags.execute && { changed: true }),
         snapshot: withShownTime(report.snapshot),
         ...(report.replay && { replay: { ...report.replay, edge } }),
       },

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { ChangeCommand, changeFlags, consentTo, executeFlags, type Executed } from '../../cli/frame/change-command.ts';
+import { whileLocked } from '../../cli/cluster/changes.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { head } from '../../cli/render/screen.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
@@ -19,7 +20,7 @@ interface UpgradeEnableReport {
 
 const TIMEOUT_MS = 10_000;
 
-export default class UpgradeEnable extends ChangeCommand<UpgradeEnableReport> {
+export default class UpgradeEnable extends ChangeCommand<Executed<UpgradeEnableReport>> {
   static override summary = 'Enable new features after all members are upgraded';
   static override description = `This is the last step of an upgrade. etcd, Consul, Nomad and Vault enable new features
 automatically, so for them the command only checks that they have done so.
@@ -33,16 +34,18 @@ old-member if a member does not support the new features.`;
   static override commonFlags = ['host', 'statefulset', 'endpoint', 'execute', 'confirm'];
   static override flags = { ...changeFlags, ...liveFlags };
 
-  protected async execute(): Promise<Answer<UpgradeEnableReport>> {
+  protected async execute(): Promise<Answer<Executed<UpgradeEnableReport>>> {
     const { flags } = await this.parse(UpgradeEnable);
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-    return withCluster(flags, async ({ cluster, isLab, connection }) => {
+    return withCluster(flags, async (opened) => {
+      const { cluster, isLab, connection } = opened;
       const version = await versionInUse(cluster, timeoutMs, REAL_CLOCK);
       const raising = cluster.raising?.();
       const level = (await raising?.level({ timeoutMs })) ?? null;
-      const answer = (state: UpgradeEnableReport['state'], text: string): Answer<UpgradeEnableReport> => ({
+      const answer = (state: UpgradeEnableReport['state'], text: string): Answer<Executed<UpgradeEnableReport>> => ({
         data: {
           state,
+          ...(flags.execute && { changed: state === 'done' }),
           version,
           featureLevel: level === null ? null : state === 'done' ? level.supported : level.current,
           nextLevel: state === 'preview' && level !== null ? level.supported : null,
@@ -52,14 +55,17 @@ old-member if a member does not support the new features.`;
       if (raising === undefined || level === null || level.current >= level.supported)
         return answer('already', `every member runs ${version}, with all its features`);
       const change = `feature level ${level.current} to ${level.supported}; no member can go back to an older version`;
-      const { clusterId } = await cluster.memberList({ timeoutMs });
+      const list = await cluster.memberList({ timeoutMs });
+      const { clusterId } = list;
       const severe = 'no member can go back to an older version afterwards';
       const preview = answer('preview', change);
       const consent = await consentTo({ ...flags, clusterId, isLab, severe, preview: preview.screen });
       const again = command('upgrade enable', [], connection);
       if (consent === 'preview') return { ...preview, next: [withFlags(again, executeFlags(clusterId, !isLab))] };
-      this.changing(again);
-      await raising.raise(level.supported, { changeId: randomUUID(), timeoutMs });
+      await whileLocked(opened, list, { command: 'upgrade enable', kind: null, lock: 'optional' }, () => {
+        this.changing(again);
+        return raising.raise(level.supported, { changeId: randomUUID(), timeoutMs });
+      });
       return answer('done', `every member runs ${version}, with all its features`);
     });
   }

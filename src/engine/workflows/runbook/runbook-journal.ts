@@ -125,6 +125,8 @@ export interface StepReport {
 export interface RunbookReport {
   readonly title: string;
   readonly state: 'preview' | 'partial' | 'done';
+  /** Whether this command has worked on a step. It is set with `--execute`. */
+  readonly changed?: boolean;
   readonly steps: readonly StepReport[];
   /** The step that comes next; null when all are done. */
   readonly next: string | null;
