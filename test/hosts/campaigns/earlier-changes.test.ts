@@ -56,7 +56,7 @@ describe(`changes on hosts beside ${SALVAGE_RELEASE}, which keeps no record ther
 
   it('puts right a drill in which that release was killed', async () => {
     const keys = await writeKeys(bed(), 'own', 3);
-    const [line = ''] = (await succeed('drill', onHosts('drill run quorum-loss-3 --skip-rehearsal', OLD))).next;
+    const [line = ''] = (await succeed('drill', onHosts('drill run quorum-loss-3', OLD))).next;
     const running = begin('drill', line.replace(NEW, OLD));
     await appears('drill/drills/history/hosts.run/journal.ndjson', '"recovering"');
     await running.killGroup();
