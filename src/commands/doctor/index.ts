@@ -101,8 +101,6 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       const { cluster, isLab, connection } = opened;
       const [found, verdict] = await this.look(opened, true);
       const others = await findChanges(opened, found.list);
-      // A server that another command has stopped needs no repair.
-      const next = others.isRunning ? [] : [...others.next, ...verdict.next];
       const report = buildReport(cluster.kind, found, verdict, false);
       const preview = (style: Style): Lines => doctorLines(report, [], style);
       const request = { ...flags, clusterId: found.list.clusterId, isLab, severe: whySevere(found.cures), preview };
@@ -110,7 +108,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
         return {
           kind: cluster.kind,
           list: found.list,
-          answer: withChanges(doctorAnswer(report, withoutRepeats(next), verbose), others),
+          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others), verbose), others),
         };
       // Defragmenting replaces the file at the path of the database.
       await (await import('../../engine/operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
@@ -157,7 +155,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     { diagnosis, hosts, ...found }: Investigation,
     others: OtherChanges,
   ): InspectorError {
-    const next = others.isRunning ? [] : withoutRepeats([...others.next, ...found.next]);
+    const next = chooseNext(found.next, others);
     const { json, quiet, verbose } = this.globals;
     this.clearProgress();
     if (diagnosis !== null && diagnosis.servers.length > 0) Object.assign(error, { hint: diagnosis.repair });
@@ -178,8 +176,14 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
   }
 }
 
-function withoutRepeats(commands: readonly Command[]): Command[] {
-  return [...new Map(commands.map((each) => [formatCommand(each), each])).values()];
+/**
+ * A server that a running command has stopped needs no repair. Any unfinished change but a recovery is continued after the
+ * repair, because it may need a healthy cluster.
+ */
+function chooseNext(repairs: readonly Command[], { isRunning, next }: OtherChanges): Command[] {
+  const recoveries = next.filter((each) => 'id' in each && each.id === 'recover run');
+  const all = isRunning ? [] : [...recoveries, ...repairs, ...next];
+  return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
 }
 
 function executeCommand({ list, cures }: Examination, connection: ConnectionFlags): Command {

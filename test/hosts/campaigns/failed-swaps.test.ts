@@ -60,7 +60,7 @@ describe('a host that fails while its data is changed, and an operator who goes 
     await previewAndExecute(bed(), 'recover', ['--case', 'new', '--skip-rehearsal']);
     const late = await bed().cli(undo);
     assert.equal(late.code, 4, late.stdout + late.stderr);
-    assert.match(late.stderr, /since this undo was interrupted/);
+    assert.match(late.stderr, /other-plan: another command has changed the data/);
     assert.deepEqual(await bed().readAll(3), keys);
 
     assert.equal((await bed().cli(undo.map((word) => (word === data.caseDir ? 'new' : word)))).code, 0);
