@@ -18,6 +18,14 @@ export function possibleVoters({ members }: MemberList): LiveMember[] {
 }
 
 /**
+ * Whether a leader that has just proved its majority calls itself unhealthy. Vault's autopilot can stop updating its
+ * reports when a node regains the leadership.
+ */
+export function hasStaleLeader(list: MemberList): boolean {
+  return list.leader !== null && !hasLiveLeader(list);
+}
+
+/**
  * Reads the members for a command that needs a leader. If there is none although a majority may be running, it reads
  * them again, until about half of the timeout has passed. The last read decides, so the result may have no leader.
  */

@@ -29,6 +29,7 @@ export type RunStep =
   | 'apply'
   | 'restore'
   | 'block'
+  | 'step-down'
   | 'start'
   | 'verify'
   | 'restart-clients'

@@ -4,6 +4,7 @@ import { commandText, placeholder } from '../../model/command.ts';
 import { counted, showList } from '../../model/measure-words.ts';
 import { observed, unknown } from '../fact.ts';
 import { findExpectedMember } from '../identify.ts';
+import { hasStaleLeader } from '../election.ts';
 import { isNeededForMajority } from '../may-stop.ts';
 import { mayServe } from '../unsettled.ts';
 import { type Health, judgeHealth } from '../verdicts.ts';
@@ -171,6 +172,12 @@ function refuseRepeatedStart(
  * and stays unhealthy, and the run has nothing else to do, a person has to choose between a restart and new data.
  */
 function refuseIdleStart(notes: Deliberation, cluster: ServingCluster, hosts: readonly HostDecision[]): Draft | null {
+  if (hasStaleLeader(cluster.list)) {
+    notes.risks.push(
+      'The leader calls itself unhealthy, so its reports are out of date. If that lasts, the run asks it to step down.',
+    );
+    return null;
+  }
   const isIdle = (host: HostFacts): boolean => {
     const member = cluster.hosts.includes(host) ? findMember(cluster.list, host) : undefined;
     return member !== undefined && !member.healthy && (member.lag ?? 0) === 0;

@@ -20,6 +20,7 @@ const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
   restore: 'restore the snapshot',
   fence: 'keep the old member from starting',
   block: 'block the old voters',
+  'step-down': 'move the leadership',
   start: 'start the service',
   verify: 'verify the result',
   'restart-clients': 'restart the clients',

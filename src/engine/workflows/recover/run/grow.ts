@@ -1,9 +1,10 @@
 import { findStateDifference } from '../../../cluster/compare-states.ts';
+import { hasStaleLeader } from '../../../cluster/election.ts';
 import { provenMember } from '../../../cluster/identify.ts';
 import { findSilentOn } from '../../../cluster/observe.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
-import { mayHaveFiles, provenCluster } from '../../../cluster/view.ts';
+import { mayHaveFiles, provenCluster, type ServedCluster } from '../../../cluster/view.ts';
 import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { finishInterruptedChange } from '../../../sites/data.ts';
 import { HostError } from '../../../sites/host.ts';
@@ -31,6 +32,8 @@ import type { SurveyedHost } from './survey.ts';
 const CALL_MS = 5000;
 const HEAD_START_MS = 45_000;
 const SETTLE_MS = 60_000;
+/** A new leader has made its first reports after this time. */
+const STALE_MS = 15_000;
 
 /** Brings every host of the course into the cluster, one at a time, and judges the cluster afterwards. */
 export async function growCluster(steps: Steps, course: Course): Promise<Health> {
@@ -42,8 +45,7 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   const isDisturbed = steps.journal.rebuild !== null || hostsWith(course, 'keep').length === 0;
   const first = course.hosts.filter(({ stopsFirst }) => stopsFirst).map(({ host }) => host);
   // A member of the cluster that is kept waits for its turn, because the majority may need it.
-  const isOutside = (host: SurveyedHost): boolean =>
-    provenCluster(host) === null || hostsWith(course, 'keep').length === 0;
+  const isOutside = (host: SurveyedHost): boolean => provenCluster(host) === null || course.health === null;
   const strays = isRebuilt
     ? []
     : joiners.filter((host) => ((isDisturbed && isOutside(host)) || first.includes(host)) && !isUnderWay(steps, host));
@@ -51,6 +53,7 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
   await steps.stop(strays);
 
+  if (course.health !== null) await replaceStaleLeader(steps, members);
   await startMembers(steps, course);
   await withCluster(steps, members, (cluster) => listMembers(cluster));
   steps.noteServing();
@@ -69,6 +72,25 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
     await restartClients(steps, [host]);
   }
   return checkMembers(steps, members, starters);
+}
+
+/** Under a leader whose reports are out of date, no member would ever be seen to be healthy. */
+async function replaceStaleLeader(steps: Steps, members: readonly SurveyedHost[]): Promise<void> {
+  const serving = members.filter((host) => provenCluster(host) !== null);
+  if (!serving.some((host) => hasStaleLeader((provenCluster(host) as ServedCluster).list))) return;
+  await withCluster(steps, serving, async (cluster) => {
+    const isFresh = async (): Promise<boolean> => !hasStaleLeader(await listMembers(cluster));
+    if (await waitUntil(isFresh, { timeoutMs: STALE_MS, intervalMs: 1000 })) return;
+    const list = await listMembers(cluster);
+    const successor = serving
+      .map((host) => findMember(list, host))
+      .find((member) => member?.isLeader === false && member.role === 'voter');
+    if (successor === undefined) return;
+    await steps.take('step-down', null, async () => {
+      const { leader } = await cluster.transferLeadership(successor.id, { timeoutMs: SETTLE_MS });
+      return `${nameOf(list, leader)} leads`;
+    });
+  });
 }
 
 /** The members start together, because none of them may get a leader before the others have started. */
