@@ -94,10 +94,13 @@ async function replaceStaleLeader(steps: Steps, members: readonly SurveyedHost[]
 }
 
 /** The members start together, because none of them may get a leader before the others have started. */
-async function startMembers(steps: Steps, { hosts }: Course): Promise<void> {
+async function startMembers(steps: Steps, { hosts, health }: Course): Promise<void> {
+  // A server that already runs beside a serving cluster has nothing to load. It finds the leader soon, or never.
+  const isAdrift = ({ isRunning, state }: SurveyedHost): boolean =>
+    health !== null && isRunning && state?.state === 'no-leader';
   const start = ({ host }: HostCourse): Promise<void> =>
     steps.take('start', host, async () => {
-      await startServers([host.server], steps.startOptions);
+      await startServers([host.server], { ...steps.startOptions, ...(isAdrift(host) && { timeoutMs: SETTLE_MS }) });
       return 'on its own data';
     });
   const starters = hosts.filter(({ action }) => action === 'start');
