@@ -9,6 +9,7 @@ import { findOtherChanges } from '../../../../src/engine/operations/change/notic
 import { readRecords } from '../../../../src/engine/operations/change/records.ts';
 import { placesBeside } from '../../../../src/engine/sites/record-places.ts';
 import type { HostServer } from '../../../../src/engine/sites/servers/find-server.ts';
+import { findMissingEvents, recordedPlan } from '../../../../src/engine/workflows/upgrade/upgrade-record.ts';
 import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 import { localHost } from '../../../helpers/local-host.ts';
@@ -136,5 +137,22 @@ describe('the judgment of a record', () => {
     assert.deepEqual(withRecordedRemoval(whole('n1', 'n2'), 'thrid', removing).removedIds, []);
     assert.deepEqual(withRecordedRemoval(whole(...IDS), 'third', removing).removedIds, []);
     assert.deepEqual(withRecordedRemoval(whole('m1'), 'third', removing).removedIds, []);
+  });
+});
+
+describe('a record of format 1', () => {
+  it('gives the plan and the journal of its upgrade', async () => {
+    const text = fs.readFileSync(new URL('../../../../fixtures/cases/records/upgrade.json', import.meta.url), 'utf8');
+    const place = {
+      name: 'nomad-2',
+      read: async () => new Map([['upgrade.json', text]]),
+      write: async () => assert.fail('reading must not write'),
+    };
+    const records = await readRecords([place]);
+    const record = records.found.upgrade as ChangeRecord;
+    assert.deepEqual([record.isOpen, record.steps], [true, ['stop nomad-2.global']]);
+    assert.equal(recordedPlan(record)?.members.length, 3);
+    const events = findMissingEvents(records, record.id, []).map(({ event }) => event);
+    assert.deepEqual(events, ['run', 'restart', 'failed']);
   });
 });
