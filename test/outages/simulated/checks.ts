@@ -1,7 +1,6 @@
 // The promises that the simulator checks. They look at the world itself, and not at what the tool has observed.
 import { findHostToStop } from '../../../src/engine/cluster/may-stop.ts';
 import { type Decision, hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
-import type { Health } from '../../../src/engine/cluster/verdicts.ts';
 import * as causes from '../../../src/engine/model/causes.ts';
 import type { Diagnosis } from '../../../src/engine/model/troubles.ts';
 import { listMembers, observeWorld } from './present.ts';
@@ -16,6 +15,11 @@ export type Promised =
   | 'equal-members'
   | 'agreement'
   | 'ends'
+  | 'one-change'
+  | 'own-cluster'
+  | 'next-accepted'
+  | 'repeatable'
+  | 'no-crash'
   | 'no-needless-alarm';
 
 export class Violation extends Error {
@@ -78,8 +82,8 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
     agree(DISPUTED.includes(cause));
 }
 
-/** Takes note of the world before a run. The returned function checks it afterwards, and returns the writes given up. */
-export function watchRun(world: World, decision: Decision, wasChosen: boolean): (health: Health | null) => string[] {
+/** Takes note of the world before a run. The returned function checks it afterwards. */
+export function watchRun(world: World, decision: Decision, wasChosen: boolean): (end: 'done' | 'partial' | 'failed') => void {
   const held = acknowledgedOn(world, world.reachable);
   const serving = world.machines.filter(({ leader }) => leader !== null && acknowledgedOn(world, [leader]).length > 0);
   const clusters = Math.max(1, world.leaders.length);
@@ -94,9 +98,9 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
     'unread-claims',
     'it is rebuilt, although claims of voters are unread',
   );
-  return (health) => {
+  return (end) => {
     const members = world.machines.filter(({ leader }) => leader !== null);
-    const left = acknowledgedOn(world, health === null ? world.reachable : members);
+    const left = acknowledgedOn(world, end === 'failed' ? world.reachable : members);
     const gone = held.filter((key) => !left.includes(key));
     const copied = world.reachable.flatMap(({ kept }) => kept.flatMap((disk) => world.keysOn(disk)));
     demand(
@@ -112,8 +116,7 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
     demand(world.leaders.length <= clusters, 'serving-majority', 'the run has forked the cluster');
     demand(serving.length === 0 || members.length > 0 || wasChosen, 'serving-majority', 'the cluster no longer serves');
     // Only etcd can show a difference that was there before, and that the logs do not have.
-    if (health?.verdict === 'healthy' && (world.isEtcd || wereEqual))
+    if (end === 'done' && (world.isEtcd || wereEqual))
       demand(areEqual(members), 'equal-members', 'healthy members differ');
-    return gone;
   };
 }

@@ -1,45 +1,60 @@
-// npm run test:outages -- [--seeds 1-20000] [--story 3/lag:3,force:3] [--product vault] [--pods]
+// npm run test:outages -- [--seeds 1-20000] [--job upgrade] [--story 3/lag:3,force:3] [--product vault] [--pods]
+//   [--events 0] [--plant stale-case]
 import { parseArgs } from 'node:util';
 import { parseStory } from '../story.ts';
-import { drawPodStory } from './pods.ts';
-import { type Outcome, simulate } from './simulate.ts';
-import type { ProductName } from './world.ts';
+import { loadSimulator } from './bundle.ts';
+import { FAULTS } from './faults.ts';
+import type { Choices, Outcome } from './simulate.ts';
 
+const text = { type: 'string' } as const;
 const { values } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '1-20000' },
-    story: { type: 'string' },
-    product: { type: 'string' },
+    seeds: { ...text, default: '1-20000' },
+    job: text,
+    story: text,
+    product: text,
+    events: text,
+    plant: text,
     pods: { type: 'boolean' },
   },
 });
 const [from = 1, to = from] = values.seeds.split('-').map(Number);
-const story = values.story === undefined ? undefined : parseStory(values.story, values.pods);
+const faults = FAULTS.filter(({ id }) => id === values.plant);
+if (values.plant !== undefined && faults.length === 0)
+  throw new Error(`${values.plant} is not one of the faults ${FAULTS.map(({ id }) => id).join(', ')}`);
+const choices = {
+  job: values.job,
+  story: values.story === undefined ? undefined : parseStory(values.story, values.pods),
+  product: values.product,
+  inPods: values.pods,
+  events: values.events === undefined ? undefined : Number(values.events),
+  planted: values.plant,
+} as Choices;
 
+const { simulate } = await loadSimulator(faults);
 const outcomes: Omit<Outcome, 'trail'>[] = [];
 for (let seed = from; seed <= to; seed++) {
-  const { trail, ...outcome } = await simulate(
-    seed,
-    story ?? (values.pods ? drawPodStory(seed) : undefined),
-    values.product as ProductName | undefined,
-  );
+  const { trail, ...outcome } = await simulate(seed, choices);
   const { title, violation } = outcome;
-  if (from === to) console.log([title, ...trail].join('\n  '));
+  if (from === to) console.log([title, ...trail].join('\n'));
   if (violation !== null) console.log(`${violation.promise}: ${title}: ${violation.message}`);
   outcomes.push(outcome);
 }
 
-const count = (isSo: (outcome: (typeof outcomes)[number]) => boolean): number => outcomes.filter(isSo).length;
-const failed = count(({ violation }) => violation !== null);
-console.log(
-  `repaired without a question: ${count(({ isRepaired, questions }) => isRepaired && questions.length === 0)}`,
-);
-console.log(`repaired after a question: ${count(({ isRepaired, questions }) => isRepaired && questions.length > 0)}`);
-console.log(`left to a snapshot: ${count(({ isRepaired, violation }) => !isRepaired && violation === null)}`);
-console.log(`with a needless question: ${count(({ needlessQuestions }) => needlessQuestions > 0)}`);
-console.log(`with a needless warning: ${count(({ needlessWarnings }) => needlessWarnings > 0)}`);
-console.log(
-  `with a note that a log was not compared, and nothing lost: ${count(({ needlessNotes }) => needlessNotes > 0)}`,
-);
+for (const job of new Set(outcomes.map((outcome) => outcome.job).sort())) {
+  const all = outcomes.filter((outcome) => outcome.job === job);
+  console.log(`${job}: ${all.length}, of which ${all.filter(({ hadUnrest }) => hadUnrest).length} were disturbed`);
+}
+const calm = outcomes.filter(({ job, hadUnrest }) => job === 'recovery' && !hadUnrest);
+const count = (what: string, isSo: (outcome: (typeof outcomes)[number]) => boolean): void =>
+  console.log(`  ${what}: ${calm.filter(isSo).length}`);
+console.log('of the recoveries that were not disturbed:');
+count('repaired without a question', ({ isRepaired, questions }) => isRepaired && questions.length === 0);
+count('repaired after a question', ({ isRepaired, questions }) => isRepaired && questions.length > 0);
+count('left to a snapshot', ({ isRepaired, violation }) => !isRepaired && violation === null);
+count('with a needless question', ({ needlessQuestions }) => needlessQuestions > 0);
+count('with a needless warning', ({ needlessWarnings }) => needlessWarnings > 0);
+count('with a note that a log was not compared, and nothing lost', ({ needlessNotes }) => needlessNotes > 0);
+const failed = outcomes.filter(({ violation }) => violation !== null).length;
 console.log(`${outcomes.length - failed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -7,7 +7,9 @@ import { InspectorError, UnreadableError } from '../../../src/engine/errors.ts';
 import { HostError } from '../../../src/engine/sites/host.ts';
 import type { LiveCluster } from '../../../src/engine/live/cluster.ts';
 import { type EndpointState, endpointState } from '../../../src/engine/live/endpoint-state.ts';
-import { type MemberList, toleranceOf } from '../../../src/engine/live/member-list.ts';
+import { type LiveMember, type MemberList, toleranceOf } from '../../../src/engine/live/member-list.ts';
+import type { ConfiguredIdentity } from '../../../src/engine/live/join-rules.ts';
+import type { OtherVoter, VoterAnswer } from '../../../src/engine/model/other-voters.ts';
 import { finding } from '../../../src/engine/model/finding.ts';
 import type { MemberReport } from '../../../src/engine/model/member-report.ts';
 import type { LogEntry, MemberReading } from '../../../src/engine/model/reading.ts';
@@ -15,7 +17,7 @@ import { productNamed } from '../../../src/engine/products/index.ts';
 import { hostOf } from '../../../src/engine/system/route.ts';
 import { disk as describeDisk } from '../../engine/workflows/recover/build.ts';
 import { reportWorkload } from './pods.ts';
-import { type Disk, type Entry, lastOf, type Machine, type Member, membersOf, type World } from './world.ts';
+import { copyDisk, type Disk, type Entry, lastOf, type Machine, type Member, membersOf, type World } from './world.ts';
 
 export function observeWorld(world: World, depth: ObserveOptions<Machine>['depth']): Promise<ClusterView<Machine>> {
   const find = (machine: Machine): Machine | InspectorError =>
@@ -32,32 +34,41 @@ export function probesOf(world: World): CostlyProbes<Machine> {
     // Nothing changes while the tool waits, so a pause may skip ahead.
     clock: { nowMs: () => nowMs, pause: async (ms) => void (nowMs += 8 * ms) },
     describe: ({ name }) => ({ name, target: name, dataDir: '/data' }),
-    async readIdentity({ name, configuredName, address, disk }) {
-      const ids = { etcd: null, vault: name, consul: disk?.memberId, nomad: disk?.memberId };
-      return { name: configuredName, id: ids[world.product] ?? null, address };
-    },
+    readIdentity: async (machine) => identityOf(world, machine),
     isRunning: async ({ isRunning }) => isRunning,
     hasFiles: async ({ disk }) => disk !== null,
     readWorkload: () => (world.inPods ? Promise.resolve(reportWorkload(world)) : undefined),
     ask: async (machine) => ask(world, machine),
     open: async ([machine]) => connect(world, machine!),
-    disks: new DiskReader(async (host) => ({ ...(await readDisk(world, host.server)), host })),
+    disks: new DiskReader(async (host) => ({ ...(await readDisk(world, host.name, host.server.disk)), host })),
     readNetwork: async ({ address }, names) => ({
       own: [hostOf(address)],
       resolved: Object.fromEntries(names.map((name) => [name, [name]])),
     }),
     askOthersFrom:
-      async () =>
+      async (machine) =>
       async ({ voters }) =>
-        voters.map(({ id, addresses }) => {
-          const peer = world.machines.find(({ address }) => addresses.includes(address));
-          const answers = peer?.isRunning === true && peer.pod === 'ran' && !peer.isIsolated;
-          return { id, life: answers ? 'unidentified' : 'silent', address: peer?.address ?? null, detail: '' };
-        }),
+        askVoters(world, machine, voters),
   };
 }
 
-function ask({ product }: World, machine: Machine): EndpointState {
+export function identityOf({ product }: World, { name, configuredName, address, disk }: Machine): ConfiguredIdentity {
+  const ids = { etcd: null, vault: name, consul: disk?.memberId, nomad: disk?.memberId };
+  return { name: configuredName, id: ids[product] || null, address };
+}
+
+/** A pod on a lost node can be asked only at its Raft port, where it does not say who it is. */
+export function askVoters(world: World, from: Machine, voters: readonly OtherVoter[]): VoterAnswer[] {
+  return voters.map(({ id, addresses }) => {
+    const peer = world.machines.find(({ address }) => addresses.includes(address));
+    const isSilent = peer?.isRunning !== true || peer.isIsolated || peer.isCut || from.isCut;
+    if (isSilent) return { id, life: 'silent', address: null, detail: '' };
+    const life = peer.pod === 'reported' && peer.disk!.memberId === id ? 'lives' : 'unidentified';
+    return { id, life, address: peer.address, detail: '' };
+  });
+}
+
+export function ask({ product }: World, machine: Machine): EndpointState {
   const { name, leader, disk } = machine;
   if (machine.misses-- > 0) return endpointState(name, { state: 'no-leader', isMute: true });
   const isLeader = leader === machine;
@@ -67,22 +78,29 @@ function ask({ product }: World, machine: Machine): EndpointState {
   return endpointState(name, { state: lastOf(disk!).index === 0 ? 'empty' : 'no-leader', memberId });
 }
 
+/** @param leader If it does not lead, the list is that of a server without a leader. */
 export function listMembers(world: World, leader: Machine): MemberList {
   const disk = leader.disk!;
   const following = world.machines.filter((machine) => machine.leader === leader);
-  const members = membersOf(disk).map(({ id, address }) => ({
-    id,
-    name: world.names.get(id) ?? '',
-    addresses: [address],
-    role: 'voter' as const,
-    isLeader: id === disk.memberId,
-    healthy: following.some((machine) => machine.address === address && (!machine.isStalled || machine === leader)),
-    ...NO_PROGRESS,
-  }));
+  const members = membersOf(disk).map(({ id, address, isLearner }): LiveMember => {
+    const machine = following.find((each) => each.address === address);
+    const healthy = machine !== undefined && (!machine.isStalled || machine === leader);
+    return {
+      id,
+      name: world.names.get(id) ?? '',
+      addresses: [address],
+      role: isLearner === true ? 'learner' : 'voter',
+      isLeader: machine === leader,
+      healthy,
+      ...(world.isEtcd && { hasStarted: world.names.has(id) }),
+      ...NO_PROGRESS,
+      ...(healthy && { matchIndex: lastOf(disk).index, lag: 0, version: machine.version }),
+    };
+  });
   const revisions = new Set(following.map((machine) => machine.disk!.keys.length));
   return {
     clusterId: disk.clusterId,
-    leader: disk.memberId,
+    leader: leader.leader === leader ? disk.memberId : null,
     term: disk.term,
     commitIndex: lastOf(disk).index,
     members,
@@ -113,12 +131,12 @@ export function connect(world: World, { leader, disk }: Machine): LiveCluster {
   return { kind: world.product, ...calls, ...(world.isEtcd && ofEtcd) } as unknown as LiveCluster;
 }
 
-async function readDisk(world: World, { name: label, disk }: Machine) {
+export async function readDisk(world: World, label: string, disk: Disk | null) {
   const place = { label, path: `${label}:/data` };
   const opened =
-    disk!.damage === 'both'
+    disk === null || disk.damage === 'both'
       ? { ...place, kind: 'unreadable', error: new UnreadableError(place.path, 'nothing in it can be read') }
-      : { ...place, kind: 'reading', reading: toReading(world, label, structuredClone(disk!)) };
+      : { ...place, kind: 'reading', reading: toReading(world, label, copyDisk(disk)) };
   // There are no files in which to look for the defaults of Kubernetes.
   const product = productNamed(world.product);
   return examineDisk(
@@ -154,7 +172,7 @@ function toReading(world: World, label: string, disk: Disk): MemberReading {
       return [term, run[0]!.index, run.at(-1)!.index];
     }),
     floor: findFloor(world, disk),
-    configurations: changes.map(({ index, members }) => [index, ...members!.map(({ id }) => id)]),
+    configurations: changes.map(({ index, members }) => [index, ...members!.flatMap(({ id, isLearner }) => (isLearner ? [] : id))]),
     report: {
       ...describeFiles(world, disk),
       confState: describeMembers(world, membersOf(disk), changes.at(-1)?.index ?? 0),
@@ -190,13 +208,14 @@ function describeMembers(
   index: number,
 ): MemberReport['confState'] {
   if (members.length === 0) return null;
-  const listed = members.map(({ id, address }) => ({
+  const listed = members.map(({ id, address, isLearner }) => ({
     id,
     name: isEtcd ? (names.get(id) ?? null) : null,
     addresses: [address],
-    role: 'voter' as const,
+    role: isLearner === true ? ('learner' as const) : ('voter' as const),
   }));
-  return { voters: members.map(({ id }) => id), learners: [], index, pending: false, members: listed };
+  const having = (role: string): string[] => listed.flatMap((member) => (member.role === role ? member.id : []));
+  return { voters: having('voter'), learners: having('learner'), index, pending: false, members: listed };
 }
 
 function describeFiles(world: World, disk: Disk): Partial<MemberReport> {

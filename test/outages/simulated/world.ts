@@ -1,13 +1,17 @@
 // A stand-in for servers and their disks. It follows the rules of Raft for votes and logs, one whole election or
 // replication at a time, and like the real servers it compares entries only by index and term.
 import { comparePositions, quorumOf } from '../../../src/engine/model/raft.ts';
+import type { HostJournal } from '../../../src/engine/sites/data/listing.ts';
+import type { Holder } from '../../../src/engine/sites/transport.ts';
 import type { Prng } from '../../sim/prng.ts';
+import type { Process } from './scheduler.ts';
 
 export type ProductName = 'etcd' | 'consul' | 'vault' | 'nomad';
 
 export interface Member {
   readonly id: string;
   readonly address: string;
+  readonly isLearner?: boolean;
 }
 
 export interface Entry {
@@ -34,15 +38,56 @@ export interface Disk {
   isRestored: boolean;
   /** Whether a forced start has cut its log. */
   wasCut: boolean;
+  /** The keys of the tool itself. */
+  values: Readonly<Record<string, string | undefined>>;
 }
 
-export class Machine {
+export function copyDisk(disk: Disk): Disk {
+  return { ...disk, log: [...disk.log], keys: [...disk.keys] };
+}
+
+/** A change of the data on a host, as its journal there records it. */
+export interface Swap extends Pick<HostJournal, 'name' | 'at' | 'kept' | 'plan' | 'leavesNoFiles'> {
+  state: HostJournal['state'];
+  readonly before: Disk | null;
+  readonly after: Disk | null;
+}
+
+/** With this setting, an empty etcd joins a cluster that has added it, and founds none. */
+export const JOINS_EXISTING = 'joins-existing';
+/** The address at which an empty server of the other products looks for a cluster. */
+export const JOINS_THROUGH = 'retry_join';
+
+/** The old and the new version of an upgrade. */
+export const VERSIONS = {
+  etcd: ['3.5.16', '3.5.17'],
+  consul: ['1.20.1', '1.20.2'],
+  vault: ['1.19.0', '1.19.1'],
+  nomad: ['1.9.3', '1.9.4'],
+} as const;
+
+/** A host or a StatefulSet, as the place of a lock and of records. */
+export class Site {
+  lock: { readonly holder: Holder; readonly process: Process } | null = null;
+  readonly records = new Map<string, string>();
+}
+
+export class Machine extends Site {
   readonly name: string;
   readonly address: string;
   configuredName: string;
   disk: Disk | null = null;
   /** The copies that the tool has kept. */
   readonly kept: Disk[] = [];
+  readonly swaps: Swap[] = [];
+  /** Whether a server has run since the last swap. */
+  isWritten = true;
+  readonly settings = new Map<string, string>();
+  /** The names of the settings that each change has added. */
+  readonly formerSettings = new Map<string, string[]>();
+  /** The version of its program, and that of its last process. */
+  installed = '';
+  version = '';
   isOn = true;
   isRunning = false;
   isCut = false;
@@ -62,9 +107,10 @@ export class Machine {
   /** The message with which its server has ended. */
   lastWords = '';
 
-  constructor(number: number) {
+  constructor(number: number, network: string) {
+    super();
     this.name = `host-${number}`;
-    this.address = `192.0.2.${number}:2380`;
+    this.address = `${network}.${number}:2380`;
     this.configuredName = this.name;
   }
 }
@@ -73,8 +119,14 @@ export const lastOf = ({ log, snapshot }: Disk): { index: number; term: number }
 export const membersOf = ({ log, snapshot }: Disk) =>
   log.findLast(({ members }) => members)?.members ?? snapshot.members;
 
+export const votersOf = (disk: Disk) => membersOf(disk).filter(({ isLearner }) => isLearner !== true);
+
 function termAt({ log, snapshot }: Disk, index: number): number | undefined {
   return index === snapshot.index ? snapshot.term : log[index - snapshot.index - 1]?.term;
+}
+
+function hasVote(machine: Machine, disk: Disk): boolean {
+  return votersOf(disk).some(({ id }) => id === machine.disk!.memberId);
 }
 
 export function append(disk: Disk, content: Omit<Entry, 'index' | 'term'> = {}): void {
@@ -95,12 +147,13 @@ export function compact(disk: Disk, members = membersOf(disk)): void {
 }
 
 export class World {
-  readonly machines: Machine[];
+  readonly machines: Machine[] = [];
   readonly founders: readonly Member[];
   /** The writes that were acknowledged. */
   readonly ledger: string[] = [];
   /** The name that each member has published. */
   readonly names = new Map<string, string>();
+  readonly statefulSet = new Site();
   readonly isEtcd: boolean;
   /** Whether the state is kept in a file, instead of being rebuilt at each start. */
   readonly hasDatabase: boolean;
@@ -111,13 +164,21 @@ export class World {
     size: number,
     readonly chance: Prng,
     readonly inPods = false,
+    private readonly network = '192.0.2',
   ) {
     this.isEtcd = product === 'etcd';
     this.hasDatabase = this.isEtcd || product === 'vault';
-    this.machines = Array.from({ length: size }, (_, at) => new Machine(at + 1));
+    for (let at = 0; at < size; at++) this.addMachine();
     this.founders = this.machines.map((machine) => ({ id: this.newId(machine), address: machine.address }));
     for (const machine of this.machines) machine.disk = this.foundingDisk(machine);
     this.start(...this.machines);
+  }
+
+  addMachine(): Machine {
+    const machine = new Machine(this.machines.length + 1, this.network);
+    [machine.installed] = VERSIONS[this.product];
+    this.machines.push(machine);
+    return machine;
   }
 
   get reachable(): Machine[] {
@@ -139,7 +200,7 @@ export class World {
 
   emptyDisk(memberId: string, clusterId = 'c1'): Disk {
     const snapshot = { index: 0, term: 0, keys: [], members: [] };
-    const marks = { damage: null, isRestored: false, wasCut: false };
+    const marks = { damage: null, isRestored: false, wasCut: false, values: {} };
     return { memberId, clusterId, term: 1, snapshot, log: [], commit: 0, applied: 0, keys: [], ...marks };
   }
 
@@ -163,14 +224,32 @@ export class World {
       if (this.product === 'vault' && machine.disk?.damage === 'log') machine.disk.damage = null;
       machine.lastWords = this.whyNotStarting(machine) ?? '';
       if (machine.lastWords !== '') continue;
-      machine.disk ??= this.isEtcd ? this.foundingDisk(machine) : this.emptyDisk(this.newId(machine));
-      machine.isRunning = true;
+      machine.disk ??= this.firstDisk(machine);
+      Object.assign(machine, { isRunning: true, isWritten: true, version: machine.installed });
     }
     this.settle();
   }
 
-  private whyNotStarting({ disk, isCut }: Machine): string | null {
+  private firstDisk(machine: Machine): Disk {
+    if (!this.isEtcd) return this.emptyDisk(this.newId(machine));
+    return machine.settings.has(JOINS_EXISTING) ? this.addedDisk(machine)! : this.foundingDisk(machine);
+  }
+
+  /** The data of an etcd that a cluster has added, and that has never run. */
+  private addedDisk({ address, isCut }: Machine): Disk | undefined {
+    return this.leaders.flatMap((leader) => {
+      const added = membersOf(leader.disk!).find((each) => each.address === address && !this.names.has(each.id));
+      return added === undefined || isCut || leader.isCut ? [] : this.emptyDisk(added.id, leader.disk!.clusterId);
+    })[0];
+  }
+
+  private whyNotStarting(machine: Machine): string | null {
+    const { disk, isCut, settings } = machine;
     if (disk?.damage != null) return 'panic: invalid database';
+    if (disk === null && settings.has(JOINS_EXISTING))
+      return this.addedDisk(machine) === undefined ? 'error validating peerURLs: member count is unequal' : null;
+    if (this.isEtcd && disk === null && this.machines.indexOf(machine) >= this.founders.length)
+      return "couldn't find local name in the initial cluster configuration";
     const isKnown = this.machines.some((other) => other.isRunning && !other.isCut && other.disk!.keys.length > 0);
     return this.isEtcd && disk === null && !isCut && isKnown ? 'member 1a has already been bootstrapped' : null;
   }
@@ -201,9 +280,9 @@ export class World {
 
   private campaign(candidate: Machine): void {
     const disk = candidate.disk!;
-    const peers = this.peersOf(candidate);
+    const peers = this.peersOf(candidate).filter((peer) => hasVote(peer, disk));
     const voters = peers.filter((peer) => comparePositions(lastOf(peer.disk!), lastOf(disk)) <= 0);
-    if (!peers.includes(candidate) || voters.length < quorumOf(membersOf(disk).length)) return;
+    if (!peers.includes(candidate) || voters.length < quorumOf(votersOf(disk).length)) return;
     disk.term = Math.max(...peers.map((peer) => peer.disk!.term)) + this.chance.pick([1, 1, 2]);
     candidate.leader = candidate;
     candidate.matched.clear();
@@ -218,7 +297,7 @@ export class World {
     const isDeposed = !peers.includes(leader) || peers.some((peer) => peer.disk!.term > disk.term);
     const following = isDeposed ? [] : peers.filter((peer) => peer === leader || this.send(leader, peer));
     for (const machine of this.machines) if (machine.leader === leader) machine.leader = null;
-    if (following.length < quorumOf(membersOf(disk).length)) return false;
+    if (following.filter((peer) => hasVote(peer, disk)).length < quorumOf(votersOf(disk).length)) return false;
     for (const peer of following) {
       const own = peer.disk!;
       peer.leader = leader;
@@ -253,6 +332,7 @@ export class World {
     }
     to.log = [...to.log.filter(({ index }) => index <= shared), ...from.log.filter(({ index }) => index > shared)];
     to.term = from.term;
+    to.values = from.values;
     leader.matched.set(to.memberId, lastOf(from).index);
     return true;
   }
@@ -270,6 +350,61 @@ export class World {
   changeMembers(leader: Machine, members: readonly Member[]): void {
     append(leader.disk!, { members });
     this.settle();
+  }
+
+  /** Lets an empty server join by itself, as those of HashiCorp do. Autopilot gives it its vote later. */
+  admit(leader: Machine, { disk, address, isRunning, isCut }: Machine): boolean {
+    if (!isRunning || isCut || leader.isCut || leader.leader !== leader) return false;
+    const { memberId: id } = disk!;
+    const members = membersOf(leader.disk!);
+    if (members.some((member) => member.id === id)) return true;
+    const others = members.filter((member) => member.address !== address);
+    this.changeMembers(leader, [...others, { id, address, isLearner: true }]);
+    return true;
+  }
+
+  /** Promotes the learners that follow, unless the product leaves that to the operator. */
+  runAutopilot(): void {
+    for (const { leader, disk } of this.isEtcd ? [] : this.machines)
+      if (leader !== null && !votersOf(leader.disk!).some(({ id }) => id === disk!.memberId))
+        this.promote(leader, disk!.memberId);
+  }
+
+  promote(leader: Machine, id: string): void {
+    const members = membersOf(leader.disk!).map((each) => (each.id === id ? { id, address: each.address } : each));
+    this.changeMembers(leader, members);
+  }
+
+  remove(leader: Machine, id: string): void {
+    const removed = this.machines.find((machine) => machine.leader === leader && machine.disk!.memberId === id);
+    const remover = removed === leader ? this.handOver(leader, null) : leader;
+    this.changeMembers(
+      remover,
+      membersOf(remover.disk!).filter((member) => member.id !== id),
+    );
+    if (removed !== undefined && this.isEtcd) this.stop(removed, 'the member has been permanently removed');
+  }
+
+  /** Returns the new leader, which is the old one if there is no successor. */
+  handOver(leader: Machine, to: string | null): Machine {
+    const followers = this.machines.filter((machine) => machine.leader === leader);
+    const successor = followers.find((each) =>
+      to === null ? each !== leader && hasVote(each, leader.disk!) : each.disk!.memberId === to,
+    );
+    if (successor === undefined) return leader;
+    for (const machine of followers) machine.leader = null;
+    this.campaign(successor);
+    return successor;
+  }
+
+  /** For each machine: `L` leads, `f` follows, `?` has no leader, `-` is stopped, `.` has no data, `x` is out of reach. */
+  describe(): string {
+    const describe = (machine: Machine): string => {
+      if (!this.reachable.includes(machine)) return 'x';
+      if (!machine.isRunning) return machine.disk === null ? '.' : '-';
+      return machine.leader === null ? '?' : machine.leader === machine ? 'L' : 'f';
+    };
+    return this.machines.map(describe).join('');
   }
 
   /** The writes that can still be read from a disk. */

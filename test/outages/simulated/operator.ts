@@ -1,0 +1,111 @@
+// A person at a laptop, who types what the tool prints. Each command is also checked as a `Next` and as a repetition.
+import { EXIT } from '../../../src/engine/errors.ts';
+import { demand } from './checks.ts';
+import { typeDrill } from './drill.ts';
+import { Laptop } from './scheduler.ts';
+import type { Stage } from './stage.ts';
+import { type Ended, idOf, type } from './terminal.ts';
+import type { Unrest } from './unrest.ts';
+import { JOINS_THROUGH } from './world.ts';
+
+const REFUSALS: readonly (number | null)[] = [EXIT.usage, EXIT.refused, EXIT.drift];
+/**
+ * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only for
+ * such a cause.
+ */
+const LASTING_CAUSES = [
+  'margin-lost',
+  'no-leader',
+  'not-settled',
+  'member-down',
+  'peers-unreachable',
+  'joins-other-cluster',
+];
+
+export class Operator {
+  /** The commands that it has executed. */
+  readonly history: Ended[] = [];
+  private readonly laptop: Laptop;
+
+  constructor(
+    name: string,
+    readonly stage: Stage,
+    readonly unrest: Unrest,
+  ) {
+    this.laptop = new Laptop(name);
+  }
+
+  /** The flag that names the hosts. */
+  get hosts(): string[] {
+    const { inPods, machines } = this.stage.world;
+    return inPods ? ['--statefulset', 'simulated/host'] : ['--host', machines.map(({ name }) => name).join()];
+  }
+
+  /** @param work Takes the place of a shipped command. */
+  run(words: readonly string[], work?: Parameters<typeof type>[3]): Promise<Ended> {
+    return type(this.stage, this.laptop, words, work ?? (idOf(words) === 'drill run' ? typeDrill : undefined));
+  }
+
+  async type(words: readonly string[]): Promise<Ended> {
+    const ended = await this.run(words);
+    if (!words.includes('--execute')) return ended;
+    this.history.push(ended);
+    // A drill acts again.
+    const isDone = ended.exit === EXIT.ok && ended.isCalm && idOf(words) !== 'drill run';
+    if (isDone && this.stage.chance.chance(0.3)) await this.repeat(ended);
+    return ended;
+  }
+
+  /** Types one of the commands that were printed. */
+  async follow(printed: Ended, words: readonly string[]): Promise<Ended> {
+    await this.unrest.whileReading();
+    const isSameState = printed.changes === this.stage.changes && this.stage.running.size === 0;
+    const ended = await this.type(words);
+    const { exit, steps, problem, decided, isCalm } = ended;
+    if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;
+    const hasFailed = printed.exit !== EXIT.ok && printed.words.includes('--execute');
+    const isQuestion = decided?.decision.conflict != null && (hasFailed || !words.includes('--execute'));
+    const isExplained = hasFailed ? LASTING_CAUSES.includes(problem?.rule ?? '') : !printed.isCalm;
+    const isLocked = ['hosts-locked', 'upgrade-running', 'change-running'].includes(problem?.rule ?? '');
+    demand(isQuestion || isExplained || isLocked, 'next-accepted', `the printed command is refused: ${problem?.message}`);
+    return ended;
+  }
+
+  /** Executes a command as its preview says. */
+  async previewAndExecute(words: readonly string[]): Promise<Ended> {
+    const preview = await this.type(words);
+    const next = preview.next.find((each) => each.includes('--execute'));
+    return preview.exit === EXIT.ok && next !== undefined ? this.follow(preview, next) : preview;
+  }
+
+  /** Puts right what a command has complained of, or else what has failed. Returns false if there is nothing. */
+  mend({ problem }: Ended): boolean {
+    const { stage } = this;
+    if (problem?.rule === 'peers-unreachable') return this.reconnect();
+    if (problem?.rule !== 'joins-other-cluster') return this.unrest.mend();
+    stage.disturb('the settings are corrected', () => {
+      for (const { settings } of stage.world.machines) settings.delete(JOINS_THROUGH);
+    });
+    return true;
+  }
+
+  reconnect(): boolean {
+    const cut = this.stage.world.machines.filter(({ isCut }) => isCut);
+    if (cut.length === 0) return false;
+    this.stage.disturb('the network is repaired', () => {
+      for (const machine of cut) machine.isCut = false;
+    });
+    return true;
+  }
+
+  /** A command whose goal holds exits with 0, changes nothing, and says so. */
+  private async repeat({ words }: Ended): Promise<void> {
+    const wasAlone = this.stage.running.size === 0;
+    const { exit, steps, data, screen, isCalm, problem } = await this.run(words);
+    if (!isCalm || !wasAlone || exit === null || this.stage.running.size > 0) return;
+    demand(exit === EXIT.ok, 'repeatable', `the repeated command exits with ${exit}: ${problem?.message}`);
+    const { changed } = data as { changed: boolean };
+    demand(steps === 0 && !changed, 'repeatable', 'the repeated command changes something');
+    demand(screen().includes('ALREADY'), 'repeatable', `the repeated command says ${screen().split('\n')[0]}`);
+  }
+}

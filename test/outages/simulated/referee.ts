@@ -1,0 +1,122 @@
+// The promises about single steps and whole commands. Like those in `checks.ts`, they look at the world itself.
+import { hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
+import { EXIT } from '../../../src/engine/errors.ts';
+import type { RunReport } from '../../../src/engine/model/run-report.ts';
+import { acknowledgedOn, demand, watchRun } from './checks.ts';
+import type { Stage, Typed } from './stage.ts';
+import { type Ended, flagIn, idOf } from './terminal.ts';
+import { JOINS_THROUGH, lastOf, type Machine, membersOf } from './world.ts';
+
+/**
+ * No tool can see what happens between its last look and its step. That takes a few calls of at most 10 ms here, and
+ * every step, login and copy takes a second or more.
+ */
+const UNSEEN_MS = 500;
+
+export class Referee {
+  /** The commands that have taken a step, in the order of their last ones. */
+  private lastToStep: Typed | null = null;
+  private readonly endChecks = new Map<Typed, (ended: Ended) => void>();
+  /** The acknowledged writes that an unfinished recovery has left behind. */
+  private leftBehind: readonly string[] = [];
+
+  constructor(private readonly stage: Stage) {}
+
+  /** Takes note of the world before a step. The returned function checks it afterwards. */
+  watchStep(command: Typed, what: string): () => void {
+    const { world } = this.stage;
+    const serving = world.leaders
+      .filter((leader) => acknowledgedOn(world, [leader]).length > 0)
+      .map((leader) => world.machines.filter((machine) => machine.leader === leader));
+    const needed = this.couldSee(command) ? serving.filter((members) => !this.mayEnd(command, members)) : [];
+    if (command.steps === 0) this.watchCommand(command);
+    return () => {
+      const isServed = (members: readonly Machine[]): boolean => members.some(({ leader }) => leader !== null);
+      demand(needed.every(isServed), 'serving-majority', `"${what}" has taken the majority away`);
+      const isInTurn = command.steps === 1 || this.lastToStep === command;
+      demand(isInTurn, 'one-change', `${idOf(command.words)} goes on after a step of another command`);
+      this.lastToStep = command;
+    };
+  }
+
+  /** Is called after a command has started a server. */
+  judgeStart({ disk, settings, isRunning, name }: Machine): void {
+    const { command, neighbour } = this.stage;
+    const joins = isRunning && lastOf(disk!).index === 0 && settings.has(JOINS_THROUGH) && neighbour.leaders.length > 0;
+    // The commands for members have no override, and only warn.
+    const isBarred = idOf(command.words) === 'recover run' && this.couldSee(command);
+    this.stage.check(() => demand(!joins || !isBarred, 'own-cluster', `${name} joins the neighbouring cluster`));
+  }
+
+  /** Is called before the data of a source is rebuilt. */
+  noteRebuild(source: Machine): void {
+    const { world, command } = this.stage;
+    const held = acknowledgedOn(world, [source]);
+    const isStated = command.decided?.decision.loss.verdict !== 'none';
+    this.leftBehind = isStated ? world.ledger.filter((key) => !held.includes(key)) : [];
+  }
+
+  judgeEnd(command: Typed, ended: Ended): void {
+    const { words, exit, data, steps } = ended;
+    this.endChecks.get(command)?.(ended);
+    if (exit === EXIT.ok && words.includes('--execute')) {
+      const { changed } = data as { changed?: boolean };
+      demand(changed !== undefined && (changed || steps === 0), 'repeatable', `it says changed: ${changed}`);
+    }
+    if (idOf(words) === 'recover run' && exit === EXIT.ok && steps > 0)
+      demand(
+        (data as RunReport).loss.verdict !== 'none' || this.leftBehind.length === 0,
+        'stated-loss',
+        `the report says that nothing is lost, and the recovery has left ${this.leftBehind.join()} behind`,
+      );
+    if (this.isWhole() || (idOf(words) === 'recover undo' && steps > 0)) this.leftBehind = [];
+  }
+
+  /** An incident is over once a cluster has all its members, whoever has added them. */
+  private isWhole(): boolean {
+    const { leaders, machines, founders } = this.stage.world;
+    const isFull = (leader: Machine): boolean =>
+      machines.filter((machine) => machine.leader === leader).length >= founders.length ||
+      membersOf(leader.disk!).length >= founders.length;
+    return leaders.some(isFull);
+  }
+
+  private couldSee({ disturbedAtMs }: Typed): boolean {
+    return disturbedAtMs === null || this.stage.scheduler.nowMs - disturbedAtMs > UNSEEN_MS;
+  }
+
+  /** Whether the operator has confirmed that the cluster of these machines stops serving. */
+  private mayEnd({ words, decided }: Typed, members: readonly Machine[]): boolean {
+    const { world } = this.stage;
+    if (words.includes('--override') || words.includes('quorum-loss')) return true;
+    if (idOf(words) === 'upgrade run') return words.includes('--confirm');
+    if (decided === undefined) return false;
+    const { decision } = decided;
+    const isChosen = flagIn(words, '--keep') !== undefined;
+    if (decision.renewsLog || (isChosen && words.includes('--replace'))) return true;
+    const staying = world.machines.filter(({ name }) => hostsWith(decision, 'keep', 'start', 'recover').includes(name));
+    // To choose a host is no consent to stop the cluster in which that host serves.
+    if (members.some((member) => staying.includes(member))) return false;
+    const held = acknowledgedOn(world, staying);
+    return isChosen || acknowledgedOn(world, members).every((key) => held.includes(key));
+  }
+
+  private watchCommand(command: Typed): void {
+    const { world } = this.stage;
+    const { words, decided } = command;
+    if (idOf(words) === 'recover run' && command.disturbedAtMs === null) {
+      const check = watchRun(world, decided!.decision, words.includes('--keep') || words.includes('--override'));
+      this.endChecks.set(command, ({ isCalm, exit, problem }) => {
+        if (isCalm && exit !== null) check(problem !== null ? 'failed' : exit === EXIT.ok ? 'done' : 'partial');
+      });
+    } else if (!words.includes('--override') && !['recover run', 'drill run'].includes(idOf(words))) {
+      const served = acknowledgedOn(world, world.leaders);
+      const held = idOf(words) === 'recover undo' && this.couldSee(command) ? acknowledgedOn(world, world.machines) : served;
+      this.endChecks.set(command, ({ exit }) => {
+        const left = exit === null ? held : acknowledgedOn(world, world.machines);
+        const gone = held.filter((key) => !left.includes(key));
+        demand(gone.length === 0, 'stated-loss', `${idOf(words)} has taken ${gone.join()} back without a warning`);
+      });
+    }
+  }
+}

@@ -1,0 +1,122 @@
+// Stand-ins for the way to the hosts, for their locks, and for the places of the records.
+import type * as blocks from '../../../../src/engine/operations/rejoin/lift-blocks.ts';
+import type * as addresses from '../../../../src/engine/sites/addresses.ts';
+import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
+import { type Holder, lockEach, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
+import type * as named from '../../../../src/engine/sites/named-hosts.ts';
+import type * as places from '../../../../src/engine/sites/record-places.ts';
+import type { HostLock, RecordPlace } from '../../../../src/engine/sites/transport.ts';
+import { hostOf } from '../../../../src/engine/system/route.ts';
+import { reportWorkload } from '../pods.ts';
+import { stage } from '../current.ts';
+import type { Machine, Site } from '../world.ts';
+
+const LOGIN_MS = 1000;
+
+type Named = { readonly name: string };
+
+export function machineOf({ name }: Named): Machine {
+  return stage().world.machines.find((machine) => machine.name === name)!;
+}
+
+/** @throws {HostError} If the host does not answer now. */
+export function enter(host: Named): Machine {
+  const machine = machineOf(host);
+  if (machine.isOn && machine.pod === 'reported') return machine;
+  throw new HostError(host.name, 'unreachable', `${host.name} does not answer`, 'Check it');
+}
+
+export function lookAt<T>(host: Named, read: (machine: Machine) => T, tookMs?: number): Promise<T> {
+  return stage().look(() => read(enter(host)), tookMs);
+}
+
+export function stepOn<T>(host: Named, what: string, change: (machine: Machine) => T): Promise<T> {
+  return stage().step(`${what} ${host.name}`, () => change(enter(host)));
+}
+
+function reach(from: Machine, address: string): Reach {
+  const { world, neighbour } = stage();
+  const to = [...world.machines, ...neighbour.machines].find((each) => hostOf(each.address) === hostOf(address));
+  if (to === undefined || !to.isOn || (to !== from && (from.isCut || to.isCut))) return 'silent';
+  return to.isRunning ? 'open' : 'closed';
+}
+
+function orchestratorOf(host: Named): Orchestrator {
+  const { world } = stage();
+  const mark = (isFenced: boolean) => stage().note(() => void (machineOf(host).isFenced = isFenced));
+  return {
+    readWorkload: () => stage().look(() => reportWorkload(world)),
+    isOwnName: async () => false,
+    needsHelper: async () => false,
+    findHelperObstacle: async () => null,
+    fence: () => mark(true).then(() => 'it has the stop mark'),
+    unfence: () => mark(false),
+  };
+}
+
+function openHost(name: string): Host {
+  const host = { name, target: name };
+  return {
+    ...host,
+    ...(stage().world.inPods && { orchestrator: orchestratorOf(host) }),
+    // The only scripts that get here check the login, and ask the installed program for its version.
+    run: () => lookAt(host, ({ installed }) => ({ code: 0, stdout: installed, stderr: '' })),
+    forward: async (address) => address,
+    reach: (address) => lookAt(host, (machine) => reach(machine, address)),
+    close: async () => {},
+  };
+}
+
+export const openNamedHosts: typeof named.openNamedHosts = async (names) => {
+  const pods = stage().world.machines.flatMap(({ name, pod }) => (pod === 'scaled-away' ? [] : name));
+  return { hosts: (names.host ?? pods).map(openHost), names };
+};
+
+function holderOf({ lock }: Site): Holder | null {
+  return lock?.process.isAlive === true ? lock.holder : null;
+}
+
+/** A lock ends at once with its process, or with the power of its host. A StatefulSet has one for all pods. */
+export function lockHosts(hosts: readonly Host[], me: Holder): Promise<HostLock> {
+  const { world, scheduler } = stage();
+  const lock = { holder: me, process: scheduler.running! };
+  const acquire = (host: Named) => {
+    const site = world.inPods ? world.statefulSet : enter(host);
+    const other = holderOf(site);
+    if (other !== null) throw lockRefusal(host.name, other, 15);
+    site.lock = lock;
+    const release = () => stage().look(() => void (site.lock === lock && (site.lock = null)));
+    return { isLost: () => site.lock !== lock, release };
+  };
+  return lockEach(world.inPods ? hosts.slice(0, 1) : hosts, me, (host) => stage().note(() => acquire(host), LOGIN_MS));
+}
+
+function placeAt(name: string, find: () => Site): RecordPlace {
+  return {
+    name,
+    read: () => stage().look(() => new Map(find().records)),
+    write: (file, text) => stage().note(() => void find().records.set(file, text)),
+    readHolder: () => stage().look(() => holderOf(find())),
+  };
+}
+
+export const sharedPlaceOf: typeof places.sharedPlaceOf = async () => {
+  const { inPods, statefulSet } = stage().world;
+  return inPods ? { ...placeAt('the StatefulSet', () => statefulSet), isShared: true } : undefined;
+};
+
+export const placesBeside: typeof places.placesBeside = async (servers) => {
+  const shared = await sharedPlaceOf([]);
+  return shared === undefined ? servers.map(({ host }) => placeAt(host.name, () => enter(host))) : [shared];
+};
+
+export const readNetwork: typeof addresses.readNetwork = (host, names) =>
+  lookAt(host as Host, ({ address }) => ({
+    own: [hostOf(address)],
+    resolved: Object.fromEntries(names.map((name) => [name, [name]])),
+  }));
+
+// The simulated operators block no old voters.
+export const findBlocks: typeof blocks.findBlocks = async () => [];
+export const liftBlocks: typeof blocks.liftBlocks = async () => [];
+export const liftBlocksOn: typeof blocks.liftBlocksOn = async () => [];
