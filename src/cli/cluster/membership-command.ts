@@ -429,8 +429,10 @@ function buildAnswer(
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
   const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan, kind))];
+  // On hosts, the step that waits for a server also prepares and starts it.
+  const changed = hasChanged(plan, steps) || (onHosts !== null && steps.some(({ status }) => status === 'done'));
   return {
-    data: { state, changed: hasChanged(plan, steps), ...shown, steps, settings, journal, ...forecastData(onHosts) },
+    data: { state, changed, ...shown, steps, settings, journal, ...forecastData(onHosts) },
     findings,
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
