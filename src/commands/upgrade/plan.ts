@@ -10,6 +10,7 @@ import { snapshotOfPlan } from '../../cli/cluster/upgrade-snapshot.ts';
 import { EXIT, RefusedError, UsageError } from '../../engine/errors.ts';
 import { unreadChecks, unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { joinPreflights, type Preflight } from '../../engine/live/upgrade-rules.ts';
+import { toleranceOf } from '../../engine/live/member-list.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import {
   withOtherEndpoints,
@@ -127,7 +128,8 @@ read, the plan is written without it and the command exits 11.`;
             : []),
           ...rollout.next,
           command('upgrade run', [file]),
-          command('upgrade run', [file], { execute: true }),
+          // With fewer voters every restart is an outage, and the preview prints the command that confirms it.
+          ...(toleranceOf(list.members).voters < 3 ? [] : [command('upgrade run', [file], { execute: true })]),
         ],
         screen: (style) => upgradePlanLines(plan, looked, style, rollout.findings),
       };

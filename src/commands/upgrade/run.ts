@@ -1,7 +1,14 @@
 import { createInterface, type Interface } from 'node:readline';
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
-import { CAN_ASK, ChangeCommand, changeFlags, consentTo, promptFor } from '../../cli/frame/change-command.ts';
+import {
+  CAN_ASK,
+  ChangeCommand,
+  changeFlags,
+  consentTo,
+  executeFlags,
+  promptFor,
+} from '../../cli/frame/change-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { hiddenCommand, unsealFlags } from '../../cli/flags/join.ts';
 import { countFlag, durationFlag } from '../../cli/flags/common.ts';
@@ -47,7 +54,7 @@ import { command, type Command, commandText, withFlags } from '../../engine/mode
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { type Style } from '../../cli/render/style.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
-import { showDuration, counted } from '../../engine/model/measure-words.ts';
+import { asSentence, showDuration, counted } from '../../engine/model/measure-words.ts';
 
 const SETTLE_MS = 3 * 60_000;
 const HOOK_MS = 10 * 60_000;
@@ -121,14 +128,6 @@ with the cluster id.`;
     const { args, flags } = await this.parse(UpgradeRun);
     const file = args.plan ?? (await fetchUpgradePlan(flags));
     const plan = await readUpgradePlan(file);
-    const onward = command('upgrade run', [file], {
-      execute: true,
-      step: flags.step,
-      'restart-timeout': flags['restart-timeout'] === undefined ? undefined : `${flags['restart-timeout'] / 1000}s`,
-      ...typedConnection(flags),
-      'unseal-command': hiddenCommand(flags['unseal-command']),
-    });
-    const again = withFlags(onward, { members: flags.members });
     return withCluster(await planConnection(plan, flags), async (opened) => {
       const { cluster, isLab, connection, hosts } = opened;
       const own = UpgradeJournal.read(file, plan.planId);
@@ -148,6 +147,14 @@ with the cluster id.`;
       const voters = Math.max(...[list.members, plan.members].map(votersIn));
       const severe =
         voters < 3 && !isOver(shown) ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
+      const onward = command('upgrade run', [file], {
+        ...executeFlags(plan.clusterId, severe !== null && !isLab),
+        step: flags.step,
+        'restart-timeout': flags['restart-timeout'] === undefined ? undefined : `${flags['restart-timeout'] / 1000}s`,
+        ...typedConnection(flags),
+        'unseal-command': hiddenCommand(flags['unseal-command']),
+      });
+      const again = withFlags(onward, { members: flags.members });
       const isByHand = plan.hookRestart === null && hosts === null;
       const restartMs = flags['restart-timeout'] ?? (isByHand ? PEOPLE_MS : HOOK_MS);
       const services = await this.openServices(plan, hosts, flags['unseal-command'], restartMs);
@@ -165,7 +172,7 @@ with the cluster id.`;
       const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
       if (consent === 'preview')
         return withChanges(
-          await previewUpgrade(request),
+          await previewUpgrade(request, severe),
           await findChanges(opened, list, ({ id }) => id === plan.planId),
         );
       return this.upgrade(request);
@@ -324,13 +331,14 @@ with the cluster id.`;
 }
 
 /** A preview may come before the new version is installed, so an obstacle does not change its exit code. */
-async function previewUpgrade(request: Request): Promise<Answer<UpgradeReport>> {
+async function previewUpgrade(request: Request, severe: string | null): Promise<Answer<UpgradeReport>> {
   const { file, plan, opened, list, events, shown, extent, again } = request;
   const hasHosts = opened.hosts !== null;
   if (isOver(shown)) return upgradeAnswer(shown, plan, list, [], { hasHosts });
   const journal = { events, place: runPlace(file) };
   const forecast = await runChecks([
     async () => checkJournalPlace(file),
+    async () => ({ warnings: severe === null ? [] : [asSentence(severe)] }),
     () => forecastUpgrade(opened.cluster, plan, list, { ...REAL_CLOCK, ...extent, journal, settleMs: 0 }),
   ]);
   for (const obstacle of forecast.obstacles) withClusterNamed(obstacle, opened.connection);
