@@ -148,8 +148,11 @@ export async function waitUntilServing(
   const checkProcess = watchProcess(server);
   const unseal = seal === null ? null : unsealer(server, seal, options);
   const introduceAgain = introducer(introduce, seal !== null);
-  const findProblem = async (own: EndpointState): Promise<string> =>
-    (await watch?.()) ?? (await introduceAgain(own)) ?? own.problem ?? 'it knows no leader yet';
+  const findProblem = async (own: EndpointState): Promise<string> => {
+    // The others may take the server in although one of them is down.
+    const [ofMembers, ofJoin] = [await watch?.(), await introduceAgain(own)];
+    return ofMembers ?? ofJoin ?? own.problem ?? 'it knows no leader yet';
+  };
   const keys = deadline(options.unsealTimeoutMs ?? options.timeoutMs);
   const start = deadline(options.timeoutMs);
   const rejection = deadline(REJECTED_MS);
