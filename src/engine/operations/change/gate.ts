@@ -20,6 +20,8 @@ const ASK_MS = 2000;
 const LIST_MS = 5000;
 /** Long enough for an election. */
 const LEADER_MS = 15_000;
+/** The lock and the record take longer than this if a host has just failed, and the gate then looks again. */
+const FRESH_MS = 1500;
 
 /** Why a server may be stopped. */
 export type Permit =
@@ -102,8 +104,12 @@ export class Gate {
    */
   async admit<const Stops extends readonly Stop[]>(stops: Stops): Promise<{ [At in keyof Stops]: Pass }> {
     await this.keeper.confirmLock(stops.some(({ permit }) => permit.kind === 'spare'));
-    await settleAll([this.checkMajority(stops), ...stops.map((stop) => this.checkIdle(stop))]);
-    return stops.map((stop) => this.passFor(stop)) as { [At in keyof Stops]: Pass };
+    const look = (own: readonly Stop[]) =>
+      settleAll([this.checkMajority(stops), ...own.map((stop) => this.checkIdle(stop))]);
+    await look(stops);
+    const lookedAt = this.clock.nowMs();
+    const passes = stops.map((stop) => this.passFor(stop, async () => this.isStale(lookedAt) && look([stop])));
+    return passes as { [At in keyof Stops]: Pass };
   }
 
   async stop(stop: Stop, onKill?: (notice: string) => void): Promise<void> {
@@ -133,9 +139,12 @@ export class Gate {
     if (change.kind !== 'remove')
       await this.keeper.announce(`${change.kind} ${'name' in change ? change.name : change.id}`);
     else {
-      const listed = await cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
+      const list = () => cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
+      const first = await list();
+      const lookedAt = this.clock.nowMs();
+      await this.keeper.announce(`remove ${nameOf(first, change.id)}`);
+      const listed = this.isStale(lookedAt) ? await list() : first;
       const member = memberOf(listed, change.id);
-      await this.keeper.announce(`remove ${nameOf(listed, change.id)}`);
       // The majority that a working voter leaves behind may rest on one that has just failed.
       if (listed.leader !== null && member?.role === 'voter' && member.healthy) {
         const refusal = refuseRemoval(await confirmOthers(cluster, listed, [member]), member, this.keeper.listHooks());
@@ -150,17 +159,23 @@ export class Gate {
     await this.keeper.announce(step, hook);
   }
 
-  private passFor({ name, service, permit }: Stop): Pass {
+  private isStale(lookedAt: number): boolean {
+    return this.clock.nowMs() - lookedAt > FRESH_MS;
+  }
+
+  private passFor({ name, service, permit }: Stop, lookAgain: () => Promise<unknown>): Pass {
     const reason = permit.kind === 'drill-fault' ? ', as a fault of the drill' : '';
     return {
       stop: async ({ onKill, hook } = {}) => {
         await this.begin(`stop ${name}${reason}`, hook && { ...hook, name });
+        await lookAgain();
         await service?.stop(onKill);
       },
       // The time of a kill is measured, so it is not held up by the record.
       kill: async () => (await Promise.all([service?.kill(), this.keeper.announce(`kill ${name}${reason}`)]))[0],
       restart: async (hook) => {
         await this.begin(`restart ${name}`, { ...hook, name });
+        await lookAgain();
         await service?.restart?.();
       },
     };
