@@ -39,6 +39,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'plans.ts': {
     'cluster/inquire.ts': ['decideWith'],
+    'cluster/pick/salvage.ts': ['searchSalvage'],
     'workflows/recover/run/ranking.ts': ['planRecovery'],
     'workflows/recover/run/forecast-rebuild.ts': ['forecastRebuild'],
     'workflows/recover/run/rehearsal.ts': ['rehearseRecovery'],

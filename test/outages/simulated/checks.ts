@@ -4,7 +4,7 @@ import { type Decision, hostsWith } from '../../../src/engine/cluster/situation/
 import * as causes from '../../../src/engine/model/causes.ts';
 import type { Diagnosis } from '../../../src/engine/model/troubles.ts';
 import { listMembers, observeWorld } from './present.ts';
-import type { Machine, World } from './world.ts';
+import { type Machine, votersOf, type World } from './world.ts';
 
 export type Promised =
   | 'stated-loss'
@@ -82,6 +82,14 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
     agree(DISPUTED.includes(cause));
 }
 
+/**
+ * A new log restarts a cluster of one on all of its data. So does a rebuild that was interrupted before its verification,
+ * if somebody has started its source since. The preview says so, and it needs --confirm.
+ */
+export function restartsOnlySource({ renewsLog, source }: Decision, serving: readonly Machine[]): boolean {
+  return renewsLog || serving.every(({ name, disk, swaps }) => name === source && votersOf(disk!).length === 1 && swaps.length > 0);
+}
+
 /** Takes note of the world before a run. The returned function checks it afterwards. */
 export function watchRun(world: World, decision: Decision, wasChosen: boolean): (end: 'done' | 'partial' | 'failed') => void {
   const held = acknowledgedOn(world, world.reachable);
@@ -90,8 +98,7 @@ export function watchRun(world: World, decision: Decision, wasChosen: boolean): 
   const wereEqual = areEqual(serving) && world.machines.every(followsFromLog);
   const stopsAll =
     serving.length > 0 && !serving.some(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
-  // A new log restarts a cluster of one on all of its data. The preview says so, and it needs --confirm.
-  demand(!stopsAll || wasChosen || decision.renewsLog, 'serving-majority', 'a cluster that serves is stopped');
+  demand(!stopsAll || wasChosen || restartsOnlySource(decision, serving), 'serving-majority', 'a cluster that serves is stopped');
   const isScaledDown = world.machines.some(({ pod }) => pod === 'scaled-away');
   demand(
     !isScaledDown || decision.source === null,

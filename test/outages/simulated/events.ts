@@ -101,7 +101,7 @@ function listActions(world: World, old: ReadonlyMap<Machine, Disk>) {
       machine.disk = { ...world.foundingDisk(machine), keys: machine.disk!.keys, isRestored: true };
       // The operator names either the old members or only this one, which gives the cluster another id.
       const isAlone = world.chance.chance(0.5);
-      if (isAlone) machine.disk.clusterId = `c-${machine.name}`;
+      if (isAlone) machine.disk.clusterId = `${machine.name}-cluster`;
       compact(
         machine.disk,
         world.founders.filter(({ address }) => !isAlone || address === machine.address),

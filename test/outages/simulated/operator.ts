@@ -4,15 +4,11 @@ import { demand } from './checks.ts';
 import { typeDrill } from './drill.ts';
 import { Laptop } from './scheduler.ts';
 import type { Stage } from './stage.ts';
-import { type Ended, idOf, type } from './terminal.ts';
+import { type Ended, flagIn, idOf, type } from './terminal.ts';
 import type { Unrest } from './unrest.ts';
 import { JOINS_THROUGH } from './world.ts';
 
 const REFUSALS: readonly (number | null)[] = [EXIT.usage, EXIT.refused, EXIT.drift];
-/**
- * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only for
- * such a cause.
- */
 const LASTING_CAUSES = [
   'margin-lost',
   'no-leader',
@@ -20,6 +16,7 @@ const LASTING_CAUSES = [
   'member-down',
   'peers-unreachable',
   'joins-other-cluster',
+  'name-in-use',
 ];
 
 export class Operator {
@@ -65,7 +62,7 @@ export class Operator {
     if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;
     const hasFailed = printed.exit !== EXIT.ok && printed.words.includes('--execute');
     const isQuestion = decided?.decision.conflict != null && (hasFailed || !words.includes('--execute'));
-    const isExplained = hasFailed ? LASTING_CAUSES.includes(problem?.rule ?? '') : !printed.isCalm;
+    const isExplained = hasFailed ? this.isStillBroken(ended) : !printed.isCalm;
     const isLocked = ['hosts-locked', 'upgrade-running', 'change-running'].includes(problem?.rule ?? '');
     demand(isQuestion || isExplained || isLocked, 'next-accepted', `the printed command is refused: ${problem?.message}`);
     return ended;
@@ -82,9 +79,12 @@ export class Operator {
   mend({ problem }: Ended): boolean {
     const { stage } = this;
     if (problem?.rule === 'peers-unreachable') return this.reconnect();
-    if (problem?.rule !== 'joins-other-cluster') return this.unrest.mend();
+    if (problem?.rule !== 'joins-other-cluster' && problem?.rule !== 'name-in-use') return this.unrest.mend();
     stage.disturb('the settings are corrected', () => {
-      for (const { settings } of stage.world.machines) settings.delete(JOINS_THROUGH);
+      for (const machine of stage.world.machines) {
+        machine.settings.delete(JOINS_THROUGH);
+        machine.configuredName = machine.name;
+      }
     });
     return true;
   }
@@ -96,6 +96,17 @@ export class Operator {
       for (const machine of cut) machine.isCut = false;
     });
     return true;
+  }
+
+  /**
+   * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only for
+   * that cause. While a member is still down, that includes a repair which needs a new confirmation.
+   */
+  private isStillBroken({ problem, words, exit }: Ended): boolean {
+    const rule = problem?.rule ?? '';
+    const isKeptAway = this.stage.world.machines.some(({ name, isOn }) => !isOn && name === flagIn(words, '--keep'));
+    const needsConsent = rule === 'hosts-changed' || (exit === EXIT.usage && !words.includes('--confirm'));
+    return LASTING_CAUSES.includes(rule) || (this.unrest.lasts && (needsConsent || isKeptAway));
   }
 
   /** A command whose goal holds exits with 0, changes nothing, and says so. */

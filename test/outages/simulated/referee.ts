@@ -2,7 +2,7 @@
 import { hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
 import { EXIT } from '../../../src/engine/errors.ts';
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
-import { acknowledgedOn, demand, watchRun } from './checks.ts';
+import { acknowledgedOn, demand, restartsOnlySource, watchRun } from './checks.ts';
 import type { Stage, Typed } from './stage.ts';
 import { type Ended, flagIn, idOf } from './terminal.ts';
 import { JOINS_THROUGH, lastOf, type Machine, membersOf } from './world.ts';
@@ -93,7 +93,7 @@ export class Referee {
     if (decided === undefined) return false;
     const { decision } = decided;
     const isChosen = flagIn(words, '--keep') !== undefined;
-    if (decision.renewsLog || (isChosen && words.includes('--replace'))) return true;
+    if (restartsOnlySource(decision, members) || (isChosen && words.includes('--replace'))) return true;
     const staying = world.machines.filter(({ name }) => hostsWith(decision, 'keep', 'start', 'recover').includes(name));
     // To choose a host is no consent to stop the cluster in which that host serves.
     if (members.some((member) => staying.includes(member))) return false;

@@ -1,5 +1,6 @@
 // One simulation. Every stand-in reaches the world through `look`, `note` or `step`, so anything can happen in between.
 import type { Decided } from '../../../src/engine/cluster/situation/decide.ts';
+import { HostError } from '../../../src/engine/sites/host.ts';
 import type { Prng } from '../../sim/prng.ts';
 import { demand, Violation } from './checks.ts';
 import { current } from './current.ts';
@@ -12,6 +13,8 @@ export type CallKind = 'look' | 'note' | 'step';
 
 const LATENCY_MS = 10;
 const STEP_MS = 1500;
+/** How long it takes to notice that a host does not answer. */
+const SILENCE_MS = 3000;
 const AUTOPILOT_MS = 2500;
 
 /** A command that an operator has typed. */
@@ -127,7 +130,7 @@ export class Stage {
         try {
           arrive(resolve);
         } catch (error) {
-          reject(error as Error);
+          scheduler.after(error instanceof HostError ? SILENCE_MS : 0, () => reject(error as Error));
         }
       });
     });

@@ -29,6 +29,11 @@ export class Unrest {
     await this.stage.scheduler.sleep(1000);
   }
 
+  /** Whether a member that has failed meanwhile is still down. */
+  get lasts(): boolean {
+    return [...this.struck].some(({ isRunning }) => !isRunning);
+  }
+
   end(): void {
     this.left = 0;
   }

@@ -198,7 +198,7 @@ export class World {
     return `key-${++this.serial}`;
   }
 
-  emptyDisk(memberId: string, clusterId = 'c1'): Disk {
+  emptyDisk(memberId: string, clusterId = 'cluster1'): Disk {
     const snapshot = { index: 0, term: 0, keys: [], members: [] };
     const marks = { damage: null, isRestored: false, wasCut: false, values: {} };
     return { memberId, clusterId, term: 1, snapshot, log: [], commit: 0, applied: 0, keys: [], ...marks };

@@ -3,6 +3,7 @@ import { RefusedError, UnreachableError, UsageError } from '../../../../src/engi
 import type { ChangeOutcome, KvAccess, LiveCluster } from '../../../../src/engine/live/cluster.ts';
 import type { Connection } from '../../../../src/engine/live/connection.ts';
 import { CLOSED, endpointState, SILENT } from '../../../../src/engine/live/endpoint-state.ts';
+import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MembershipChange } from '../../../../src/engine/model/raft.ts';
 import type { ClusterAccess } from '../../../../src/engine/sites/servers/access.ts';
 import { ask, askVoters, connect, listMembers } from '../present.ts';
@@ -59,7 +60,13 @@ function openCluster(world: World, machines: readonly Machine[]): LiveCluster {
     probe: () => askLeader(() => {}),
     async changeMembership(change) {
       await askLeader((leader) => refuseChange(world, leader, change));
-      return stage().step(`${change.kind} ${change.id}`, () => changeMembers(world, findLeader(), change));
+      const [outcome, isCommitted] = await stage().step(`${change.kind} ${change.id}`, () => {
+        const leader = findLeader();
+        const members = world.machines.filter((machine) => machine.leader === leader);
+        return [changeMembers(world, leader, change), members.some((machine) => machine.leader !== null)] as const;
+      });
+      if (isCommitted) return outcome;
+      throw new OutcomeUnknownError('the leader was lost during the change', 'List the members');
     },
     transferLeadership: (to) =>
       stage().step(`move the leader to ${to}`, () => {
@@ -77,9 +84,10 @@ function openCluster(world: World, machines: readonly Machine[]): LiveCluster {
 
 function refuseChange(world: World, leader: Machine, change: MembershipChange): void {
   const { members } = listMembers(world, leader);
+  const isNew = change.kind === 'add-learner' && !members.some(({ addresses }) => addresses.includes(change.address));
   if (change.kind === 'promote' && members.find(({ id }) => id === change.id)?.healthy !== true)
     throw new RefusedError('learner-lagging', `${change.id} has not caught up`, 'Wait');
-  if (change.kind === 'add-learner' && members.some(({ role, healthy }) => role === 'voter' && !healthy))
+  if (isNew && members.some(({ role, healthy }) => role === 'voter' && !healthy))
     throw new UnreachableError('the cluster takes no member while a voter is down', 'Start it');
 }
 

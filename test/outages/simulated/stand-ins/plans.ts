@@ -30,7 +30,7 @@ function recover(world: World, { disk: old, address }: Machine, renewsLog: boole
   applyAll(disk);
   disk.term += 1;
   append(disk, { members: [{ id: disk.memberId, address }] });
-  if (renewsLog) disk.clusterId += '-new';
+  if (renewsLog) disk.clusterId = `${disk.term}-${disk.memberId}-cluster`;
   if (!renewsLog && !disk.wasCut && world.isEtcd) return disk;
   compact(disk);
   disk.isRestored = true;
@@ -82,7 +82,8 @@ export const verifyInCase: typeof verifying.verifyInCase = async (_case, _plan, 
   return { checks: [{ name: 'leader', ok, detail: ok ? 'it leads' : 'no leader' }] } as never;
 };
 
-// There are no files to rehearse on, and nobody reads the evidence or the page of the report.
+// There are no files to salvage or to rehearse on, and nobody reads the evidence or the page of the report.
+export const searchSalvage = async () => ({ best: null, hopeless: [] });
 export const forecastRebuild = async () => CLEAR_FORECAST;
 export const rehearseRecovery = async () => ({});
 export const keepEvidence = (): void => {};
