@@ -87,18 +87,29 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
  * if somebody has started its source since. The preview says so, and it needs --confirm.
  */
 export function restartsOnlySource({ renewsLog, source }: Decision, serving: readonly Machine[]): boolean {
-  return renewsLog || serving.every(({ name, disk, swaps }) => name === source && votersOf(disk!).length === 1 && swaps.length > 0);
+  return (
+    renewsLog ||
+    serving.every(({ name, disk, swaps }) => name === source && votersOf(disk!).length === 1 && swaps.length > 0)
+  );
 }
 
 /** Takes note of the world before a run. The returned function checks it afterwards. */
-export function watchRun(world: World, decision: Decision, wasChosen: boolean): (end: 'done' | 'partial' | 'failed') => void {
+export function watchRun(
+  world: World,
+  decision: Decision,
+  wasChosen: boolean,
+): (end: 'done' | 'partial' | 'failed') => void {
   const held = acknowledgedOn(world, world.reachable);
   const serving = world.machines.filter(({ leader }) => leader !== null && acknowledgedOn(world, [leader]).length > 0);
   const clusters = Math.max(1, world.leaders.length);
   const wereEqual = areEqual(serving) && world.machines.every(followsFromLog);
   const stopsAll =
     serving.length > 0 && !serving.some(({ name }) => hostsWith(decision, 'keep', 'start').includes(name));
-  demand(!stopsAll || wasChosen || restartsOnlySource(decision, serving), 'serving-majority', 'a cluster that serves is stopped');
+  demand(
+    !stopsAll || wasChosen || restartsOnlySource(decision, serving),
+    'serving-majority',
+    'a cluster that serves is stopped',
+  );
   const isScaledDown = world.machines.some(({ pod }) => pod === 'scaled-away');
   demand(
     !isScaledDown || decision.source === null,

@@ -1,4 +1,5 @@
 // Faults that the simulator has to notice. Each is planted by editing the shipped source as it is bundled.
+import { parseStory } from '../story.ts';
 import type { Promised } from './checks.ts';
 import type { Choices } from './simulate.ts';
 
@@ -16,6 +17,13 @@ export interface PlantedFault {
 
 const CALM: Choices = { job: 'recovery', events: 0 };
 const CALM_PODS: Choices = { inPods: true, events: 0 };
+const LOST_MAJORITY: Choices = { story: parseStory('3/wipe:1,wipe:2'), events: 2 };
+
+const IGNORES_RECORD: Edit = [
+  'engine/workflows/recover/run/follow-record.ts',
+  '  const run = readRecordedRun(records);',
+  '  if (PLANTED) return NOTHING;\n  const run = readRecordedRun(records);',
+];
 
 export const FAULTS: readonly PlantedFault[] = [
   {
@@ -34,7 +42,13 @@ export const FAULTS: readonly PlantedFault[] = [
   {
     id: 'set-aside-unseen',
     title: 'a disk is set aside without a comparison',
-    edits: [['engine/cluster/situation/accounts.ts', "action === 'join' ||", "action === 'join' || (PLANTED && action === 'rejoin') ||"]],
+    edits: [
+      [
+        'engine/cluster/situation/accounts.ts',
+        "action === 'join' ||",
+        "action === 'join' || (PLANTED && action === 'rejoin') ||",
+      ],
+    ],
     breaks: 'stated-loss',
     choices: CALM,
   },
@@ -61,7 +75,9 @@ export const FAULTS: readonly PlantedFault[] = [
   {
     id: 'silent-nodes',
     title: 'a majority on silent nodes is called lost',
-    edits: [['engine/cluster/situation/unseen-voters.ts', 'unseen.length < quorum', '(PLANTED || unseen.length < quorum)']],
+    edits: [
+      ['engine/cluster/situation/unseen-voters.ts', 'unseen.length < quorum', '(PLANTED || unseen.length < quorum)'],
+    ],
     breaks: 'serving-majority',
     choices: CALM_PODS,
   },
@@ -71,5 +87,81 @@ export const FAULTS: readonly PlantedFault[] = [
     edits: [['engine/cluster/situation/unseen-voters.ts', 'shortfall === null', '(PLANTED || shortfall === null)']],
     breaks: 'unread-claims',
     choices: CALM_PODS,
+  },
+  {
+    id: 'stale-case',
+    title: 'a case that a colleague has finished stops the healthy cluster',
+    edits: [
+      IGNORES_RECORD,
+      [
+        'engine/cluster/situation/earlier-rebuild.ts',
+        '!hasGrown(notes, rebuild, clusters)',
+        '(PLANTED || !hasGrown(notes, rebuild, clusters))',
+      ],
+    ],
+    breaks: 'serving-majority',
+    choices: LOST_MAJORITY,
+  },
+  {
+    id: 'blind-undo',
+    title: 'an undo trusts its own journal, and takes new writes back',
+    edits: [
+      [
+        'cli/recover/undo-run.ts',
+        "    run !== null &&\n    !('doubt' in run) &&",
+        "    !(PLANTED && hasJournal) && run !== null && !('doubt' in run) &&",
+      ],
+      [
+        'engine/workflows/recover/run/undo.ts',
+        'if (within === undefined) refuseNewerRecord',
+        'if (!PLANTED && within === undefined) refuseNewerRecord',
+      ],
+      [
+        'engine/workflows/recover/run/undo.ts',
+        'refuseLoss === undefined ? { kind',
+        'PLANTED || refuseLoss === undefined ? { kind',
+      ],
+      [
+        'engine/cluster/may-undo.ts',
+        '  const pending = hosts.filter',
+        '  if (PLANTED) return { hasMovedOn: false, refusal: null };\n  const pending = hosts.filter',
+      ],
+    ],
+    breaks: 'stated-loss',
+    choices: LOST_MAJORITY,
+  },
+  {
+    id: 'forgotten-loss',
+    title: 'the report of a second operator denies the loss',
+    edits: [IGNORES_RECORD],
+    breaks: 'stated-loss',
+    choices: { story: parseStory('3/lag:3,wipe:1,wipe:2'), events: 2 },
+  },
+  {
+    id: 'stale-margin',
+    title: 'member replace stops a voter after another has died',
+    edits: [
+      [
+        'engine/workflows/membership/on-hosts.ts',
+        "permit: { kind: 'spare', cluster, memberIn }",
+        "permit: PLANTED ? { kind: 'confirmed-outage' } : { kind: 'spare', cluster, memberIn }",
+      ],
+    ],
+    breaks: 'serving-majority',
+    choices: { job: 'member', product: 'nomad', events: 3 },
+  },
+  {
+    id: 'no-lock',
+    title: 'two restart jobs on Vault do not exclude each other',
+    edits: [['cli/cluster/changes.ts', 'hosts: hosts?.servers.map', 'hosts: PLANTED ? [] : hosts?.servers.map']],
+    breaks: 'one-change',
+    choices: { job: 'upgrade', product: 'vault', events: 3 },
+  },
+  {
+    id: 'retry-join',
+    title: 'a new Vault node joins the neighbour through retry_join',
+    edits: [['engine/operations/observe/outside-joins.ts', 'if (ways === null ||', 'if (PLANTED || ways === null ||']],
+    breaks: 'own-cluster',
+    choices: { ...LOST_MAJORITY, product: 'vault' },
   },
 ];

@@ -68,7 +68,12 @@ export class Team {
     const mayBeForked = world.inPods || story.events.some(({ kind }) => FORKING.includes(kind));
     const repairBy = (operator: Operator): Repair => new Repair(operator, tally, mayBeForked);
     const recover = () => carol.previewAndExecute(['recover', 'run', ...carol.hosts]);
-    this.rivals.push(recover, recover, () => this.rebuildMember(carol), () => repairBy(carol).undo(carol.hosts));
+    this.rivals.push(
+      recover,
+      recover,
+      () => this.rebuildMember(carol),
+      () => repairBy(carol).undo(carol.hosts),
+    );
 
     let end = await repairBy(alice).run();
     for (let round = 0; round < 2 && this.events > 0 && (end === 'killed' || chance.chance(0.25)); round++)
@@ -102,7 +107,8 @@ export class Team {
     );
     if (!(await this.persist((operator) => operator.previewAndExecute(words)))) return this.isServing();
     const listed = world.leaders.flatMap(({ disk }) => membersOf(disk!));
-    const hasVote = ({ address }: Machine) => listed.some((each) => each.address === address && each.isLearner !== true);
+    const hasVote = ({ address }: Machine) =>
+      listed.some((each) => each.address === address && each.isLearner !== true);
     const isDone = (added === null || hasVote(added)) && (kind === 'add' || kind === 'rebuild' || !hasVote(old));
     demand(isDone || this.hasRivalActed, 'ends', 'the command has ended with 0, and the members are not as wanted');
     return this.isServing();
@@ -126,7 +132,11 @@ export class Team {
       isBegun() ? operator.previewAndExecute(['upgrade', 'run', ...operator.hosts]) : this.planAndUpgrade(alice);
     const isUpgraded = (): boolean => world.machines.every(({ version }) => version === to);
     if (await this.persist(attempt, isUpgraded))
-      demand(isUpgraded() || this.hasRivalActed, 'ends', 'the upgrade has ended with 0, and a member has the old version');
+      demand(
+        isUpgraded() || this.hasRivalActed,
+        'ends',
+        'the upgrade has ended with 0, and a member has the old version',
+      );
     return this.isServing();
   }
 
@@ -191,7 +201,11 @@ export class Team {
         ended = await operator.follow(ended, ended.next[0]);
     }
     await this.calmDown();
-    demand(ended.exit === EXIT.ok || this.hasRivalActed || isReached(), 'ends', `there is no way past: ${ended.problem?.message}`);
+    demand(
+      ended.exit === EXIT.ok || this.hasRivalActed || isReached(),
+      'ends',
+      `there is no way past: ${ended.problem?.message}`,
+    );
     return ended.exit === EXIT.ok;
   }
 
@@ -237,6 +251,10 @@ export class Team {
     if (faults.length !== 1 || size === 1 || inPods === true) return;
     demand(questions.length === 0, 'no-needless-alarm', 'a single fault has led to a question');
     const isPlain = HARMLESS.includes(faults[0]!.kind) && !isCompacted;
-    demand(!isPlain || needlessWarnings + needlessNotes === 0, 'no-needless-alarm', 'a single fault has led to a warning');
+    demand(
+      !isPlain || needlessWarnings + needlessNotes === 0,
+      'no-needless-alarm',
+      'a single fault has led to a warning',
+    );
   }
 }

@@ -37,7 +37,10 @@ for (let seed = from; seed <= to; seed++) {
   const { trail, ...outcome } = await simulate(seed, choices);
   const { title, violation } = outcome;
   if (from === to) console.log([title, ...trail].join('\n'));
-  if (violation !== null) console.log(`${violation.promise}: ${title}: ${from === to ? violation.message : violation.message.split('\n')[0]}`);
+  if (violation !== null)
+    console.log(
+      `${violation.promise}: ${title}: ${from === to ? violation.message : violation.message.split('\n')[0]}`,
+    );
   outcomes.push(outcome);
 }
 

@@ -64,7 +64,11 @@ export class Operator {
     const isQuestion = decided?.decision.conflict != null && (hasFailed || !words.includes('--execute'));
     const isExplained = hasFailed ? this.isStillBroken(ended) : !printed.isCalm;
     const isLocked = ['hosts-locked', 'upgrade-running', 'change-running'].includes(problem?.rule ?? '');
-    demand(isQuestion || isExplained || isLocked, 'next-accepted', `the printed command is refused: ${problem?.message}`);
+    demand(
+      isQuestion || isExplained || isLocked,
+      'next-accepted',
+      `the printed command is refused: ${problem?.message}`,
+    );
     return ended;
   }
 

@@ -172,7 +172,10 @@ function toReading(world: World, label: string, disk: Disk): MemberReading {
       return [term, run[0]!.index, run.at(-1)!.index];
     }),
     floor: findFloor(world, disk),
-    configurations: changes.map(({ index, members }) => [index, ...members!.flatMap(({ id, isLearner }) => (isLearner ? [] : id))]),
+    configurations: changes.map(({ index, members }) => [
+      index,
+      ...members!.flatMap(({ id, isLearner }) => (isLearner ? [] : id)),
+    ]),
     report: {
       ...describeFiles(world, disk),
       confState: describeMembers(world, membersOf(disk), changes.at(-1)?.index ?? 0),

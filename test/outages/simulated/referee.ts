@@ -111,7 +111,8 @@ export class Referee {
       });
     } else if (!words.includes('--override') && !['recover run', 'drill run'].includes(idOf(words))) {
       const served = acknowledgedOn(world, world.leaders);
-      const held = idOf(words) === 'recover undo' && this.couldSee(command) ? acknowledgedOn(world, world.machines) : served;
+      const held =
+        idOf(words) === 'recover undo' && this.couldSee(command) ? acknowledgedOn(world, world.machines) : served;
       this.endChecks.set(command, ({ exit }) => {
         const left = exit === null ? held : acknowledgedOn(world, world.machines);
         const gone = held.filter((key) => !left.includes(key));

@@ -69,7 +69,8 @@ export class Repair {
       const looks = round > 0 || decision?.conflict !== null || world.chance.chance(0.5);
       if (diagnosis?.cause === 'cut-off' && looks && operator.reconnect()) continue;
       demand(diagnosis === null || next.length > 0, 'ends', 'doctor prints no command');
-      const replace = next.length === 0 ? undefined : /--replace (\S+)/.exec(formatCommand(next.at(-1)!))?.[1]?.split(',');
+      const replace =
+        next.length === 0 ? undefined : /--replace (\S+)/.exec(formatCommand(next.at(-1)!))?.[1]?.split(',');
       const flags = replace === undefined ? NO_FLAGS : { ...NO_FLAGS, replace };
       const end = await this.follow(flags === NO_FLAGS ? preview : await this.preview(flags), flags);
       if (end !== null) return end;
@@ -192,11 +193,7 @@ export class Repair {
       return null;
     }
     if (rule === 'hosts-disagree')
-      demand(
-        this.mayBeForked || this.stage.hadUnrest,
-        'no-needless-alarm',
-        'there is only one history',
-      );
+      demand(this.mayBeForked || this.stage.hadUnrest, 'no-needless-alarm', 'there is only one history');
     if (dispute?.about === 'states') {
       const odd = world.machines.filter((machine) => machine.leader !== null && !areEqual([machine, machine.leader]));
       demand(odd.length > 0, 'no-needless-alarm', 'the members are equal');

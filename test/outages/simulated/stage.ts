@@ -150,5 +150,4 @@ export class Stage {
     for (const command of this.running) if (command !== by) command.disturbedAtMs = scheduler.nowMs;
     this.tell(`${line.padEnd(52)} ${world.describe()}`);
   }
-
 }

@@ -118,7 +118,10 @@ function withResolvers<T>() {
 }
 
 function describe({ exit, problem, decided, steps }: Ended): string[] {
-  const end = exit === null ? 'killed' : `exit ${exit}${problem ? ` ${problem.rule ?? ''}: ${problem.message}. ${problem.hint}` : ''}`;
+  const end =
+    exit === null
+      ? 'killed'
+      : `exit ${exit}${problem ? ` ${problem.rule ?? ''}: ${problem.message}. ${problem.hint}` : ''}`;
   if (decided === undefined || steps > 0) return [end];
   const { situation, summary, hosts, loss } = decided.decision;
   return [

@@ -19,7 +19,8 @@ export class Unrest {
     private left: number,
   ) {
     stage.onCall = (kind, command) => {
-      if (this.left > 0 && command.words.includes('--execute') && chance.chance(CHANCES[kind])) void this.strike(command);
+      if (this.left > 0 && command.words.includes('--execute') && chance.chance(CHANCES[kind]))
+        void this.strike(command);
     };
   }
 
@@ -66,7 +67,10 @@ export class Unrest {
       [running.length > 0 ? 4 : 0, () => this.fail(chance.pick(running))],
       [down.length > 0 ? 2 : 0, () => this.bringBack(chance.pick(down))],
       [world.leaders.length > 0 ? 1 : 0, () => stage.disturb('clients write', () => world.write(2))],
-      [neighbour.leaders.length === 0 ? 6 : 0, () => stage.disturb('the neighbour starts', () => neighbour.start(...neighbour.machines))],
+      [
+        neighbour.leaders.length === 0 ? 6 : 0,
+        () => stage.disturb('the neighbour starts', () => neighbour.start(...neighbour.machines)),
+      ],
     ];
     this.left -= 1;
     stage.hadUnrest = true;

@@ -15,7 +15,9 @@ export function accessThroughHosts(): ClusterAccess {
   const { world } = stage();
   const askOne = (machine: Machine) => {
     const isReached = world.reachable.includes(machine);
-    return isReached && machine.isRunning ? ask(world, machine) : endpointState(machine.name, isReached ? CLOSED : SILENT);
+    return isReached && machine.isRunning
+      ? ask(world, machine)
+      : endpointState(machine.name, isReached ? CLOSED : SILENT);
   };
   return {
     endpoint: ({ host }) => host.name,

@@ -16,7 +16,15 @@ import { lookAt, stepOn } from './hosts.ts';
 
 export const DATA_DIRECTORY = '/data';
 const READ_MS = 1000;
-const PLAIN_FILE = { owner: '0:0', mode: '600', allocatedBytes: 4096, modifiedMs: 0, inode: '', stamp: '', version: null };
+const PLAIN_FILE = {
+  owner: '0:0',
+  mode: '600',
+  allocatedBytes: 4096,
+  modifiedMs: 0,
+  inode: '',
+  stamp: '',
+  version: null,
+};
 
 /** A disk is one file. The directory of a swap holds what that has set aside. */
 function list(machine: Machine, data: HostData): Listing {

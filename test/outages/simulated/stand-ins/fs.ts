@@ -37,7 +37,12 @@ function create<T extends File | null>(name: string, content: T): T {
 
 function describe(file: File | null) {
   const size = file?.bytes.length ?? 0;
-  const kinds = { isFile: () => file !== null, isDirectory: () => file === null, isSymbolicLink: () => false, isFIFO: () => false };
+  const kinds = {
+    isFile: () => file !== null,
+    isDirectory: () => file === null,
+    isSymbolicLink: () => false,
+    isFIFO: () => false,
+  };
   return { ...kinds, size, blocks: 0, mode: 0o700, uid: 1000, gid: 1000, dev: 1, ino: 1, mtimeMs: 0, mtimeNs: 0n };
 }
 
@@ -50,7 +55,10 @@ function openSync(name: string, flags: string | number = 'r'): number {
   const mayCreate = isNumber ? (flags & constants.O_CREAT) !== 0 : !flags.startsWith('r');
   const mustCreate = isNumber ? (flags & constants.O_EXCL) !== 0 : flags.includes('x');
   const isNew = mustCreate || (mayCreate && find(name) === undefined);
-  opened.set((lastDescriptor += 1), { file: isNew ? create(name, { bytes: Buffer.alloc(0) }) : need(name), position: 0 });
+  opened.set((lastDescriptor += 1), {
+    file: isNew ? create(name, { bytes: Buffer.alloc(0) }) : need(name),
+    position: 0,
+  });
   return lastDescriptor;
 }
 

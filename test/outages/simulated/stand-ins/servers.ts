@@ -66,7 +66,9 @@ function serviceOn(world: World, host: Host): Service {
 function joinRules(world: World, host: Host): JoinRules {
   const identity = identityOf(world, machineOf(host));
   const name = identity.name!;
-  const introduce = async (members: readonly { readonly isLeader: boolean; readonly addresses: readonly string[] }[]) => {
+  const introduce = async (
+    members: readonly { readonly isLeader: boolean; readonly addresses: readonly string[] }[],
+  ) => {
     const [address] = members.find(({ isLeader }) => isLeader)?.addresses ?? [];
     const leader = world.leaders.find((machine) => machine.address === address);
     if (leader === undefined) return 'the cluster has no leader';
@@ -101,7 +103,11 @@ function joinWays({ product }: World): JoinWays {
       stage().look(() => {
         const [leader] = stage().neighbour.leaders;
         if (leader === undefined) return { kind: 'unidentified' };
-        return { kind: 'cluster', leader: leader.address, peers: membersOf(leader.disk!).map(({ address }) => address) };
+        return {
+          kind: 'cluster',
+          leader: leader.address,
+          peers: membersOf(leader.disk!).map(({ address }) => address),
+        };
       }),
   };
 }
