@@ -15,6 +15,7 @@ import { findOutsideJoins } from '../../../operations/observe/outside-joins.ts';
 import { costlyProbes } from '../../../operations/observe/probes.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { forecastServer, orObstacle } from '../../../operations/rejoin/forecast.ts';
+import { findBlocks } from '../../../operations/rejoin/lift-blocks.ts';
 import { chooseReplay, describeRestoreCourse, listDonors } from './backup.ts';
 import { describeBarredStart } from './barred-start.ts';
 import type { Course } from './course.ts';
@@ -160,10 +161,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     const [outside, forecast, cutOff] = await Promise.all([
       this.forecastJoins(about, list),
       orObstacle(forecastServer(joiner.server, change, { ...this.sources.options, isOnlyMember }, cluster)),
-      // After a rebuild, the members may block this host as an old voter until it joins.
-      joins === undefined || this.sources.runCase.journal.rebuild !== null
-        ? null
-        : findCutOff(joiner, [this.host(joins)]),
+      joins === undefined ? null : this.findCutOff(joiner, this.host(joins)),
     ]);
     const findings = change === 'restart' ? (this.disks.get(host)?.evidence.findings ?? []) : [];
     return mergeForecasts([
@@ -176,6 +174,14 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       },
       { warnings: cutOff === null ? [] : [`${cutOff}. Check the network first.`] },
     ]);
+  }
+
+  /** After a rebuild, the members may block a host as an old voter until it joins. */
+  private async findCutOff(joiner: SurveyedHost, member: SurveyedHost): Promise<string | null> {
+    const isBlocked =
+      this.sources.runCase.journal.rebuild !== null &&
+      (await findBlocks({ server: joiner.server, address: joiner.identity.address }, [member.server])).length > 0;
+    return isBlocked ? null : findCutOff(joiner, [member]);
   }
 
   async checkJoinsAgain(host: string): Promise<Partial<Forecast>> {
