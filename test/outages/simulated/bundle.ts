@@ -10,6 +10,11 @@ const HERE = path.join(ROOT, 'test/outages/simulated');
 /** For each file in `stand-ins`, the exports that it replaces, by their modules. Everything else is shipped code. */
 const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'fs.ts': { 'node:fs': ['default'] },
+  'outside.ts': {
+    'node:net': ['net as default'],
+    'node:child_process': ['spawn', 'spawnSync', 'execFile'],
+    ...Object.fromEntries(['tls', 'http', 'https', 'dns'].map((name) => [`node:${name}`, ['nothing as default']])),
+  },
   'laptop.ts': {
     'node:os': ['os as default'],
     'node:crypto': ['crypto as default', 'randomBytes', 'randomUUID'],
@@ -27,7 +32,13 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
   'servers.ts': {
     'sites/platforms.ts': ['findServer', 'changeSettings', 'undoSettingsChange'],
     'operations/rejoin/forecast.ts': ['forecastServer'],
+    'workflows/drill/staging/forecast-drill.ts': ['forecastRecovery'],
     'operations/observe/lost-files.ts': ['readLostFiles', 'refuseStops'],
+  },
+  'hooks.ts': {
+    'operations/steps/command-once.ts': ['runOnce', 'readCommandState'],
+    'operations/steps/check-command.ts': ['checkCommand'],
+    'operations/restart/watch-presence.ts': ['watchPresence'],
   },
   'cluster.ts': { 'sites/servers/access.ts': ['accessThroughHosts'] },
   'disks.ts': {

@@ -1,57 +1,68 @@
-// A stand-in for the scenarios of `drill run`, without their clients and reports. `DrillHosts` takes every step.
+// A stand-in for the scenarios of `drill run`, without their clients and reports. The preview, the repair of an earlier
+// drill, the stage and `DrillHosts` are the shipped code.
 import { openHosts } from '../../../src/cli/flags/hosts.ts';
 import type { Answer } from '../../../src/cli/frame/base-command.ts';
-import { RefusedError } from '../../../src/engine/errors.ts';
-import { unlessFailed } from '../../../src/engine/live/failures.ts';
-import { type MemberList, memberNamed } from '../../../src/engine/live/member-list.ts';
-import type { Permit } from '../../../src/engine/operations/change/gate.ts';
-import { confirmMembers, DrillHosts } from '../../../src/engine/workflows/drill/staging/drill-hosts.ts';
-import { DrillJournal } from '../../../src/engine/workflows/drill/staging/drill-journal.ts';
-import { stage } from './current.ts';
+import { onHosts, previewHostDrill } from '../../../src/cli/practice/host-drill.ts';
+import { EXIT, InspectorError } from '../../../src/engine/errors.ts';
+import { command } from '../../../src/engine/model/command.ts';
+import { finding } from '../../../src/engine/model/finding.ts';
+import { settleAll } from '../../../src/engine/system/parallel.ts';
+import { type DrillSource, openDrill } from '../../../src/engine/workflows/drill/source.ts';
+import { OwnClusterStage } from '../../../src/engine/workflows/drill/stage/own-cluster-stage.ts';
+import { CouldNotRunError, type StageOptions, TooLateError } from '../../../src/engine/workflows/drill/stage/stage.ts';
+import type { DrillHosts } from '../../../src/engine/workflows/drill/staging/drill-hosts.ts';
+import type { OwnCluster } from '../../../src/engine/workflows/drill/staging/own-cluster.ts';
+import { Recorder } from '../../../src/engine/workflows/drill/timeline.ts';
 import { flagIn } from './terminal.ts';
 
 export async function typeDrill(words: readonly string[]): Promise<Answer<unknown>> {
-  const opened = await openHosts({ host: [flagIn(words, '--host')] } as never);
-  const journal = new DrillJournal('drills', 'hosts');
-  const hosts = await DrillHosts.open({ ...opened!, tool: '' }, journal);
+  const [host, scenario] = [flagIn(words, '--host')!, words[2]!];
+  const request = {
+    options: { ...(await openHosts({ host: [host] } as never))!, tool: '' },
+    history: 'drills',
+    confirm: flagIn(words, '--confirm'),
+    command: command('drill run', [scenario], { host }),
+    recoverCommand: command('recover run', [], { host }),
+    isQuiet: true,
+  };
+  const source = openDrill(scenario, flagIn(words, '--seed'), true);
+  return words.includes('--execute') ? onHosts(source, play, request, () => {}) : previewHostDrill(source, request);
+}
+
+async function play({ file }: DrillSource, own: OwnCluster): Promise<Answer<unknown>> {
+  const options = {
+    file,
+    recorder: new Recorder(),
+    history: { fault: () => {} },
+    signal: new AbortController().signal,
+  };
+  const stage = new OwnClusterStage(options as unknown as StageOptions, own);
+  const answer = { data: { changed: true }, screen: () => [] };
   try {
-    await hosts.finishEarlier(() => {});
-    if (!(await hosts.isHealthy())) throw new RefusedError('member-down', 'a drill needs a healthy cluster', '');
-    const list = await confirmMembers(hosts.servers, opened!.access, true);
-    const runId = `drill-${stage().trail.length}`;
-    await hosts.claim(runId, words[2]!, list);
-    journal.add({ event: 'begin', runId, hosts: opened!.hosts.map(({ name }) => name) });
-    await (words.includes('quorum-loss') ? loseQuorum(hosts, list, runId) : loseLeader(hosts, list)).catch(
-      async (error: unknown) => {
-        await unlessFailed(hosts.putBack());
-        throw error;
-      },
-    );
-    return { data: { changed: true }, screen: () => [] };
+    await stage.up();
+    await (own.plan.isRecovery ? loseQuorum(stage, own.control as DrillHosts) : stopInTurn(stage));
+    return answer;
+  } catch (error) {
+    if (![InspectorError, CouldNotRunError, TooLateError].some((kind) => error instanceof kind)) throw error;
+    const findings = [finding('still-down', 'error', (error as Error).message)];
+    return { ...answer, findings, exits: [EXIT.partial] };
   } finally {
-    await hosts.release();
-    journal.close();
+    await stage.down();
   }
 }
 
-async function kill(hosts: DrillHosts, names: readonly string[], permit: Permit): Promise<void> {
-  const passes = await hosts.gate.admit(names.map((name) => ({ name, service: hosts.service(name), permit })));
-  await Promise.all(names.map((name, at) => hosts.stopMember(name, passes[at]!, true)));
+async function stopInTurn(stage: OwnClusterStage): Promise<void> {
+  for (const { members } of stage.own.plan.steps) {
+    await stage.kill(members, 'SIGTERM');
+    await stage.leader();
+    for (const member of members) await stage.start(member);
+    await stage.waitUntilHealthy();
+  }
 }
 
-async function loseLeader(hosts: DrillHosts, { members }: MemberList): Promise<void> {
-  const { name } = members.find(({ isLeader }) => isLeader) ?? members[0]!;
-  const memberIn = (list: MemberList) => memberNamed(list, name);
-  await hosts.live((cluster) => kill(hosts, [name], { kind: 'spare', cluster, memberIn }));
-  await hosts.startMember(name);
-  await hosts.settle();
-}
-
-async function loseQuorum(hosts: DrillHosts, { members, quorum }: MemberList, runId: string): Promise<void> {
-  const names = stage()
-    .chance.shuffled(members.map(({ name }) => name))
-    .slice(0, quorum);
-  await kill(hosts, names, { kind: 'drill-fault' });
-  for (const name of names) await hosts.setAside(name, runId);
-  await hosts.recover(runId, undefined);
+async function loseQuorum(stage: OwnClusterStage, hosts: DrillHosts): Promise<void> {
+  const { victims, own } = stage;
+  await stage.kill(victims);
+  await settleAll(victims.map((name) => stage.change(() => hosts.setAside(name, own.runId))));
+  await stage.change(() => hosts.recover(own.runId, undefined));
 }

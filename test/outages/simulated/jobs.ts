@@ -7,6 +7,7 @@ import { checkStops, demand } from './checks.ts';
 import { playStory } from './events.ts';
 import { Operator } from './operator.ts';
 import { bringBack } from './pods.ts';
+import { OUTAGE_DRILL } from './referee.ts';
 import { Repair, type Tally } from './repair.ts';
 import type { Stage } from './stage.ts';
 import { type Ended, idOf } from './terminal.ts';
@@ -17,6 +18,7 @@ export const JOBS = ['recovery', 'member', 'upgrade', 'drill'] as const;
 export type Job = (typeof JOBS)[number];
 
 const ATTEMPTS = 8;
+const HOOK = ['--hook-restart', 'install-and-restart'];
 /** Only these can make a second history. */
 const FORKING: readonly (EventKind | PodEventKind)[] = ['force', 'restore', 'rollback', 'clone', 'nolog', 'wipe'];
 /** One of these alone leaves nothing in doubt. */
@@ -115,21 +117,26 @@ export class Team {
   }
 
   async upgrade(): Promise<boolean> {
-    const { stage, alice, carol } = this;
+    const { stage, alice, bob, carol } = this;
     const { world } = stage;
     const [, to] = VERSIONS[world.product];
+    const hook = this.chance.chance(0.4) ? HOOK : [];
     for (const machine of world.machines) machine.installed = to;
     world.write(2);
     this.rivals.push(
       () => this.planAndUpgrade(carol),
-      () => this.planAndUpgrade(carol),
+      () => this.planAndUpgrade(carol, HOOK),
       () => carol.previewAndExecute(['upgrade', 'run', ...carol.hosts]),
       () => carol.previewAndExecute(['recover', 'run', ...carol.hosts]),
       () => carol.previewAndExecute(['member', 'remove', this.chance.pick(world.machines).name, ...carol.hosts]),
     );
-    const isBegun = (): boolean => alice.history.some(({ steps }) => steps > 0);
+    // The record does not hold a restart command, so only its plan continues such an upgrade.
+    const isRecorded = (): boolean =>
+      hook.length === 0 && [...alice.history, ...bob.history].some(({ steps }) => steps > 0);
     const attempt = (operator: Operator): Promise<Ended> =>
-      isBegun() ? operator.previewAndExecute(['upgrade', 'run', ...operator.hosts]) : this.planAndUpgrade(alice);
+      isRecorded()
+        ? operator.previewAndExecute(['upgrade', 'run', ...operator.hosts])
+        : this.planAndUpgrade(operator, hook);
     const isUpgraded = (): boolean => world.machines.every(({ version }) => version === to);
     if (await this.persist(attempt, isUpgraded))
       demand(
@@ -144,14 +151,14 @@ export class Team {
     const { stage, chance, alice, bob, carol } = this;
     const { world } = stage;
     world.write(2);
-    const scenario = chance.pick(['quorum-loss', 'quorum-loss', 'leader-loss']);
-    const words = ['drill', 'run', scenario, ...alice.hosts, '--execute'];
+    const words = ['drill', 'run', chance.pick([OUTAGE_DRILL, OUTAGE_DRILL, 'failover']), ...alice.hosts];
     this.rivals.push(
-      () => carol.type(words),
+      () => carol.previewAndExecute(words),
       () => carol.previewAndExecute(['recover', 'run', ...carol.hosts]),
     );
     for (let round = 0; round < 3; round++) {
-      const ended = await alice.type(words);
+      const preview = await alice.type(words);
+      const ended = preview.next[0] === undefined ? preview : await alice.follow(preview, preview.next[0]);
       if (ended.exit === EXIT.ok) break;
       if (chance.chance(0.5)) alice.mend(ended);
       if (chance.chance(0.3)) await this.repairAndWrite(new Repair(bob, this.tally, true));
@@ -238,11 +245,20 @@ export class Team {
     return operator.previewAndExecute(['member', 'replace', name, name, ...operator.hosts]);
   }
 
-  private async planAndUpgrade(operator: Operator): Promise<Ended> {
+  private async planAndUpgrade(operator: Operator, flags: readonly string[] = []): Promise<Ended> {
     const { world, trail } = this.stage;
     const { installed } = world.machines[0]!;
     const file = `plan-${trail.length}.json`;
-    return operator.previewAndExecute(['upgrade', 'plan', '--to', installed, '--output', file, ...operator.hosts]);
+    return operator.previewAndExecute([
+      'upgrade',
+      'plan',
+      '--to',
+      installed,
+      '--output',
+      file,
+      ...flags,
+      ...operator.hosts,
+    ]);
   }
 
   private checkSingleFault({ events, size, inPods }: Story<PodEventKind>, isCompacted: boolean): void {

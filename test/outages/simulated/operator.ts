@@ -9,6 +9,9 @@ import type { Unrest } from './unrest.ts';
 import { JOINS_THROUGH } from './world.ts';
 
 const REFUSALS: readonly (number | null)[] = [EXIT.usage, EXIT.refused, EXIT.drift];
+const LOCKS = ['hosts-locked', 'upgrade-running', 'change-running'];
+/** The time limit of a hook. */
+const HOOK_MS = 600_000;
 const LASTING_CAUSES = [
   'margin-lost',
   'no-leader',
@@ -18,6 +21,17 @@ const LASTING_CAUSES = [
   'joins-other-cluster',
   'name-in-use',
 ];
+
+/** Whether another command, or a hook that a killed one has left, may still be at work. */
+function mustWait({ problem }: Ended): boolean {
+  return LOCKS.includes(problem?.rule ?? '') || problem?.message.includes('may still be running') === true;
+}
+
+/** A preview prints its command also if it has told the operator to repair the network first. */
+function isAnnounced(preview: Ended, { problem }: Ended): boolean {
+  const { risks = [] } = preview.data as { risks?: readonly string[] };
+  return problem?.rule === 'peers-unreachable' && risks.some((risk) => risk.endsWith('Check the network first.'));
+}
 
 export class Operator {
   /** The commands that it has executed. */
@@ -47,8 +61,10 @@ export class Operator {
     const ended = await this.run(words);
     if (!words.includes('--execute')) return ended;
     this.history.push(ended);
-    // A drill acts again.
-    const isDone = ended.exit === EXIT.ok && ended.isCalm && idOf(words) !== 'drill run';
+    if (mustWait(ended)) await this.awaitOthers();
+    // A drill acts again. So does --replace, which is the way to rebuild a member that is sound.
+    const isDone =
+      ended.exit === EXIT.ok && ended.isCalm && idOf(words) !== 'drill run' && !words.includes('--replace');
     if (isDone && this.stage.chance.chance(0.3)) await this.repeat(ended);
     return ended;
   }
@@ -62,10 +78,11 @@ export class Operator {
     if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;
     const hasFailed = printed.exit !== EXIT.ok && printed.words.includes('--execute');
     const isQuestion = decided?.decision.conflict != null && (hasFailed || !words.includes('--execute'));
-    const isExplained = hasFailed ? this.isStillBroken(ended) : !printed.isCalm;
-    const isLocked = ['hosts-locked', 'upgrade-running', 'change-running'].includes(problem?.rule ?? '');
+    // The command that puts an interrupted drill right goes on to ask for the confirmation of a new one.
+    const isNewDrill = idOf(words) === 'drill run' && exit === EXIT.usage && printed.exit === EXIT.partial;
+    const isExplained = hasFailed ? this.isStillBroken(ended) : !printed.isCalm || isAnnounced(printed, ended);
     demand(
-      isQuestion || isExplained || isLocked,
+      isQuestion || isExplained || mustWait(ended) || isNewDrill,
       'next-accepted',
       `the printed command is refused: ${problem?.message}`,
     );
@@ -100,6 +117,12 @@ export class Operator {
       for (const machine of cut) machine.isCut = false;
     });
     return true;
+  }
+
+  private async awaitOthers(): Promise<void> {
+    const { running, scheduler } = this.stage;
+    if (running.size === 0) await scheduler.sleep(HOOK_MS);
+    while (running.size > 0) await scheduler.sleep(scheduler.stretch(5000));
   }
 
   /**

@@ -13,8 +13,9 @@ import { JOINS_THROUGH, lastOf, type Machine, membersOf } from './world.ts';
  */
 const UNSEEN_MS = 500;
 
+export const OUTAGE_DRILL = 'quorum-loss-3';
+
 export class Referee {
-  /** The commands that have taken a step, in the order of their last ones. */
   private lastToStep: Typed | null = null;
   private readonly endChecks = new Map<Typed, (ended: Ended) => void>();
   /** The acknowledged writes that an unfinished recovery has left behind. */
@@ -24,19 +25,23 @@ export class Referee {
 
   /** Takes note of the world before a step. The returned function checks it afterwards. */
   watchStep(command: Typed, what: string): () => void {
-    const { world } = this.stage;
-    const serving = world.leaders
-      .filter((leader) => acknowledgedOn(world, [leader]).length > 0)
-      .map((leader) => world.machines.filter((machine) => machine.leader === leader));
-    const needed = this.couldSee(command) ? serving.filter((members) => !this.mayEnd(command, members)) : [];
+    const checkMajority = this.watchMajority(command, what, this.couldSee(command));
     if (command.steps === 0) this.watchCommand(command);
     return () => {
-      const isServed = (members: readonly Machine[]): boolean => members.some(({ leader }) => leader !== null);
-      demand(needed.every(isServed), 'serving-majority', `"${what}" has taken the majority away`);
+      checkMajority();
       const isInTurn = command.steps === 1 || this.lastToStep === command;
       demand(isInTurn, 'one-change', `${idOf(command.words)} goes on after a step of another command`);
       this.lastToStep = command;
     };
+  }
+
+  /**
+   * A hook stops its member long after the gate. The tool cannot know what fails in that time, but its other commands have
+   * to count the member as down. The returned function is called before the stop, and its result after it.
+   */
+  watchHook(command: Typed): () => () => void {
+    const accidents = this.couldSee(command) ? this.stage.accidents : null;
+    return () => this.watchMajority(command, 'the hook', accidents === this.stage.accidents);
   }
 
   /** Is called after a command has started a server. */
@@ -72,6 +77,16 @@ export class Referee {
     if (this.isWhole() || (idOf(words) === 'recover undo' && steps > 0)) this.leftBehind = [];
   }
 
+  private watchMajority(command: Typed, what: string, isVisible: boolean): () => void {
+    const { world } = this.stage;
+    const needed = world.leaders
+      .filter((leader) => isVisible && acknowledgedOn(world, [leader]).length > 0)
+      .map((leader) => world.machines.filter((machine) => machine.leader === leader))
+      .filter((members) => !this.mayEnd(command, what, members));
+    const isServed = (members: readonly Machine[]): boolean => members.some(({ leader }) => leader !== null);
+    return () => demand(needed.every(isServed), 'serving-majority', `"${what}" has taken the majority away`);
+  }
+
   /** An incident is over once a cluster has all its members, whoever has added them. */
   private isWhole(): boolean {
     const { leaders, machines, founders } = this.stage.world;
@@ -86,9 +101,12 @@ export class Referee {
   }
 
   /** Whether the operator has confirmed that the cluster of these machines stops serving. */
-  private mayEnd({ words, decided }: Typed, members: readonly Machine[]): boolean {
+  private mayEnd({ words, decided }: Typed, what: string, members: readonly Machine[]): boolean {
     const { world } = this.stage;
-    if (words.includes('--override') || words.includes('quorum-loss')) return true;
+    if (words.includes('--override')) return true;
+    // A drill may kill a majority, and may stop its own rebuilt cluster to put the original members back.
+    if (idOf(words) === 'drill run')
+      return words.includes(OUTAGE_DRILL) && (what.startsWith('kill') || members.some(({ swaps }) => swaps.length > 0));
     if (idOf(words) === 'upgrade run') return words.includes('--confirm');
     if (decided === undefined) return false;
     const { decision } = decided;

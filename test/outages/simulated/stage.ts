@@ -36,6 +36,8 @@ export class Stage {
   readonly trail: string[] = [];
   /** Counts the changes of the world. */
   changes = 0;
+  /** Counts those of them that no command has caused. */
+  accidents = 0;
   /** Whether anything has happened beyond the story and its repair. */
   hadUnrest = false;
   /** Is called before and after each call of a stand-in. */
@@ -87,10 +89,11 @@ export class Stage {
     this.scheduler.end();
   }
 
-  /** Changes the world behind the back of every command. */
-  disturb(what: string, change: () => void): void {
+  /** Changes the world behind the back of every command. @param by The command that has caused it. */
+  disturb(what: string, change: () => void, by: Typed | null = null): void {
     change();
-    this.noteChange(null, `* ${what}`);
+    if (by === null) this.accidents += 1;
+    this.noteChange(by, `* ${what}`);
   }
 
   look<T>(read: () => T | Promise<T>, tookMs = 0): Promise<T> {

@@ -88,6 +88,7 @@ export class Machine extends Site {
   /** The version of its program, and that of its last process. */
   installed = '';
   version = '';
+  starts = 0;
   isOn = true;
   isRunning = false;
   isCut = false;
@@ -226,6 +227,7 @@ export class World {
       if (machine.lastWords !== '') continue;
       machine.disk ??= this.firstDisk(machine);
       Object.assign(machine, { isRunning: true, isWritten: true, version: machine.installed });
+      machine.starts += 1;
     }
     this.settle();
   }

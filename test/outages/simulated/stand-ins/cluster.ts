@@ -79,6 +79,7 @@ function openCluster(world: World, machines: readonly Machine[]): LiveCluster {
       if (world.product === 'vault' || world.product === 'nomad') throw new UsageError('it has no keys', '');
       return keysOf(findLeader, findAnswering);
     },
+    drillKeyStore: () => keysOf(findLeader, findAnswering),
     close: async () => {},
   };
   return { ...calls, ...(world.isEtcd && ofEtcd) } as LiveCluster;

@@ -1,8 +1,9 @@
 // A stand-in for the files of the laptop whose command is running. A write is never torn or lost; `test/crash` covers that.
 import { constants } from 'node:fs';
 import path from 'node:path';
-import { current, stage } from '../current.ts';
+import { current } from '../current.ts';
 import { Laptop } from '../scheduler.ts';
+import { only } from './outside.ts';
 
 type File = { bytes: Buffer };
 
@@ -90,7 +91,7 @@ function writeFileSync(name: string | number, content: string | Uint8Array): voi
   (find(name) ?? create(name, { bytes: Buffer.alloc(0) })).bytes = Buffer.from(content);
 }
 
-const calls = {
+export default only('fs', {
   constants,
   statSync,
   lstatSync: statSync,
@@ -128,10 +129,4 @@ const calls = {
     const { bytes } = need(name) ?? fail('EISDIR', name);
     return encoding === undefined ? bytes : bytes.toString();
   },
-};
-
-/** The shipped code may take a failed call for a missing file, so a call that is not provided ends the simulation. */
-export default new Proxy(calls, {
-  get: (known, name: keyof typeof calls) =>
-    known[name] ?? stage().abort(new Error(`the stand-in for node:fs has no ${name}`)),
 });

@@ -31,7 +31,10 @@ export const crypto = { createHash: realCrypto.createHash, hash: realCrypto.hash
 export function pause<T>(ms: number, value: T, { signal }: { signal?: AbortSignal } = {}): Promise<T> {
   const { scheduler } = current;
   return new Promise((resolve, reject) => {
-    const timer = scheduler.after(scheduler.stretch(ms), () => resolve(value));
+    const timer = scheduler.after(scheduler.stretch(ms), () => {
+      signal?.removeEventListener('abort', abort);
+      resolve(value);
+    });
     const abort = (): void => {
       timer.isCleared = true;
       reject(signal?.reason as Error);

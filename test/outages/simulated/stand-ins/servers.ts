@@ -130,5 +130,6 @@ export const undoSettingsChange: typeof platforms.undoSettingsChange = async ({ 
 
 // Disks have room, settings can be written, and no server runs on deleted files.
 export const forecastServer: typeof forecast.forecastServer = async () => CLEAR_FORECAST;
+export const forecastRecovery = async () => CLEAR_FORECAST;
 export const readLostFiles: typeof lostFiles.readLostFiles = async () => observed([]);
 export const refuseStops: typeof lostFiles.refuseStops = async () => {};

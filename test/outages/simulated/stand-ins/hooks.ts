@@ -1,0 +1,53 @@
+// A stand-in for the operator's restart command. It installs for a while, restarts its member, and outlives the tool.
+import { CLEAR_FORECAST } from '../../../../src/engine/model/forecast.ts';
+import type * as presence from '../../../../src/engine/operations/restart/watch-presence.ts';
+import type * as once from '../../../../src/engine/operations/steps/command-once.ts';
+import { waitUntil } from '../../../../src/engine/system/wait.ts';
+import { stage } from '../current.ts';
+import fs from './fs.ts';
+import { machineOf } from './hosts.ts';
+
+const AWAY_MS = 3000;
+
+export const checkCommand = async () => CLEAR_FORECAST;
+
+export const readCommandState: typeof once.readCommandState = (file) =>
+  fs.existsSync(file) ? JSON.parse(fs.readFileSync(file).toString()) : { state: 'none' };
+
+export const runOnce: typeof once.runOnce = async ({ file, env, timeoutMs }) => {
+  if (readCommandState(file).state === 'none') await startHook(file, env['RAFT_INSPECTOR_MEMBER']!);
+  await waitUntil(() => readCommandState(file).state === 'ended', { timeoutMs });
+  return readCommandState(file);
+};
+
+export const watchPresence: typeof presence.watchPresence = async (_cluster, { addresses }, earlier) => {
+  const machine = stage().world.machines.find(({ address }) => addresses.includes(address))!;
+  const { starts } = machine;
+  return {
+    sign: async () => (machine.starts > starts ? 'restarted' : earlier == null ? 'same' : 'unknown'),
+    isBack: async () => machine.isRunning,
+    close: () => {},
+  };
+};
+
+function startHook(file: string, name: string): Promise<void> {
+  const { world, scheduler, referee, command, chance } = stage();
+  const machine = machineOf({ name });
+  const write = (state: once.CommandState): void => fs.writeFileSync(file, JSON.stringify(state));
+  const process = { ...command.process, isAlive: true };
+  const start = (): void => {
+    if (machine.isOn) stage().disturb(`the hook starts ${name}`, () => world.start(machine), command);
+    write({ state: 'ended', code: machine.isRunning ? 0 : 1 });
+  };
+  return stage().step(`run the hook for ${name}`, () => {
+    const watchStop = referee.watchHook(command);
+    const stop = (): void => {
+      const judge = watchStop();
+      stage().disturb(`the hook stops ${name}`, () => world.stop(machine), command);
+      stage().check(judge);
+      scheduler.after(AWAY_MS, start);
+    };
+    write({ state: 'running', pid: String(process.pid) });
+    scheduler.after(chance.pick([0, 10_000, 60_000]), stop, process);
+  });
+}
