@@ -1,7 +1,6 @@
 // A stand-in for the clients of the products.
 import { RefusedError, UnreachableError, UsageError } from '../../../../src/engine/errors.ts';
 import type { ChangeOutcome, KvAccess, LiveCluster } from '../../../../src/engine/live/cluster.ts';
-import type { Connection } from '../../../../src/engine/live/connection.ts';
 import { CLOSED, endpointState, SILENT } from '../../../../src/engine/live/endpoint-state.ts';
 import { OutcomeUnknownError } from '../../../../src/engine/live/failures.ts';
 import type { MembershipChange } from '../../../../src/engine/model/raft.ts';
@@ -23,7 +22,7 @@ export function accessThroughHosts(): ClusterAccess {
     endpoint: ({ host }) => host.name,
     ask: ({ host }) => stage().look(() => askOne(machineOf(host))),
     findBarrier: async () => null,
-    connection: async (servers) => ({ endpoints: servers.map(({ host }) => host.name), tls: null }) as Connection,
+    connection: async (servers) => ({ endpoints: servers.map(({ host }) => host.name), tls: null, clusterId: null }),
     open: async (servers) =>
       openCluster(
         world,
