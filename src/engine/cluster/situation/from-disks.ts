@@ -115,7 +115,8 @@ function findSource({ disks, outcome }: Ranking): ReadDisk | undefined {
 }
 
 /** Leaves out the disks of other clusters and of other histories than that of the kept host. */
-function narrowTo(notes: Deliberation, { name }: HostFacts, ranking: Ranking): Ranking {
+function narrowTo(notes: Deliberation, chosen: HostFacts, ranking: Ranking): Ranking {
+  const { name } = chosen;
   const { disks, outcome } = ranking;
   const isMixed = hasSeveralClusters(outcome);
   if (!isMixed && outcome.histories.length === 0 && !hasRivalEntries(outcome)) return ranking;
@@ -123,7 +124,8 @@ function narrowTo(notes: Deliberation, { name }: HostFacts, ranking: Ranking): R
   const history = outcome.histories.find(({ members }) => members.includes(name))?.members;
   const labels = history ?? cluster ?? [name];
   const kept = disks.filter(({ host }) => labels.includes(host.name));
-  return rank(notes, kept);
+  // The disks that remain may have parted too.
+  return kept.length < disks.length ? narrowTo(notes, chosen, rank(notes, kept)) : rank(notes, kept);
 }
 
 function findDisagreement(notes: Deliberation, { outcome, disks }: Ranking): Draft | null {
