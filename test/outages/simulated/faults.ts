@@ -37,7 +37,7 @@ export const FAULTS: readonly PlantedFault[] = [
       ],
     ],
     breaks: 'last-copy',
-    choices: CALM,
+    choices: { story: parseStory('3/remove:1,write,crash:3,write,rollback:2,start:2'), events: 0 },
   },
   {
     id: 'set-aside-unseen',

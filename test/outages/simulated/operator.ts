@@ -1,5 +1,6 @@
 // A person at a laptop, who types what the tool prints. Each command is also checked as a `Next` and as a repetition.
 import { EXIT } from '../../../src/engine/errors.ts';
+import type { ForecastReport } from '../../../src/engine/operations/steps/forecasts.ts';
 import { demand } from './checks.ts';
 import { typeDrill } from './drill.ts';
 import { Laptop } from './scheduler.ts';
@@ -27,9 +28,10 @@ function mustWait({ problem }: Ended): boolean {
   return LOCKS.includes(problem?.rule ?? '') || problem?.message.includes('may still be running') === true;
 }
 
-/** A preview prints its command also if it has told the operator to repair the network first. */
+/** A preview also prints its command if it says what has to be done first: the network, or an upgrade's obstacles. */
 function isAnnounced(preview: Ended, { problem }: Ended): boolean {
-  const { risks = [] } = preview.data as { risks?: readonly string[] };
+  const { risks = [], forecast } = preview.data as { risks?: readonly string[]; forecast?: Partial<ForecastReport> };
+  if ((forecast?.obstacles ?? []).length > 0) return true;
   return problem?.rule === 'peers-unreachable' && risks.some((risk) => risk.endsWith('Check the network first.'));
 }
 

@@ -5,6 +5,7 @@ import type { JoinWays } from '../../../../src/engine/live/join-ways.ts';
 import { CLEAR_FORECAST } from '../../../../src/engine/model/forecast.ts';
 import type * as lostFiles from '../../../../src/engine/operations/observe/lost-files.ts';
 import type * as forecast from '../../../../src/engine/operations/rejoin/forecast.ts';
+import { runsElsewhereError } from '../../../../src/engine/operations/rejoin/join.ts';
 import { productNamed } from '../../../../src/engine/products/index.ts';
 import type { Host } from '../../../../src/engine/sites/host.ts';
 import type * as platforms from '../../../../src/engine/sites/platforms.ts';
@@ -128,8 +129,15 @@ export const undoSettingsChange: typeof platforms.undoSettingsChange = async ({ 
   });
 };
 
-// Disks have room, settings can be written, and no server runs on deleted files.
-export const forecastServer: typeof forecast.forecastServer = async () => CLEAR_FORECAST;
+/** Of all that the shipped one foresees, only a name that is in use can happen here. */
+export const forecastServer: typeof forecast.forecastServer = async (server, change, _options, cluster) => {
+  const { configuredName } = machineOf(server.host);
+  const twin = cluster?.list.members.find(({ name, healthy }) => healthy && name === configuredName);
+  if (change !== 'join' || twin === undefined || cluster?.wanted !== undefined) return CLEAR_FORECAST;
+  return { ...CLEAR_FORECAST, obstacles: [runsElsewhereError(server, twin, 'name-in-use')] };
+};
+
+// Disks have room, and no server runs on deleted files.
 export const forecastRecovery = async () => CLEAR_FORECAST;
 export const readLostFiles: typeof lostFiles.readLostFiles = async () => observed([]);
 export const refuseStops: typeof lostFiles.refuseStops = async () => {};
