@@ -33,12 +33,22 @@ export function groupClusters(hosts: readonly HostFacts[]): ServingCluster[] {
         findMember(list, host) !== undefined &&
         first !== undefined &&
         findMember(view.list, first) !== undefined &&
+        !haveParted(list, view.list) &&
         ![first, ...others].some((other) => isForcedCopy(host, other)),
     );
     if (same === undefined) clusters.push({ ...view, hosts: [host] });
     else same.hosts.push(host);
   }
   return clusters;
+}
+
+/** A node of Vault keeps its id, so a rebuilt cluster and the old one may list each other. Voters change one at a time. */
+function haveParted(a: MemberList, b: MemberList): boolean {
+  const [own = [], others = []] = [a, b].map(({ members }) =>
+    members.flatMap(({ id, role }) => (role === 'voter' ? id : [])),
+  );
+  const unshared = [...own, ...others].filter((id) => !own.includes(id) || !others.includes(id));
+  return a.leader !== b.leader && unshared.length > 1;
 }
 
 /** A copy of a member that is forced to be alone has the ids of the original, so that the two seem to list each other. */
