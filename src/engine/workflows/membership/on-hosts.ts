@@ -86,9 +86,11 @@ export async function planOnHosts(
   const listed = findClashes(list.members, found.identity);
   const { request, replaced } = describeRequest(member, old, list, all);
   refuseOtherServer(found, list, replaced);
+  // The successor of a member that is still listed may have got its vote already.
+  const isSuccessor = replaced !== undefined && !listed.includes(replaced);
   const isUnderWay = listed.some(
     (other) =>
-      (other.role === 'learner' || other.hasStarted === false) &&
+      (other.role === 'learner' || other.hasStarted === false || (isSuccessor && other.healthy)) &&
       (product.membership.assignsIds || other.id === member.id),
   );
   const healthy = findHealthyHosts(
