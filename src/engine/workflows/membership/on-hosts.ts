@@ -10,6 +10,7 @@ import { measureData } from '../../sites/data.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { resultOrError, unlessFailed } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberNamed, memberOf } from '../../live/member-list.ts';
+import { withConnection } from '../../live/with-connection.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { command } from '../../model/command.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -85,7 +86,7 @@ export async function planOnHosts(
   const { files, bytes } = await measureData(server.data);
   const listed = findClashes(list.members, found.identity);
   const { request, replaced } = describeRequest(member, old, list, all);
-  refuseOtherServer(found, list, replaced);
+  await refuseOtherServer(found, list, replaced, access);
   // The successor of a member that is still listed may have got its vote already.
   const isSuccessor = replaced !== undefined && !listed.includes(replaced);
   const isUnderWay = listed.some(
@@ -170,11 +171,22 @@ function findLeaving(
 }
 
 /** The server on the host of the new member is stopped too. @throws {RefusedError} If it is not the one that is meant. */
-function refuseOtherServer(host: SeenHost, { members }: MemberList, replaced: LiveMember | undefined): void {
+async function refuseOtherServer(
+  host: SeenHost,
+  { members }: MemberList,
+  replaced: LiveMember | undefined,
+  access: ClusterAccess,
+): Promise<void> {
   const { name, state, identity, server } = host;
   if (state?.state !== 'serving') return;
   const running = provenMember(members, host);
-  if (running === undefined && state.isLeader && findClashes(members, identity).length === 0)
+  const hasOtherLeader = async (): Promise<boolean> => {
+    const asked = withConnection(access.open([server]), (cluster) => cluster.memberList({ timeoutMs: LIST_MS }));
+    const leader = (await unlessFailed(asked))?.leader;
+    return leader != null && !members.some(({ id }) => id === leader);
+  };
+  const isStranger = running === undefined && findClashes(members, identity).length === 0;
+  if (isStranger && (state.isLeader || (await hasOtherLeader())))
     throw new RefusedError(
       'mixed-clusters',
       `${server.product.title} on ${name} serves another cluster`,
