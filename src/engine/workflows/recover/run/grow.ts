@@ -6,7 +6,9 @@ import { findMember } from '../../../cluster/situation/members.ts';
 import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
 import { mayHaveFiles, provenCluster, type ServedCluster } from '../../../cluster/view.ts';
 import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
-import { finishInterruptedChange } from '../../../sites/data.ts';
+import { findInterruptedSetAside, finishInterruptedChange } from '../../../sites/data.ts';
+import { unfinishedJournal } from '../../../sites/data/change.ts';
+import { listData } from '../../../sites/data/listing.ts';
 import { HostError } from '../../../sites/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { markSilent } from '../../../live/confirm-voters.ts';
@@ -196,7 +198,7 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
   const { journal } = steps;
   await steps.take('set-aside', host, async () => {
     // An earlier attempt may have been interrupted while it gave a container its first data.
-    if (host.server.host.container !== undefined)
+    if (host.server.host.container !== undefined || (await isLeftHalfSwapped(steps, host)))
       await steps.gate.overwrite(host.name, () => finishInterruptedChange(host.server.data));
     await rejoin.setAside();
     const { keptIn } = rejoin.outcome;
@@ -205,6 +207,13 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
     return `the old data is in ${keptIn}`;
   });
   journal.note({ event: 'set-aside', host: host.name });
+}
+
+/** A cluster that has kept its majority has every write, so the interrupted swap of another command hides nothing. */
+async function isLeftHalfSwapped({ journal }: Steps, { server }: SurveyedHost): Promise<boolean> {
+  if (journal.rebuild !== null) return false;
+  const listing = await listData(server.data);
+  return unfinishedJournal(listing) !== undefined && findInterruptedSetAside(listing) === undefined;
 }
 
 function describeJoin({ server }: SurveyedHost, memberId: string, outcome: RejoinOutcome): string {
