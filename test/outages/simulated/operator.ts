@@ -21,6 +21,7 @@ const LASTING_CAUSES = [
   'peers-unreachable',
   'joins-other-cluster',
   'name-in-use',
+  'ran-before',
 ];
 
 /** Whether another command, or a hook that a killed one has left, may still be at work. */
@@ -129,13 +130,14 @@ export class Operator {
 
   /**
    * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only for
-   * that cause. While a member is still down, that includes a repair which needs a new confirmation.
+   * that cause. While a member is still down or cut off, that includes a repair which needs a new confirmation.
    */
   private isStillBroken({ problem, words, exit }: Ended): boolean {
     const rule = problem?.rule ?? '';
     const isKeptAway = this.stage.world.machines.some(({ name, isOn }) => !isOn && name === flagIn(words, '--keep'));
     const needsConsent = rule === 'hosts-changed' || (exit === EXIT.usage && !words.includes('--confirm'));
-    return LASTING_CAUSES.includes(rule) || (this.unrest.lasts && (needsConsent || isKeptAway));
+    const lasts = this.unrest.lasts || this.stage.world.machines.some(({ isCut }) => isCut);
+    return LASTING_CAUSES.includes(rule) || (lasts && (needsConsent || isKeptAway));
   }
 
   /** A command whose goal holds exits with 0, changes nothing, and says so. */
