@@ -110,11 +110,13 @@ export async function planOnHosts(
   };
   // A replaced member that is down is removed before the new one starts.
   const staying = list.members.filter((other) => !listed.includes(other) && (other !== replaced || other.healthy));
-  const [forecast, stops, warnings] = await Promise.all([
+  const [forecast, stops, warnings, isElsewhere] = await Promise.all([
     forecastHosts(parts, { ...list, members: staying }, options, all),
     forecastStops(parts, list, all),
-    oldBytes === null ? [] : describeOldData(found, healthy, list, access),
+    oldBytes === null ? ([] as string[]) : describeOldData(found, healthy, list, access),
+    servesOtherCluster(found, list, access),
   ]);
+  if (isElsewhere) warnings.unshift(`${product.title} on ${host.name} serves another cluster, which may stop with it.`);
   return {
     ...parts,
     request,
@@ -173,20 +175,16 @@ function findLeaving(
 /** The server on the host of the new member is stopped too. @throws {RefusedError} If it is not the one that is meant. */
 async function refuseOtherServer(
   host: SeenHost,
-  { members }: MemberList,
+  list: MemberList,
   replaced: LiveMember | undefined,
   access: ClusterAccess,
 ): Promise<void> {
   const { name, state, identity, server } = host;
+  const { members } = list;
   if (state?.state !== 'serving') return;
   const running = provenMember(members, host);
-  const hasOtherLeader = async (): Promise<boolean> => {
-    const asked = withConnection(access.open([server]), (cluster) => cluster.memberList({ timeoutMs: LIST_MS }));
-    const leader = (await unlessFailed(asked))?.leader;
-    return leader != null && !members.some(({ id }) => id === leader);
-  };
   const isStranger = running === undefined && findClashes(members, identity).length === 0;
-  if (isStranger && (state.isLeader || (await hasOtherLeader())))
+  if (isStranger && (await servesOtherCluster(host, list, access)))
     throw new RefusedError(
       'mixed-clusters',
       `${server.product.title} on ${name} serves another cluster`,
@@ -196,6 +194,15 @@ async function refuseOtherServer(
     throw ambiguousServerError(
       `the server on ${name} runs as the member ${running.id}, but its settings describe another`,
     );
+}
+
+/** Whether a server that is no healthy member has a leader of its own, as after a forced start. */
+async function servesOtherCluster(host: SeenHost, list: MemberList, access: ClusterAccess): Promise<boolean> {
+  if (host.state?.state !== 'serving' || provenMember(list.members, host)?.healthy === true) return false;
+  if (host.state.isLeader) return true;
+  const asked = withConnection(access.open([host.server]), (cluster) => cluster.memberList({ timeoutMs: LIST_MS }));
+  const leader = (await unlessFailed(asked))?.leader;
+  return leader != null && leader !== list.leader;
 }
 
 function ambiguousServerError(reason: string): RefusedError {
