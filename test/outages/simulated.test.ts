@@ -6,6 +6,14 @@ import { parseStory } from './story.ts';
 
 const SEEDS = 300;
 const SEEDS_FOR_A_FAULT = 2000;
+/** Seeds in which the tool has broken a promise. A change of the stand-ins may give them other stories. */
+const REGRESSIONS = [
+  [2844, 'the kept host is stopped, and the disks hold three histories'],
+  [4402, 'a new member is to be on a host that follows another cluster'],
+  [4469, 'a replacement is repeated after the new member has got its vote'],
+  [6950, 'an old voter of Vault wins the node that joins the rebuilt cluster'],
+  [8430, 'a majority returns beside a disk that is half swapped'],
+] as const;
 
 describe('simulated outages', () => {
   let simulate: Simulator['simulate'];
@@ -60,6 +68,12 @@ describe('simulated outages', () => {
   ])
     it(`keeps its promises in the rare story ${story}`, () =>
       keepPromises(24, { story: parseStory(story), events: 0 }));
+
+  for (const [seed, what] of REGRESSIONS)
+    it(`keeps its promises if ${what}`, async () => {
+      const { title, trail, violation } = await simulate(seed);
+      assert.equal(violation, null, [title, ...trail, violation?.message].join('\n'));
+    });
 
   for (const { id, title, breaks, choices } of FAULTS)
     it(`notices if ${title}`, async () => {

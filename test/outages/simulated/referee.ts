@@ -108,6 +108,9 @@ export class Referee {
     if (idOf(words) === 'drill run')
       return words.includes(OUTAGE_DRILL) && (what.startsWith('kill') || members.some(({ swaps }) => swaps.length > 0));
     if (idOf(words) === 'upgrade run') return words.includes('--confirm');
+    // The preview has said that the named host serves another cluster.
+    const isReplaced = idOf(words) === 'member replace' && members.some(({ name }) => name === words[3]);
+    if (isReplaced && words.includes('--confirm') && world.leaders.length > 1) return true;
     if (decided === undefined) return false;
     const { decision } = decided;
     const isChosen = flagIn(words, '--keep') !== undefined;
