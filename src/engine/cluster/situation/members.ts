@@ -42,7 +42,7 @@ export function groupClusters(hosts: readonly HostFacts[]): ServingCluster[] {
   return clusters;
 }
 
-/** A node of Vault keeps its id, so a rebuilt cluster and the old one may list each other. Voters change one at a time. */
+/** Vault keeps its ids, so a rebuilt cluster and the old one may list each other. Voters change one at a time. */
 function haveParted(a: MemberList, b: MemberList): boolean {
   const [own = [], others = []] = [a, b].map(({ members }) =>
     members.flatMap(({ id, role }) => (role === 'voter' ? id : [])),

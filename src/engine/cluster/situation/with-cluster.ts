@@ -162,7 +162,7 @@ function refuseRepeatedStart(
     new RefusedError(
       'start-cannot-help',
       `the server on ${stuck.name} runs, and has not ${isBehind(stuck) ? 'caught up with' : 'found'} the leader since the last run waited for it`,
-      `Run doctor on the same hosts, which tests the connections between them. To set its data aside, add --replace ${stuck.name}`,
+      `Run doctor on the same hosts, which tests the connections between them. If they work, restart that server. To set its data aside, add --replace ${stuck.name}`,
     ),
   );
 }

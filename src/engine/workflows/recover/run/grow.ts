@@ -146,12 +146,16 @@ async function makeVoter(steps: Steps, host: SurveyedHost, members: readonly Sur
     const list = await listMembers(cluster);
     const member = findMember(list, host);
     if (member === undefined || (member.healthy && member.role === 'voter')) return;
-    await steps.take('join', host, async () => {
+    const joining = steps.take('join', host, async () => {
       const { timeoutMs, progress } = steps.joinOptions;
       await waitForMember(cluster, member.id, { ...REAL_CLOCK, timeoutMs, ...(progress && { progress }) });
       if (member.role === 'voter' || host.server.product.membership.joinsByItself) return 'it has caught up';
       await changeMembers(steps, cluster, { kind: 'promote', id: member.id });
       return 'it has caught up, and is a voter';
+    });
+    await joining.catch((error: unknown) => {
+      if (isTransient(error) && !(error instanceof HostError)) noteFutileStart(steps, host, list);
+      throw error;
     });
   });
 }
