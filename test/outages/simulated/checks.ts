@@ -83,7 +83,7 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
 }
 
 /**
- * A new log restarts a cluster of one on all of its data. So does a rebuild that was interrupted before its verification,
+ * A new log restarts a cluster of one on all of its data. So does a rebuild that was interrupted just after its swap,
  * if somebody has started its source since. The preview says so, and it needs --confirm.
  */
 export function restartsOnlySource({ renewsLog, source }: Decision, serving: readonly Machine[]): boolean {

@@ -1,4 +1,4 @@
-// `doctor` in the simulated world. It observes and diagnoses with the shipped code. The checks of the hosts are stand-ins.
+// `doctor` in the simulated world. It observes and diagnoses with the shipped code. Its checks of hosts are stand-ins.
 import { ClusterAnswers } from '../../../src/engine/cluster/answers.ts';
 import { findStateDifference } from '../../../src/engine/cluster/compare-states.ts';
 import { findExpectedMember } from '../../../src/engine/cluster/identify.ts';

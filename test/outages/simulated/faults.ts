@@ -66,7 +66,8 @@ export const FAULTS: readonly PlantedFault[] = [
       [
         'engine/cluster/may-stop.ts',
         'const subject =',
-        'if (PLANTED) return observed(hosts.find((each) => findClashes([member], each.identity).length > 0) ?? null); const subject =',
+        'if (PLANTED) return observed(hosts.find((each) => findClashes([member], each.identity).length > 0) ?? null);' +
+          'const subject =',
       ],
     ],
     breaks: 'right-server',

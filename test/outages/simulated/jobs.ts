@@ -117,7 +117,7 @@ export class Team {
   }
 
   async upgrade(): Promise<boolean> {
-    const { stage, alice, bob, carol } = this;
+    const { stage, carol } = this;
     const { world } = stage;
     const [, to] = VERSIONS[world.product];
     const hook = this.chance.chance(0.4) ? HOOK : [];
@@ -132,9 +132,9 @@ export class Team {
     );
     // The record does not hold a restart command, so only its plan continues such an upgrade.
     const isRecorded = (): boolean =>
-      hook.length === 0 && [...alice.history, ...bob.history].some(({ steps }) => steps > 0);
+      hook.length === 0 && world.machines.some(({ records }) => records.has('upgrade.json'));
     const attempt = (operator: Operator): Promise<Ended> =>
-      isRecorded()
+      isRecorded() && !this.hasRivalActed
         ? operator.previewAndExecute(['upgrade', 'run', ...operator.hosts])
         : this.planAndUpgrade(operator, hook);
     const isUpgraded = (): boolean => world.machines.every(({ version }) => version === to);

@@ -80,7 +80,9 @@ export class Operator {
     const { exit, steps, problem, decided, isCalm } = ended;
     if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;
     const hasFailed = printed.exit !== EXIT.ok && printed.words.includes('--execute');
-    const isQuestion = decided?.decision.conflict != null && (hasFailed || !words.includes('--execute'));
+    // A preview has done its work if it asks a question or shows an obstacle.
+    const isShown = decided !== undefined && !words.includes('--execute');
+    const isQuestion = isShown || (hasFailed && decided?.decision.conflict != null);
     // The command that puts an interrupted drill right goes on to ask for the confirmation of a new one.
     const isNewDrill = idOf(words) === 'drill run' && exit === EXIT.usage && printed.exit === EXIT.partial;
     const isExplained = hasFailed ? this.isStillBroken(ended) : !printed.isCalm || isAnnounced(printed, ended);
@@ -103,6 +105,7 @@ export class Operator {
   mend({ problem }: Ended): boolean {
     const { stage } = this;
     if (problem?.rule === 'peers-unreachable') return this.reconnect();
+    if (problem?.rule === 'start-cannot-help' && this.restartStalled()) return true;
     if (problem?.rule !== 'joins-other-cluster' && problem?.rule !== 'name-in-use') return this.unrest.mend();
     stage.disturb('the settings are corrected', () => {
       for (const machine of stage.world.machines) {
@@ -122,6 +125,18 @@ export class Operator {
     return true;
   }
 
+  /** Such a server can also be replaced, unless the majority needs it. */
+  private restartStalled(): boolean {
+    const { world } = this.stage;
+    const stalled = world.machines.find(({ isStalled }) => isStalled);
+    if (stalled === undefined || world.machines.every(({ leader }) => leader !== null)) return false;
+    this.stage.disturb(`${stalled.name} is restarted`, () => {
+      world.stop(stalled);
+      world.start(stalled);
+    });
+    return true;
+  }
+
   private async awaitOthers(): Promise<void> {
     const { running, scheduler } = this.stage;
     if (running.size === 0) await scheduler.sleep(HOOK_MS);
@@ -129,8 +144,8 @@ export class Operator {
   }
 
   /**
-   * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only for
-   * that cause. While a member is still down or cut off, that includes a repair which needs a new confirmation.
+   * A command that has failed prints itself, for when the cause is put right. Until then it may be refused, but only
+   * for that cause. While a member is still down or cut off, that includes a repair which needs a new confirmation.
    */
   private isStillBroken({ problem, words, exit }: Ended): boolean {
     const rule = problem?.rule ?? '';

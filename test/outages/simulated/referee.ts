@@ -1,4 +1,5 @@
 // The promises about single steps and whole commands. Like those in `checks.ts`, they look at the world itself.
+import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
 import { hostsWith } from '../../../src/engine/cluster/situation/decision.ts';
 import { EXIT } from '../../../src/engine/errors.ts';
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
@@ -36,8 +37,8 @@ export class Referee {
   }
 
   /**
-   * A hook stops its member long after the gate. The tool cannot know what fails in that time, but its other commands have
-   * to count the member as down. The returned function is called before the stop, and its result after it.
+   * A hook stops its member long after the gate. The tool cannot know what fails in that time, but its other commands
+   * have to count the member as down. The returned function is called before the stop, and its result after it.
    */
   watchHook(command: Typed): () => () => void {
     const accidents = this.couldSee(command) ? this.stage.accidents : null;
@@ -134,9 +135,12 @@ export class Referee {
       const served = acknowledgedOn(world, world.leaders);
       const held =
         idOf(words) === 'recover undo' && this.couldSee(command) ? acknowledgedOn(world, world.machines) : served;
-      this.endChecks.set(command, ({ exit }) => {
+      this.endChecks.set(command, ({ exit, data }) => {
+        // The preview of a replacement warns of the writes that are only in the data which it sets aside.
+        const isWarned = ((data as MembershipChangeReport | null)?.forecast?.warnings ?? []).length > 0;
+        const kept = isWarned ? world.machines.flatMap((each) => each.kept.flatMap((disk) => world.keysOn(disk))) : [];
         const left = exit === null ? held : acknowledgedOn(world, world.machines);
-        const gone = held.filter((key) => !left.includes(key));
+        const gone = held.filter((key) => !left.includes(key) && !kept.includes(key));
         demand(gone.length === 0, 'stated-loss', `${idOf(words)} has taken ${gone.join()} back without a warning`);
       });
     }

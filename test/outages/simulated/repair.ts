@@ -185,7 +185,11 @@ export class Repair {
     tally.questions.push(rule);
     const score = (machine: Machine): number =>
       2 * acknowledgedOn(world, [machine]).length + Number(machine.leader !== null);
-    const [best] = world.reachable.filter(({ disk }) => disk?.damage === null).toSorted((a, b) => score(b) - score(a));
+    // The operator does not rename a server to keep the copy on it, and chooses the next best host.
+    const isOut = ({ name }: Machine): boolean => rule === 'unknown-server' && name === flags.keep;
+    const usable = world.reachable.filter((machine) => machine.disk?.damage === null && !isOut(machine));
+    const [best] = usable.toSorted((a, b) => score(b) - score(a));
+    if (best !== undefined && world.machines.some(isOut)) return { ...flags, keep: best.name };
     const [, keep, givenUp] = /add --keep (\S+) --replace (\S+)/.exec(refusal.hint) ?? [];
     if (keep !== undefined) return { ...flags, keep, replace: givenUp!.split(',') };
     if (rule === 'no-source') {

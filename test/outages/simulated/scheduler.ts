@@ -60,7 +60,7 @@ export class Scheduler {
     this.changedAtMs = this.nowMs;
   }
 
-  /** A loop that polls an unchanging world pauses for longer and longer, so that it reaches its limit in a few rounds. */
+  /** A loop that polls an unchanging world pauses for longer and longer, and so reaches its limit in a few rounds. */
   stretch(pauseMs: number): number {
     return Math.max(pauseMs, LEAST_PAUSE_MS, Math.min(LONGEST_PAUSE_MS, this.nowMs - this.changedAtMs));
   }

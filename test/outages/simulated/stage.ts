@@ -74,7 +74,8 @@ export class Stage {
     try {
       return work();
     } catch (error) {
-      return void this.abort(error);
+      this.abort(error);
+      return undefined;
     }
   }
 

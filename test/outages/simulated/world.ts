@@ -399,7 +399,7 @@ export class World {
     return successor;
   }
 
-  /** For each machine: `L` leads, `f` follows, `?` has no leader, `-` is stopped, `.` has no data, `x` is out of reach. */
+  /** By machine: `L` leads, `f` follows, `?` has no leader, `-` is stopped, `.` has no data, `x` is out of reach. */
   describe(): string {
     const describe = (machine: Machine): string => {
       if (!this.reachable.includes(machine)) return 'x';

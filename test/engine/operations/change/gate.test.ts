@@ -64,6 +64,18 @@ describe('the gate', () => {
     assert.deepEqual(log, []);
   });
 
+  it('looks again if the record was slow, as it is when a host has just failed', async () => {
+    for (const step of [() => gate.stop(stopOf('n2')), () => remove('n2')]) {
+      given(...voters(3));
+      keeper.announce = async () => {
+        cluster.list = listOf([member('n1'), member('n2'), down('n3')]);
+        await cluster.time.pause(8000);
+      };
+      await assert.rejects(step(), { rule: 'margin-lost' });
+    }
+    assert.deepEqual(log, []);
+  });
+
   it('judges servers that stop together as one step', async () => {
     given(...voters(5));
     await gate.admit([stopOf('n2'), stopOf('n3')]);

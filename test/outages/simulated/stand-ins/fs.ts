@@ -1,4 +1,4 @@
-// A stand-in for the files of the laptop whose command is running. A write is never torn or lost; `test/crash` covers that.
+// A stand-in for the files of the laptop whose command is running. No write is torn or lost; `test/crash` covers that.
 import { constants } from 'node:fs';
 import path from 'node:path';
 import { current } from '../current.ts';

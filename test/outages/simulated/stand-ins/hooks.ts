@@ -4,6 +4,7 @@ import type * as presence from '../../../../src/engine/operations/restart/watch-
 import type * as once from '../../../../src/engine/operations/steps/command-once.ts';
 import { waitUntil } from '../../../../src/engine/system/wait.ts';
 import { stage } from '../current.ts';
+import { Process } from '../scheduler.ts';
 import fs from './fs.ts';
 import { machineOf } from './hosts.ts';
 
@@ -34,7 +35,7 @@ function startHook(file: string, name: string): Promise<void> {
   const { world, scheduler, referee, command, chance } = stage();
   const machine = machineOf({ name });
   const write = (state: once.CommandState): void => fs.writeFileSync(file, JSON.stringify(state));
-  const process = { ...command.process, isAlive: true };
+  const process = new Process(command.process.pid, command.process.laptop);
   const start = (): void => {
     if (machine.isOn) stage().disturb(`the hook starts ${name}`, () => world.start(machine), command);
     write({ state: 'ended', code: machine.isRunning ? 0 : 1 });
