@@ -55,7 +55,11 @@ export function discardOldMembers(
   const source = rebuild.host;
   const next = [command('recover undo', [], { case: notes.facts.run.caseDir })];
   const { old, disks } = findOldMembers(notes, rebuild, clusters);
-  if (notes.kept !== null && old.includes(notes.kept))
+  // A host that the run has emptied may have been won by the old cluster since.
+  const ofOld = clusters.filter(
+    ({ hosts }) => !names(hosts).includes(source) && hosts.some((host) => old.includes(host)),
+  );
+  if (notes.kept !== null && [...old, ...ofOld.flatMap(({ hosts }) => hosts)].includes(notes.kept))
     throw new UsageError(
       `--keep ${notes.kept.name} names a host of the old cluster, and ${source} has been chosen in its place`,
       'To go back to the old cluster, undo this run first',
