@@ -173,7 +173,6 @@ export class Team {
     }
     await this.calmDown();
     for (const operator of [alice, carol]) if (isHalfUndone()) await drill(operator);
-    stage.hadUnrest = true;
     demand((await new Repair(bob, this.tally, true).run()) === 'repaired', 'ends', 'the drill has cost the cluster');
     return true;
   }
