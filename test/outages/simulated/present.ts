@@ -87,7 +87,8 @@ export function listMembers(world: World, leader: Machine): MemberList {
     const healthy = machine !== undefined && (!machine.isStalled || machine === leader);
     return {
       id,
-      name: world.names.get(id) ?? '',
+      // A copy of this member may have published another name in another cluster.
+      name: machine?.configuredName ?? world.names.get(id) ?? '',
       addresses: [address],
       role: isLearner === true ? 'learner' : 'voter',
       isLeader: machine === leader,
