@@ -132,7 +132,7 @@ export class Described {
       list: {
         ...facts,
         ...('diverged' in words && { unequalStates: 'their revisions differ' }),
-        leader: 'a',
+        leader: members.find(({ healthy }) => healthy)?.id ?? 'a',
         commitIndex,
         members,
         ...toleranceOf(members as never),
