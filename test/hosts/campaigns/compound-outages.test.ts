@@ -6,7 +6,7 @@ import { formatPeer, listMembers, readServedKeys, writeKey } from '../../outages
 import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
 import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
 import { isPassed } from '../../outages/real/judge.ts';
-import { observeUntil, renderObservation } from '../../outages/real/observe.ts';
+import { type Observation, observeUntil, renderObservation } from '../../outages/real/observe.ts';
 import { repairAndJudge } from '../../outages/real/play.ts';
 import { killServer } from '../../outages/real/servers.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
@@ -104,9 +104,14 @@ itAfter(
       90_000,
     );
     await playEvents(stage, 'busy');
-    const { differs } = await observeUntil(stage, 20_000, (seen) => seen.differs);
-    assert.ok(differs, 'The story has not made the members differ.');
-    assert.equal((await typeOnHosts(stage, 'doctor')).data?.diagnosis?.cause, 'diverged');
+    // A follower that is only behind has other keys too, and that proves nothing.
+    const newest = stage.ledger.acknowledged.at(-1)!;
+    const hasDiverged = ({ differs, hosts }: Observation) =>
+      differs && hosts.every(({ isServing, keys }) => !isServing || keys.includes(newest));
+    const seen = await observeUntil(stage, 40_000, hasDiverged);
+    assert.ok(hasDiverged(seen), `The story has not made the members differ: ${renderObservation(seen)}`);
+    const doctor = await typeOnHosts(stage, 'doctor');
+    assert.equal(doctor.data?.diagnosis?.cause, 'diverged', doctor.said);
     assert.match((await typeOnHosts(stage, 'recover run')).said, /snapshot save with -stale/);
     const save = ['nomad', 'operator', 'snapshot', 'save', `-address=${bed.endpoint(1)}`];
     // No snapshot is taken between a change of members and the next entry.
