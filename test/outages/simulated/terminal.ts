@@ -99,6 +99,8 @@ export async function type(stage: Stage, laptop: Laptop, words: readonly string[
   stage.running.delete(command);
 
   const next = shown.next.map((line) => line.replaceAll("'", '').split(' ').slice(1));
+  // The record of a failed step changes what the next run of any operator decides.
+  if (shown.exit === EXIT.partial) stage.changes += 1;
   const ended = {
     ...command,
     ...shown,
