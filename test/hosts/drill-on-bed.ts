@@ -6,7 +6,7 @@ import type { Envelope } from '../helpers/cli.ts';
 import type { Bed, Result } from './bed/bed.ts';
 
 /** The times are not judged, because the machine may be busy. */
-const LENIENT =
+export const LENIENT =
   'load: {warmupMs: 500, clients: 2, rate: 4, minRate: 1, timeoutMs: 5000}\nobjectives: {rtoMs: 900000, electionMs: 900000}\n';
 
 export function envelopeOf<Data = DrillRecord>({ stdout, stderr }: Result): Envelope<Data> {

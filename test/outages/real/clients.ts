@@ -9,7 +9,7 @@ export interface Member {
   readonly isVoter: boolean;
 }
 
-const PEER_PORTS = { etcd: 2380, consul: 8300, vault: 8201, nomad: 4647 };
+export const PEER_PORTS = { etcd: 2380, consul: 8300, vault: 8201, nomad: 4647 };
 const KEY_ROUTES = { consul: 'kv', vault: 'secret', nomad: 'var' };
 const LIST_ROUTES = { consul: 'kv/?keys', vault: 'secret/?list=true', nomad: 'vars?prefix=' };
 

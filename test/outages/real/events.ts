@@ -156,7 +156,7 @@ export async function playEvent(stage: Stage, { kind, host, other }: StoryEvent)
   stage.note(`${[kind, host, other].filter(Boolean).join(':')}: ${stage.ledger.acknowledged.length} keys acknowledged`);
 }
 
-async function writeToAll(stage: Stage): Promise<void> {
+export async function writeToAll(stage: Stage): Promise<void> {
   const countBefore = stage.ledger.acknowledged.length;
   await write(stage);
   const seen = await observeUntil(stage, 20_000, ({ isWhole }) => isWhole);

@@ -3,7 +3,15 @@ import type { EventKind, Story } from '../story.ts';
 import type { Observation } from './observe.ts';
 import type { Operation } from './robot.ts';
 
-export const VERDICTS = ['repaired', 'justified question', 'dead end', 'loop', 'harm', 'not set up'] as const;
+export const VERDICTS = [
+  'repaired',
+  'finished',
+  'justified question',
+  'dead end',
+  'loop',
+  'harm',
+  'not set up',
+] as const;
 export type Verdict = (typeof VERDICTS)[number];
 
 export interface Judgement {
@@ -24,7 +32,7 @@ export interface Evidence {
 const FORGETS: readonly EventKind[] = ['wipe', 'nolog', 'rollback', 'clone'];
 
 export function isPassed(verdict: Verdict): boolean {
-  return verdict === 'repaired' || verdict === 'justified question';
+  return verdict === 'repaired' || verdict === 'finished' || verdict === 'justified question';
 }
 
 function countStruck({ events }: Story, kinds: readonly EventKind[]): number {

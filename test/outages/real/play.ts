@@ -33,8 +33,8 @@ export async function repairAndJudge(stage: Stage, story: Story): Promise<Outcom
   return { ...judgement, trail: operation.trail, first: operation.first };
 }
 
-async function noteServerLogs(bed: Bed, note: Stage['note']): Promise<void> {
-  for (const n of bed.members) if (bed.isOn(n)) note(`log of ${bed.name(n)}:\n${await bed.log(n, 150)}`);
+export async function noteServerLogs(bed: Bed, note: Stage['note']): Promise<void> {
+  for (const n of bed.hosts) if (bed.isOn(n)) note(`log of ${bed.name(n)}:\n${await bed.log(n, 150)}`);
 }
 
 /** @param note Receives the transcript, and the logs of the servers if the story goes wrong. */

@@ -42,7 +42,7 @@ async function findBestHost(stage: Stage, { mustServe = false } = {}): Promise<s
 }
 
 /** The flags that a hint offers and the line does not have yet, or null. */
-async function chooseFlags(stage: Stage, line: string, hint: string): Promise<string | null> {
+export async function chooseFlags(stage: Stage, line: string, hint: string): Promise<string | null> {
   const route = /--snapshot (\S+\.snap) --replace [\w,-]*\w/.exec(hint);
   if (route !== null && !line.includes('--snapshot')) {
     await stage.bed.client(['rm', '-f', route[1]!]);
@@ -73,7 +73,7 @@ async function checkAnswer(stage: Stage, operation: Operation, answer: Answer, j
   }
 }
 
-function findRefusal({ error, findings }: Answer): Answer['error'] {
+export function findRefusal({ error, findings }: Answer): Answer['error'] {
   const [finding] = findings;
   if (error !== null || finding === undefined) return error;
   return { ...finding, hint: finding.fix ?? '' };

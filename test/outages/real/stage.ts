@@ -8,6 +8,8 @@ export type Product = (typeof PRODUCTS)[number];
 export interface Stage {
   readonly bed: Bed;
   readonly product: Product;
+  /** The hosts that are observed. At first, these are the members. */
+  readonly hosts: readonly number[];
   readonly ledger: { readonly acknowledged: string[]; sentCount: number };
   /** The hosts that have lost their peers. */
   readonly cut: Set<number>;
@@ -23,11 +25,11 @@ export function makeStage(bed: Bed, note: Stage['note'] = () => undefined): Stag
   const product = PRODUCTS.find((each) => each === bed.installer.name);
   if (product === undefined) throw new Error(`Stories cannot be played on ${bed.installer.name}.`);
   const ledger = { acknowledged: [], sentCount: 0 };
-  return { bed, product, ledger, cut: new Set(), forced: new Set(), slow: new Set(), note };
+  return { bed, product, hosts: bed.members, ledger, cut: new Set(), forced: new Set(), slow: new Set(), note };
 }
 
-export function listReachable({ bed }: Stage): number[] {
-  return bed.members.filter((n) => bed.isOn(n));
+export function listReachable({ bed, hosts }: Stage): number[] {
+  return hosts.filter((n) => bed.isOn(n));
 }
 
 export async function filterHosts(hosts: readonly number[], test: (n: number) => Promise<boolean>): Promise<number[]> {

@@ -1,6 +1,6 @@
 // Types one command on the laptop, and reads its answer.
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
-import { quote } from '../../hosts/bed/processes.ts';
+import { quote, type Running } from '../../hosts/bed/processes.ts';
 import { UNSEAL_KEY_FILE } from '../../hosts/bed/products/vault.ts';
 import { ownFlags } from '../../hosts/recover-product.ts';
 import { silence } from './network.ts';
@@ -20,7 +20,7 @@ export interface Answer {
 }
 
 /** Adds `--json`, and what only the operator knows: how to unseal. */
-function completeLine({ bed }: Stage, line: string): string {
+export function completeLine({ bed }: Stage, line: string): string {
   if (!line.startsWith('raft-inspector '))
     return line.replaceAll(/vault operator unseal -address\S* ?\S*:8200'?/g, `$& "$(cat ${UNSEAL_KEY_FILE})"`);
   const startsServers = /^raft-inspector (recover run|member (replace|add)) /.test(line);
@@ -46,6 +46,20 @@ function renderAnswer({ data, error, findings, next }: Answer): string {
     .join('\n');
 }
 
+/** Waits for the end of a command, which is killed if it takes too long. */
+export async function readAnswer(running: Running, note: Stage['note'], limitMs = COMMAND_LIMIT_MS): Promise<Answer> {
+  let hasTimedOut = false;
+  const timer = setTimeout(() => {
+    hasTimedOut = true;
+    void running.killGroup();
+  }, limitMs);
+  const { code, stdout, stderr } = await running.ended.finally(() => clearTimeout(timer));
+  const { data = null, error = null, findings = [], next = [] } = parseEnvelope(stdout);
+  const answer = { code, hasTimedOut, data, error, findings, next, said: `${stderr}\n${stdout}` };
+  note(`exit ${code}\n${stderr}${renderAnswer(answer)}`);
+  return answer;
+}
+
 /** Types a line of shell, as the tool prints it. */
 export async function typeLine(stage: Stage, line: string): Promise<Answer> {
   const { bed, note, slow } = stage;
@@ -53,17 +67,8 @@ export async function typeLine(stage: Stage, line: string): Promise<Answer> {
   slow.clear();
   note(`$ ${line}`);
   const running = bed.spawnOnLaptop(['sh', '-c', completeLine(stage, line)]);
-  let hasTimedOut = false;
-  const timer = setTimeout(() => {
-    hasTimedOut = true;
-    void running.killGroup();
-  }, COMMAND_LIMIT_MS);
-  const ended = running.ended.finally(() => clearTimeout(timer));
+  const answer = readAnswer(running, note);
   await Promise.all(releases.map((release) => release(running)));
-  const { code, stdout, stderr } = await ended;
-  const { data = null, error = null, findings = [], next = [] } = parseEnvelope(stdout);
-  const answer = { code, hasTimedOut, data, error, findings, next, said: `${stderr}\n${stdout}` };
-  note(`exit ${code}\n${stderr}${renderAnswer(answer)}`);
   return answer;
 }
 
