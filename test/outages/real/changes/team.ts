@@ -22,7 +22,7 @@ export function isExecution(line: string): boolean {
 }
 
 function shorten(line: string): string {
-  if (/^raft-inspector (recover|drill) run /.test(line) && !line.includes('--skip-rehearsal'))
+  if (line.startsWith('raft-inspector recover run ') && !line.includes('--skip-rehearsal'))
     return `${line} --skip-rehearsal`;
   const waits = /^raft-inspector (upgrade run|member \w+) /.test(line) && isExecution(line);
   return waits && !line.includes('--timeout') ? `${line} ${PATIENCE}` : line;
