@@ -332,6 +332,14 @@ function previewAnswer(planned: Planned, { pendingChange }: MemberList): Answer<
   return { ...preview, findings: [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })] };
 }
 
+/** Only the execution can refuse this, because a server that has just been stopped is called healthy for a while. */
+function warnOfRejoin({ members }: MembershipPlan, kind: ClusterKind): Finding[] {
+  const fix = productNamed(kind).membership.beforeRemoval;
+  const leaving = members.find(({ sign, healthy }) => sign === '-' && healthy);
+  if (fix === null || leaving === undefined) return [];
+  return [finding('still-running', 'warn', `${leaving.name} cannot be removed while it runs`, { fix })];
+}
+
 /** Tells the operator to start the new member, if the change waits for it. Returns what the result has yet to show. */
 function announceStart(planned: Planned, timeoutMs: number): Planned {
   const { opened, plan, start } = planned;
@@ -429,6 +437,7 @@ function buildAnswer(
     (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
   const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan, kind))];
+  if (state === 'preview' && onHosts === null) findings.push(...warnOfRejoin(plan, kind));
   // On hosts, the step that waits for a server also prepares and starts it.
   const changed = hasChanged(plan, steps) || (onHosts !== null && steps.some(({ status }) => status === 'done'));
   return {
