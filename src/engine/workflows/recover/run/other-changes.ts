@@ -1,6 +1,8 @@
 // What a run has to do with the changes of other commands.
+import { withRecordedRemoval } from '../../../cluster/changes.ts';
 import { provenCluster } from '../../../cluster/view.ts';
-import { groupClusters } from '../../../cluster/situation/members.ts';
+import { findMember, groupClusters } from '../../../cluster/situation/members.ts';
+import type { MemberList } from '../../../live/member-list.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import { asSentence } from '../../../model/measure-words.ts';
 import type { Change } from '../../../operations/change/change.ts';
@@ -26,7 +28,22 @@ export async function describeOtherChanges(
   const { findings } = await (hasLock || serving.length === 0
     ? findOtherChanges(others, { ...sight, cluster: null })
     : withConnection(access.open(serving), (cluster) => findOtherChanges(others, { ...sight, cluster })));
-  return findings.map(({ message }) => asSentence(message));
+  return [...findings.map(({ message }) => asSentence(message)), ...describeRetired(records, hosts, list)];
+}
+
+/** The run adds every host that is named, and an operator who has just removed a member still names its host. */
+function describeRetired({ found: { member } }: Records, hosts: Survey['hosts'], list: MemberList | null): string[] {
+  if (member === undefined || list === null || member.args[0] === member.args[1]) return [];
+  const isRemoved = (word: string | null): boolean =>
+    word !== null && withRecordedRemoval(list, word, member).removedIds.includes(word);
+  return hosts
+    .filter((host) => host.server.service.kind !== 'pod' && findMember(list, host) === undefined)
+    .filter(({ name, identity }) => [name, identity.name, identity.id].some(isRemoved))
+    .map(
+      ({ name }) =>
+        `The member on ${name} was removed on purpose, and this run adds it again. ` +
+        `If it is to stay removed, leave ${name} out of --host.`,
+    );
 }
 
 /**
