@@ -38,6 +38,8 @@ export function judgeChange(evidence: ChangeEvidence): Judgement {
   if (harm !== undefined) return { verdict: 'harm', reason: harm };
   const hung = history.find(({ hasTimedOut }) => hasTimedOut);
   if (hung !== undefined) return { verdict: 'dead end', reason: `no end of ${hung.line}` };
+  const crashed = history.find(({ error, code }) => code === EXIT.bug && error !== null);
+  if (crashed !== undefined) return { verdict: 'dead end', reason: crashed.error!.message };
   if (!isFinished) {
     const refusal = history.map(findRefusal).findLast((each) => each !== null);
     return { verdict: 'dead end', reason: refusal?.message ?? 'the commands succeed, but the goal does not hold' };

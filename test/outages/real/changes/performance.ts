@@ -14,7 +14,7 @@ import { Witness } from './witness.ts';
 
 const ROUNDS = 4;
 const BLINK_MS = 5000;
-const SETTLE_MS = 12_000;
+const SETTLE_MS = 8000;
 const SOURCE = 3;
 const MEMBERS_AFTER: Partial<Record<ChangeStory['change'], number[]>> = { move: [1, 2, 4], remove: [1, 2] };
 
@@ -110,15 +110,20 @@ export class Performance {
   private async preview(who: Person, line: string): Promise<string> {
     const { answer, execution } = await this.team.preview(who, line);
     if (execution === null) throw new Error(`There is nothing to execute: ${findRefusal(answer)?.message}`);
+    if (answer.findings.some(({ rule }) => rule === 'still-running')) {
+      this.team.trail.push('<stop>');
+      this.witness.expectFailure(3);
+      await this.site.kill(3);
+    }
     return execution;
   }
 
-  /** Carol repairs a broken cluster, and restarts a sound one. */
+  /** Carol repairs a broken cluster, and restarts a sound one. She knows of no spare host. */
   private async prepareRival(): Promise<void> {
     const { site, story, team } = this;
     const isBroken = isRecovery(story) || story.change === 'rebuild';
     const command = isBroken ? 'recover run' : `upgrade plan ${await site.planFlags(true)} -o rival.yaml`;
-    this.rivalLine = await this.preview('carol', team.onCluster(command));
+    this.rivalLine = await this.preview('carol', team.onCluster(command).replace(`,${site.name(4)}`, ''));
   }
 
   private async interruptRecovery(): Promise<void> {
@@ -190,7 +195,7 @@ export class Performance {
         );
       const isContent = last.code === EXIT.ok || !isExecution(last.line);
       if (isContent && (await this.isReached(last.code === EXIT.ok ? SETTLE_MS : 0))) return true;
-      if (round === ROUNDS) break;
+      if (round === ROUNDS || (last.code === EXIT.ok && last.line.includes(' doctor '))) break;
       const again = last.code === EXIT.ok ? undefined : last.next.find((each) => each.startsWith('raft-inspector '));
       // The same command cannot help while another server is down.
       const isDown = (await this.switchOn(last)) || (story.event === 'crash' && round === 0);
@@ -214,12 +219,17 @@ export class Performance {
     return true;
   }
 
-  /** Carries out what `doctor` prints. A repair comes before a planned change that is to be continued. */
+  /** Carries out what `doctor` prints. If a server has failed, its repair comes before a planned change. */
   private async followDoctor(who: Person): Promise<Typed> {
-    const { team } = this;
+    const { story, team } = this;
     let last = await team.type(who, team.onCluster('doctor'));
-    const isPlanned = (line: string): number => Number(/^raft-inspector (member|upgrade) /.test(line));
-    for (const line of last.next.toSorted((a, b) => isPlanned(a) - isPlanned(b))) last = await team.carryOut(who, line);
+    const isPlanned = (line: string): boolean => /^raft-inspector (member|upgrade) /.test(line);
+    const isHandedOver = story.event === 'handover' || story.event === 'stale';
+    const lines = isHandedOver ? last.next : last.next.toSorted((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
+    for (const line of lines) {
+      last = await team.carryOut(who, line);
+      if (isPlanned(line) && last.code === EXIT.ok) break;
+    }
     return last;
   }
 

@@ -89,6 +89,11 @@ export class Team {
   async preview(who: Person, first: string): Promise<{ answer: Typed; execution: string | null }> {
     for (let line = first, count = 1; ; count++) {
       const answer = await this.type(who, line);
+      const [, retired] = /leave (\S+) out of --host/.exec(answer.data?.risks?.join(' ') ?? '') ?? [];
+      if (retired !== undefined && count < CHAIN_LENGTH) {
+        line = line.replace(`,${retired}`, '');
+        continue;
+      }
       const refusal = answer.code === EXIT.ok ? null : findRefusal(answer);
       const execution = refusal === null && !isExecution(line) ? answer.next.find(isExecution) : undefined;
       if (execution !== undefined) return { answer, execution };
