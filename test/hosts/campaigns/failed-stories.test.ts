@@ -12,8 +12,9 @@ const SEEDS = [['vault', 546]] as const;
 const CHANGES = [
   // The only voter is sealed while the second node joins.
   ['vault', 'recover/start2/source-restart'],
-  ['nomad', 'move/start1/power'],
-  ['etcd', 'lossy/start2/stale'],
+  ['etcd', 'recover/start3/stale'],
+  ['consul', 'move/start1/crash'],
+  ['consul', 'remove/remove1/kill'],
 ] as const;
 
 describe('stories that have failed on real servers', function () {

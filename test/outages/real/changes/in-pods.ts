@@ -40,6 +40,7 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
     commandLimitMs: 2.5 * COMMAND_LIMIT_MS,
     note,
     name,
+    memberName: name,
 
     start: (directory, line) =>
       bed.spawnOnLaptop(['sh', '-c', `mkdir -p ${directory} && cd ${directory} && ${completeLine(operator, line)}`], {

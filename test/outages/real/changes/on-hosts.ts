@@ -69,6 +69,7 @@ export function siteOnHosts(stage: Stage, story: ChangeStory): Site {
     commandLimitMs: 1.5 * COMMAND_LIMIT_MS,
     note,
     name: (n) => bed.name(n),
+    memberName: (n) => (product === 'nomad' ? `${bed.name(n)}.global` : bed.name(n)),
 
     start(directory, line) {
       const whole = completeLine(stage, needsUnsealing(line) ? addUnsealing(line) : line);

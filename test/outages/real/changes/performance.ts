@@ -97,7 +97,7 @@ export class Performance {
       case 'move':
         return team.onCluster(`member replace ${site.name(3)} ${site.name(story.change === 'move' ? 4 : 3)}`);
       case 'remove':
-        return team.onCluster(`member remove ${site.name(3)}`);
+        return team.onCluster(`member remove ${site.memberName(3)}`);
       case 'restart':
       case 'hook':
         return team.onCluster(`upgrade plan ${await site.planFlags(story.change === 'hook')} -o plan.yaml`);

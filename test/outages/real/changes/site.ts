@@ -12,6 +12,8 @@ export interface Site {
   readonly commandLimitMs: number;
   readonly note: Stage['note'];
   name(n: number): string;
+  /** The name by which the cluster lists the server. */
+  memberName(n: number): string;
 
   /** Starts a line of shell in a directory of the laptop. It adds `--json`, and what only the operator knows. */
   start(directory: string, line: string): Running;
