@@ -275,7 +275,8 @@ async function readMembers(opened: OpenedCluster, use: MembershipUse, mayWrite: 
   const { timeoutMs, leaving, joining, look } = use;
   const listed = await withRemoved(opened, await listAfterElection(cluster, { timeoutMs }), use);
   // The order of a replacement depends on whether the old member works, so it is confirmed too.
-  const isReplaced = joining !== undefined && memberNamed(listed, leaving ?? '')?.healthy === true;
+  // It may be named by its host, which the list does not show.
+  const isReplaced = joining !== undefined && leaving !== undefined && memberNamed(listed, leaving)?.healthy !== false;
   const found = await confirmOtherVoters(cluster, listed, isReplaced ? listed.leader : (leaving ?? null), {
     timeoutMs,
     mayWrite,
