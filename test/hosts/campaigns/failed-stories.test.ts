@@ -15,6 +15,7 @@ const CHANGES = [
   ['etcd', 'recover/start3/stale'],
   ['consul', 'move/start1/crash'],
   ['consul', 'remove/remove1/kill'],
+  ['nomad', 'rebuild/start1/crash'],
 ] as const;
 
 describe('stories that have failed on real servers', function () {
