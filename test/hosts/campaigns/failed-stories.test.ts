@@ -16,6 +16,7 @@ const CHANGES = [
   ['consul', 'move/start1/crash'],
   ['consul', 'remove/remove1/kill'],
   ['nomad', 'rebuild/start1/crash'],
+  ['vault', 'move/start1/crash'],
 ] as const;
 
 describe('stories that have failed on real servers', function () {

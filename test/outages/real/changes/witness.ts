@@ -7,6 +7,7 @@ const LOOK_EVERY_MS = 300;
 const STEP_EVERY_MS = 30;
 /** No tool can see a failure between its last look and the record of its step. */
 const UNSEEN_MS = 1000;
+const ELECTION_MS = 15_000;
 
 export interface Step {
   readonly record: string;
@@ -107,11 +108,24 @@ export class Witness {
     this.voters = [];
     // A recovery restarts its only voter to give it its usual settings back.
     if (voters.length < 2 || isOutageConfirmed || !stopped.some((n) => this.couldSee(n))) return;
-    // The list of voters may be a second old.
-    if (left[0] !== undefined && (await this.withoutWrites(() => site.write(left[0]!))))
-      if ((await site.listVoters(left[0])).join() !== voters.join()) return;
+    if (await this.areMajority(left, up)) return;
     const names = (hosts: readonly number[]): string => hosts.map((n) => site.name(n)).join(', ');
     this.harms.push(`the stop of ${names(stopped)} has taken the majority of ${names(voters)} away`);
+  }
+
+  /**
+   * The list of voters is from before the last write, and the removal of a leader is followed by an election. So the
+   * servers that are left may prove with a write that they are a majority, as long as no other one comes back.
+   */
+  private async areMajority(left: readonly number[], up: readonly number[]): Promise<boolean> {
+    const { site } = this;
+    const deadline = performance.now() + ELECTION_MS;
+    for (let turn = 0; left.length > 0 && performance.now() < deadline; await pause(LOOK_EVERY_MS)) {
+      const isAcknowledged = await this.withoutWrites(() => site.write(left[turn++ % left.length]!));
+      if ((await site.listUp()).some((n) => !up.includes(n))) return false;
+      if (isAcknowledged) return true;
+    }
+    return false;
   }
 
   private couldSee(n: number): boolean {
