@@ -14,18 +14,19 @@ export interface Typed extends Answer {
 
 /** The most commands that may follow from one line. */
 const CHAIN_LENGTH = 5;
-/** Shortens the waits for a member that does not come back. */
-const PATIENCE = '--timeout 25s';
 
 export function isExecution(line: string): boolean {
   return line.includes(' --execute');
 }
 
+/** Saves the rehearsal, and shortens the waits for a member that does not come back. */
 function shorten(line: string): string {
   if (line.startsWith('raft-inspector recover run ') && !line.includes('--skip-rehearsal'))
     return `${line} --skip-rehearsal`;
-  const waits = /^raft-inspector (upgrade run|member \w+) /.test(line) && isExecution(line);
-  return waits && !line.includes('--timeout') ? `${line} ${PATIENCE}` : line;
+  if (!isExecution(line) || line.includes('--timeout')) return line;
+  // An upgrade applies the limit to each member, and a change of the members to the whole command.
+  if (line.startsWith('raft-inspector upgrade run ')) return `${line} --timeout 25s`;
+  return line.startsWith('raft-inspector member ') ? `${line} --timeout 75s` : line;
 }
 
 export class Team {
