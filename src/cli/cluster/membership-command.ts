@@ -15,7 +15,8 @@ import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { Reached } from '../../engine/live/membership-rules.ts';
 import { fitChanges, joinSettings, startCommand } from '../../engine/operations/members/join-settings.ts';
-import { memberNamed, type MemberList } from '../../engine/live/member-list.ts';
+import { unlessFailed } from '../../engine/live/failures.ts';
+import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
 import {
   type MemberDiff,
   type MembershipPlan,
@@ -46,6 +47,7 @@ import {
   withFlags,
 } from '../../engine/model/command.ts';
 import { planFiles } from '../../engine/operations/install/case/case-files.ts';
+import { withinTimeLimit } from '../../engine/system/time-limit.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { withRecordedRemoval } from '../../engine/cluster/changes.ts';
 import type { ChangeRecord } from '../../engine/model/change-record.ts';
@@ -95,6 +97,7 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
 
 /** The time for each step on a host. A new member has to receive all the data. */
 const HOST_TIMEOUT_MS = 10 * 60_000;
+const LAST_LOOK_MS = 5000;
 
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
@@ -199,9 +202,10 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       },
     }).finally(() => journal?.close());
     this.clearProgress();
-    if (run.failure === null)
-      return buildAnswer(planned, 'done', nextCommands({}, opened, run.given), run, journal?.file);
-    return withFailure(buildAnswer(planned, 'partial', [again], run, journal?.file), run.failure);
+    if (run.failure !== null)
+      return withFailure(buildAnswer(planned, 'partial', [again], run, journal?.file), run.failure);
+    const whole = { ...run, warnings: [...run.warnings, ...(await warnOfFailedVoters(opened))] };
+    return buildAnswer(planned, 'done', nextCommands({}, opened, run.given), whole, journal?.file);
   }
 
   private async execution(
@@ -339,6 +343,17 @@ function warnOfRejoin({ members }: MembershipPlan, kind: ClusterKind): Finding[]
   const leaving = members.find(({ sign, healthy }) => sign === '-' && healthy);
   if (fix === null || leaving === undefined) return [];
   return [finding('still-running', 'warn', `${leaving.name} cannot be removed while it runs`, { fix })];
+}
+
+/** A change on hosts takes long enough for another voter to fail, and goes on as long as there is a majority. */
+async function warnOfFailedVoters({ cluster }: OpenedCluster): Promise<Finding[]> {
+  // The last look must not use up the time of a change that is done.
+  const list = await unlessFailed(cluster.memberList({ timeoutMs: withinTimeLimit(2 * LAST_LOOK_MS) / 2 }));
+  if (list?.leader == null) return [];
+  const fix = 'Start it, or replace it';
+  return list.members
+    .filter(({ role, healthy, isUnknown }) => role === 'voter' && !healthy && isUnknown !== true)
+    .map(({ id }) => finding('member-down', 'warn', `the voter ${nameOf(list, id)} is down`, { fix }));
 }
 
 /** Tells the operator to start the new member, if the change waits for it. Returns what the result has yet to show. */
