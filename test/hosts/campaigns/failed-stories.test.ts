@@ -17,6 +17,7 @@ const CHANGES = [
   ['consul', 'remove/remove1/kill'],
   ['nomad', 'rebuild/start1/crash'],
   ['vault', 'move/start1/crash'],
+  ['etcd', 'move/start1/power'],
 ] as const;
 
 describe('stories that have failed on real servers', function () {
