@@ -75,7 +75,8 @@ export class Operator {
   /** Types one of the commands that were printed. */
   async follow(printed: Ended, words: readonly string[]): Promise<Ended> {
     await this.unrest.whileReading();
-    const isSameState = printed.changes === this.stage.changes && this.stage.running.size === 0;
+    const { changes, failures, running } = this.stage;
+    const isSameState = printed.changes === changes && printed.failures === failures && running.size === 0;
     const ended = await this.type(words);
     const { exit, steps, problem, decided, isCalm } = ended;
     if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;

@@ -36,6 +36,8 @@ export class Stage {
   readonly trail: string[] = [];
   /** Counts the changes of the world. */
   changes = 0;
+  /** Counts the commands that have failed halfway. Their record changes what the next run of any operator decides. */
+  failures = 0;
   /** Counts those of them that no command has caused. */
   accidents = 0;
   /** Whether anything has happened beyond the story and its repair. */

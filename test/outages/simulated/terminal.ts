@@ -45,6 +45,8 @@ export interface Ended extends Pick<Typed, 'words' | 'decided' | 'steps'> {
   readonly isCalm: boolean;
   /** `Stage.changes` at its end. */
   readonly changes: number;
+  /** `Stage.failures` at its end. */
+  readonly failures: number;
 }
 
 type Shown = Pick<Ended, 'exit' | 'data' | 'problem' | 'screen'> & { readonly next: readonly string[] };
@@ -99,14 +101,14 @@ export async function type(stage: Stage, laptop: Laptop, words: readonly string[
   stage.running.delete(command);
 
   const next = shown.next.map((line) => line.replaceAll("'", '').split(' ').slice(1));
-  // The record of a failed step changes what the next run of any operator decides.
-  if (shown.exit === EXIT.partial) stage.changes += 1;
+  if (shown.exit === EXIT.partial) stage.failures += 1;
   const ended = {
     ...command,
     ...shown,
     next: next.filter((each) => idOf(each) in COMMANDS || idOf(each) === idOf(words)),
     isCalm: command.disturbedAtMs === null,
     changes: stage.changes,
+    failures: stage.failures,
   };
   for (const line of describe(ended)) stage.tell(`  ${laptop.user}: ${line}`);
   demand(shown.exit !== EXIT.bug, 'no-crash', shown.exit === EXIT.bug ? shown.screen() : '');
