@@ -57,6 +57,8 @@ for (const product of ['consul', 'nomad', 'vault', 'native'] satisfies ProductNa
         assert.ok(events.some(({ detail }) => detail?.startsWith(`voter ${id};`)));
         // This is the journal of a run that was killed just before it noted the end of the join.
         assert.equal((await bed().laptop(`sed -i '/"event":"joined"/,$d' ${caseDir}/run.ndjson`)).code, 0);
+        // The record on the hosts would show that the run has ended.
+        await Promise.all(bed().members.map((n) => bed().root(n, 'rm -r /var/lib/raft-inspector/changes')));
         const continued = await run(bed());
         assert.deepEqual([continued.situation, continued.risks], ['replace', []]);
         assert.equal((await run(bed(), '--execute', '--confirm', continued.confirm)).state, 'done');
