@@ -274,9 +274,11 @@ export abstract class BaseCommand<T> extends OclifCommand {
   /** The error for a run that is ended from outside. Commands that change something report their progress. */
   protected earlyError(reason: EarlyEnd): InspectorError {
     const { ms = 0, flag = '--timeout' } = this.timeLimit ?? {};
+    const doing = this.display?.current();
+    const late = `not done within ${showDuration(ms)} (${flag})${doing ? `: ${doing}` : ''}`;
     return reason === 'interrupt'
       ? new DeclinedError('interrupted; nothing was changed', '')
-      : new UnreachableError(`not done within ${showDuration(ms)} (${flag})`, `Run it again with a longer ${flag}`);
+      : new UnreachableError(late, `Run it again with a longer ${flag}`);
   }
 
   private endEarly(reason: EarlyEnd): void {

@@ -161,7 +161,7 @@ export abstract class ChangeCommand<T> extends BaseCommand<T> {
     if (this.underWay === null) return error;
     return withPartialResult(
       new PartlyDoneError(
-        `${reason === 'interrupt' ? 'interrupted' : error.message}: the last change may still take effect`,
+        `${reason === 'interrupt' ? 'interrupted' : error.message}. The last change may still take effect`,
         RUN_AGAIN,
       ),
       { data: this.soFar(), next: [this.underWay] },

@@ -93,6 +93,8 @@ export interface ProgressDisplay {
    * step starts or ends.
    */
   steps(names: readonly string[]): (id: string, status: StepStatus) => void;
+  /** What was reported last, or null. */
+  current(): string | null;
   /** Takes a painted bar off the screen, before anything else is printed. */
   clear(): void;
 }
@@ -113,6 +115,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
   let painted = 0;
   let rows: StepRows | null = null;
   let barAt = startedAt;
+  let last: string | null = null;
   const work = new WorkClock();
 
   function clear(): void {
@@ -143,6 +146,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
 
   function report(done: number, total: number, what: string): void {
     const at = now();
+    last = what;
     if (options.timeoutMs !== undefined && at - startedAt > options.timeoutMs) {
       throw new UnreachableError(
         `not done within ${showDuration(options.timeoutMs)}: ${escapeControl(what)}`,
@@ -159,7 +163,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
     else write(`  ${rows?.running === undefined ? '' : `${rows.running}  `}${bar}\n`);
   }
 
-  return { report, steps, clear };
+  return { report, steps, clear, current: () => last };
 }
 
 function progressBar(done: number, total: number, what: string, elapsedMs: number): string {

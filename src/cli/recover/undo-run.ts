@@ -23,6 +23,7 @@ import {
 } from '../../engine/workflows/recover/run/undo.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
+import { withPartialResult } from '../frame/failure.ts';
 import { showWarning } from '../frame/output-options.ts';
 import { runUndoLines } from '../render/run.ts';
 import { pathExists } from '../../engine/system/permission.ts';
@@ -188,7 +189,12 @@ export async function undoRunAnswer(
   if (consent === 'preview') return answer(preview, [again]);
 
   changing(again);
-  const undone = await undoRun({ ...opened, caseDir, refuseLoss, onWarning: showWarning });
+  const undone = await undoRun({ ...opened, caseDir, refuseLoss, onWarning: showWarning }).catch(
+    (error: unknown) => {
+      const isBegun = error instanceof InspectorError && error.next.length === 0 && new RunJournal(caseDir).isUndoing;
+      throw isBegun ? withPartialResult(error, { data: null, next: [again] }) : error;
+    },
+  );
   const hostFlags = hostFlagsOfRun(journal, hostsOfRun(journal).targets);
   const salvage = mayHaveWrites ? putBackCommand(undone, journal, hostFlags) : [];
   return answer({ ...undone, mayHaveWrites }, [command('recover run', [], hostFlags), ...salvage]);

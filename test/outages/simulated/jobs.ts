@@ -160,19 +160,13 @@ export class Team {
       const preview = await operator.type(words);
       return preview.next[0] === undefined ? preview : operator.follow(preview, preview.next[0]);
     };
-    // Only the drill itself finishes an interrupted undo of its own, and the preview of `recover run` says so.
-    const isHalfUndone = (): boolean =>
-      world.machines.some(({ swaps }) =>
-        swaps.some(({ name, state }) => name.startsWith('undo-') && state === 'begun'),
-      );
     for (let round = 0; round < 3; round++) {
       const ended = await drill(alice);
       if (ended.exit === EXIT.ok) break;
       if (chance.chance(0.5)) alice.mend(ended);
-      if (chance.chance(0.3) && !isHalfUndone()) await this.repairAndWrite(new Repair(bob, this.tally, true));
+      if (chance.chance(0.3)) await this.repairAndWrite(new Repair(bob, this.tally, true));
     }
     await this.calmDown();
-    for (const operator of [alice, carol]) if (isHalfUndone()) await drill(operator);
     demand((await new Repair(bob, this.tally, true).run()) === 'repaired', 'ends', 'the drill has cost the cluster');
     return true;
   }

@@ -5,13 +5,13 @@ import { z } from 'zod';
 import { restartsMembers } from '../../cluster/changes.ts';
 import { InspectorError, RefusedError } from '../../errors.ts';
 import type { KvAccess, LiveCluster } from '../../live/cluster.ts';
-import { unlessFailed } from '../../live/failures.ts';
+import { isTransient, unlessFailed } from '../../live/failures.ts';
 import { CHANGE_KINDS, RUNNING_HOOK, type RunningHook } from '../../model/change-record.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { describeHolder, hasEnded, type Holder, isCaller } from '../../sites/lock-holder.ts';
-import { waitUntil } from '../../system/wait.ts';
+import { retry, waitUntil } from '../../system/wait.ts';
 import { mayStillRun } from './hooks.ts';
 
 /** Earlier versions use this key for upgrades and drills, and refuse to begin while it has a value of another run. */
@@ -20,6 +20,7 @@ const KEY = Buffer.from(KEY_NAME);
 const BEAT_MS = 2000;
 const LEASE_MS = 14_000;
 const CALL_MS = 3000;
+const RELEASE_MS = 5000;
 const ON = ' on ';
 
 const CLAIM = z.object({
@@ -204,15 +205,17 @@ export class Claim {
   async release(): Promise<void> {
     clearInterval(this.timer);
     const remove = async (): Promise<void> => {
-      const { written } = this;
-      this.written = null;
-      if (written === null || mayStillRun(this.hook)) return;
       const kv = (await this.open(false)).kv();
       if ((await readKey(kv, 'linearizable'))?.claim?.call === this.me.call)
         await kv.delete(KEY, { timeoutMs: CALL_MS });
     };
-    // A key that cannot be deleted expires.
-    await unlessFailed(this.inTurn(remove));
+    await this.inTurn(async () => {
+      const { written } = this;
+      this.written = null;
+      if (written === null || mayStillRun(this.hook)) return;
+      // The last step may have removed the member that answers, or the leader. A key that cannot be deleted expires.
+      await unlessFailed(retry(remove, { timeoutMs: RELEASE_MS, intervalMs: 200, retryOn: isTransient }));
+    });
   }
 
   /** Returns the value to replace once its holder is known to be gone, or `leave` if the key is not to be taken. */

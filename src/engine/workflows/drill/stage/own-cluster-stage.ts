@@ -164,6 +164,8 @@ export class OwnClusterStage extends ClusterStage {
     return this.change(() => this.recordEvent(host, what, work));
   }
 
+  protected override readonly notUp = 'the trial restart failed';
+
   protected async create(): Promise<void> {
     if (this.own.plan.isRecovery) await this.restartEach().catch(blameSetup);
   }

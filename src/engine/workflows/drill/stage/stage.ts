@@ -109,6 +109,8 @@ export abstract class ClusterStage {
   }
 
   /** Creates and starts the members. @param clusterId The cluster id of the backup that the drill starts from. */
+  /** What it means if `create` fails. */
+  protected readonly notUp: string = 'the practice cluster did not start';
   protected abstract create(clusterId?: string): Promise<unknown>;
   /** Stops all processes immediately. */
   protected abstract destroy(): Promise<void>;
@@ -129,7 +131,7 @@ export abstract class ClusterStage {
     } catch (error) {
       if (error instanceof CouldNotRunError || error instanceof InterruptedError) throw error;
       const reason = error instanceof Error ? error.message : String(error);
-      throw new CouldNotRunError(`the practice cluster did not start: ${reason}`, { cause: error });
+      throw new CouldNotRunError(`${this.notUp}: ${reason}`, { cause: error });
     }
     this.isUp = true;
     // The error is thrown between steps. An unhandled rejection would end the process without stopping the members.

@@ -43,12 +43,12 @@ export async function dropOutdatedRejoins({ journal, dropped }: RunCase, { hosts
   }
 }
 
-/** A run finishes the change of another command only if that sets the data aside too. Any other one may hide the best data. */
+/** The interrupted change of another command may hide the best data, unless all that it does is to set the data aside. */
 export async function describeHalfSwapped({ name, server }: SurveyedHost): Promise<string[]> {
   if (findInterruptedSetAside(await listData(server.data)) !== undefined) return [];
   return [
     `A command was interrupted while it replaced the files on ${name}, so they cannot be read, and may be the newest. ` +
-      'If that was another recovery or an undo, finish it first, with its case.',
+      'If that was another recovery or an undo, finish it first, with its case. Otherwise this run sets them aside.',
   ];
 }
 

@@ -202,7 +202,7 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
   const { journal } = steps;
   await steps.take('set-aside', host, async () => {
     // An earlier attempt may have been interrupted while it gave a container its first data.
-    if (host.server.host.container !== undefined || (await isLeftHalfSwapped(steps, host)))
+    if (host.server.host.container !== undefined || (await isLeftHalfSwapped(host)))
       await steps.gate.overwrite(host.name, () => finishInterruptedChange(host.server.data));
     await rejoin.setAside();
     const { keptIn } = rejoin.outcome;
@@ -213,9 +213,11 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
   journal.note({ event: 'set-aside', host: host.name });
 }
 
-/** A cluster that has kept its majority has every write, so the interrupted swap of another command hides nothing. */
-async function isLeftHalfSwapped({ journal }: Steps, { server }: SurveyedHost): Promise<boolean> {
-  if (journal.rebuild !== null) return false;
+/**
+ * The command whose swap was interrupted may never run again. Finishing the swap deletes nothing, and the preview of a
+ * rebuild has warned that these files may be the newest.
+ */
+async function isLeftHalfSwapped({ server }: SurveyedHost): Promise<boolean> {
   const listing = await listData(server.data);
   return unfinishedJournal(listing) !== undefined && findInterruptedSetAside(listing) === undefined;
 }
