@@ -13,7 +13,7 @@ describe('hosts: a change that another operator continues', function () {
   let killed: string;
   let later: Record<string, string>;
 
-  it('shows a killed recovery to a colleague, who finishes it and is told its loss', async () => {
+  it('shows a killed recovery to a colleague, who names the hosts by their addresses, and is told its loss', async () => {
     await writeKeys(bed(), 'before', 3);
     await bed().stopService(3);
     await writeKeys(bed(), 'lost', 1);
@@ -24,10 +24,11 @@ describe('hosts: a change that another operator continues', function () {
     await waitFor('the start', () => fs.readFileSync(journal, 'utf8').includes('"event":"serving"'), 120_000, 5);
     await running.killGroup();
 
-    const doctor = await type('b', onHosts('doctor'));
+    const addresses = bed().members.map((n) => bed().address(n));
+    const doctor = await type('b', `raft-inspector doctor --host ${addresses.join()}`);
     assert.match(doctor.findings[0]?.message ?? '', /a recovery is not finished.*possible loss/, doctor.said);
     const done = await type('b', (await type('b', doctor.next[0]!)).next[0]!);
-    assert.deepEqual([done.code, done.data.source, done.data.loss.verdict], [0, 'etcd-3', 'possible'], done.said);
+    assert.deepEqual([done.code, done.data.source, done.data.loss.verdict], [0, addresses[2], 'possible'], done.said);
     assert.ok(done.data.events.some(({ step, status }: never) => step === 'verify' && status === 'done'));
     later = await writeKeys(bed(), 'later', 3);
   });

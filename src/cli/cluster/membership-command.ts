@@ -164,8 +164,11 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const progress = (text: string): void => this.progress(0, 0, text);
       const request = { command: use.command.id, kind: 'member', lock, progress, isOwn } as const;
       return whileLocked(opened, list, request, async ({ change, records }) => {
-        const record = change.record(records, describeIntent(planned, use, list, records.found.member));
-        let isOpen = false;
+        const last = records.found.member;
+        const intent = describeIntent(planned, use, list, last);
+        const record = change.record(records, intent);
+        // A refusal does not finish the change that this command was to continue.
+        let isOpen = last?.id === intent.id && last.isOpen;
         try {
           const answer = await (onHosts === null
             ? this.execution(planned, use, change.gate, flags.case)

@@ -189,12 +189,10 @@ export async function undoRunAnswer(
   if (consent === 'preview') return answer(preview, [again]);
 
   changing(again);
-  const undone = await undoRun({ ...opened, caseDir, refuseLoss, onWarning: showWarning }).catch(
-    (error: unknown) => {
-      const isBegun = error instanceof InspectorError && error.next.length === 0 && new RunJournal(caseDir).isUndoing;
-      throw isBegun ? withPartialResult(error, { data: null, next: [again] }) : error;
-    },
-  );
+  const undone = await undoRun({ ...opened, caseDir, refuseLoss, onWarning: showWarning }).catch((error: unknown) => {
+    const isBegun = error instanceof InspectorError && error.next.length === 0 && new RunJournal(caseDir).isUndoing;
+    throw isBegun ? withPartialResult(error, { data: null, next: [again] }) : error;
+  });
   const hostFlags = hostFlagsOfRun(journal, hostsOfRun(journal).targets);
   const salvage = mayHaveWrites ? putBackCommand(undone, journal, hostFlags) : [];
   return answer({ ...undone, mayHaveWrites }, [command('recover run', [], hostFlags), ...salvage]);

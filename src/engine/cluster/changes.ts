@@ -20,6 +20,17 @@ export function chooseRecord(copies: readonly ChangeRecord[]): {
   return { record, rival: rival ?? null };
 }
 
+/**
+ * Finds the hosts that this operator names differently than the last one, for example by their addresses. A name that is
+ * still in use, or that two hosts claim, may have come with the copy of a disk.
+ * @param hosts Each with the name in its copy of the record, if it has one.
+ */
+export function findRenamedHosts(hosts: readonly { now: string; before: string | undefined }[]): Map<string, string> {
+  const isUnique = (name: string): boolean =>
+    hosts.every(({ now }) => now !== name) && hosts.filter(({ before }) => before === name).length === 1;
+  return new Map(hosts.flatMap(({ now, before }) => (before !== undefined && isUnique(before) ? [[before, now]] : [])));
+}
+
 /** Whether a record is about these members, and not about an earlier cluster in the same place. */
 export function isAboutCluster({ members }: ChangeRecord, list: MemberList): boolean {
   return list.members.some(({ id }) => members.includes(id));

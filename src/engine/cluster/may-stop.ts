@@ -4,7 +4,7 @@ import { DriftError, RefusedError } from '../errors.ts';
 import { type LiveMember, type MemberList, nameOf } from '../live/member-list.ts';
 import type { RunningHook } from '../model/change-record.ts';
 import { describeLostFiles, type LostFile } from '../model/lost-files.ts';
-import { showList } from '../model/measure-words.ts';
+import { showList, showMoment } from '../model/measure-words.ts';
 import { quorumOf } from '../model/raft.ts';
 import { serversOf, type SnapshotFileReport } from '../model/snapshot-file.ts';
 import { type Fact, observed, unknown } from './fact.ts';
@@ -44,7 +44,7 @@ export function isNeededForMajority({ members, failuresTolerated }: MemberList, 
   return failuresTolerated === 0 && members.some((each) => each.id === id && each.role === 'voter' && each.healthy);
 }
 
-type Hook = Pick<RunningHook, 'memberId'>;
+type Hook = Pick<RunningHook, 'memberId' | 'until'>;
 
 /**
  * Returns the refusal if the other voters would be no majority while these are stopped, and otherwise null.
@@ -90,14 +90,17 @@ function refuseMinority(
       ? `the command that restarts ${nameOf(list, member.id)} may still be running`
       : `${nameOf(list, member.id)} is down`,
   );
-  const wayOn = out.some(({ healthy }) => healthy)
-    ? 'Wait until that command has ended'
-    : 'Start the voters that are down';
+  const awaited = hooks.find(({ memberId }) => out.some(({ id, healthy }) => healthy && id === memberId));
+  const wayOn = awaited === undefined ? 'Start the voters that are down' : adviseOnHook(awaited);
   return new RefusedError(
     'margin-lost',
     `${problem}${out.length === 0 ? '' : `, because ${showList(reasons)}`}`,
     `It was left running. ${out.length === 0 ? 'Add another voter' : wayOn}, then run the same command again`,
   );
+}
+
+function adviseOnHook({ until }: Hook): string {
+  return `Wait until that command has ended, or on another machine until ${showMoment(until)}`;
 }
 
 /** The refusal for a server that was to be stopped as part of a cluster without a majority. */

@@ -34,6 +34,8 @@ export const CHANGE_RECORD = z.object({
   command: text,
   args: texts,
   operators: texts,
+  /** The name by which the last operator knew the host of this copy. */
+  host: text.optional(),
   startedAt: time,
   updatedAt: time,
   /** What the operator has confirmed, as a sentence. */

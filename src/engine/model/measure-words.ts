@@ -50,3 +50,8 @@ export function asSentence(text: string, names: readonly string[] = []): string 
   const start = names.some((name) => text.startsWith(name)) ? text : text.charAt(0).toUpperCase() + text.slice(1);
   return start.endsWith('.') ? start : `${start}.`;
 }
+
+/** Shows a time in ISO 8601 to the second. */
+export function showMoment(time: string): string {
+  return `${time.slice(0, 19).replace('T', ' ')} UTC`;
+}

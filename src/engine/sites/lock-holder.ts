@@ -3,7 +3,9 @@ import os from 'node:os';
 import { RefusedError } from '../errors.ts';
 import { printable } from '../model/control-characters.ts';
 import { tryParseJson } from '../model/is-record.ts';
+import { showMoment } from '../model/measure-words.ts';
 import { orElse } from '../system/or-else.ts';
+import { thisHost } from '../system/this-host.ts';
 import { lockLost } from './script.ts';
 import type { Holder, HostLock } from './transport.ts';
 
@@ -17,7 +19,8 @@ const CALLER_VARIABLE = 'RAFT_INSPECTOR_LOCK';
 const CALLER = /^[\da-f]{16}$/.exec(process.env[CALLER_VARIABLE] ?? '')?.[0];
 
 export function thisOrigin(): string {
-  return `${process.getuid?.()}@${os.hostname()}`;
+  const { pidSpace } = thisHost;
+  return `${process.getuid?.()}@${os.hostname()}${pidSpace === undefined ? '' : `/${pidSpace}`}`;
 }
 
 export function newHolder(name: string): Holder {
@@ -55,11 +58,6 @@ export function hasEnded(other: Holder): boolean {
   if (other.origin !== thisOrigin()) return false;
   if (other.pid === process.pid) return !openCalls.has(other.call);
   return orElse(() => !process.kill(other.pid, 0), true);
-}
-
-/** Shows a time in ISO 8601 to the second. */
-export function showMoment(time: string): string {
-  return `${time.slice(0, 19).replace('T', ' ')} UTC`;
 }
 
 export function describeHolder({ name, since }: Holder): string {

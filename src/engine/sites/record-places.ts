@@ -30,7 +30,7 @@ export async function placesBeside(servers: readonly RecordedServer[]): Promise<
     // A machine may run several clusters.
     const name = recordName(product.name, host.container === undefined ? data.dataDir : host.name.replace(/^.*\//, ''));
     const machine = machineOf(host);
-    return machine === null ? placeOnThisMachine(name) : placeOnHost(machine, name);
+    return { ...(machine === null ? placeOnThisMachine(name) : placeOnHost(machine, name)), host: host.name };
   });
 }
 

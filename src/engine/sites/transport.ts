@@ -40,6 +40,8 @@ export interface TransportOptions {
 export interface RecordPlace {
   /** For sentences. */
   readonly name: string;
+  /** The host of the server that it is beside. Absent if it is for several. */
+  readonly host?: string;
   /** Set if it is the one place for all servers of the cluster. */
   readonly isShared?: true;
   /** Set if it is on this machine, where other operators do not find it. */

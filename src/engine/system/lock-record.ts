@@ -48,6 +48,8 @@ export function parseLockRecord(bytes: Uint8Array): LockRecord {
 export interface HostFacts {
   readonly host: string;
   readonly bootId: string;
+  /** Set in a container, whose process ids mean nothing to others that share its host name. */
+  readonly pidSpace?: string | undefined;
   /** Start of a running process in clock ticks; 0 where unknown; null when no such process runs. */
   startTicksOf(pid: number): number | null;
 }

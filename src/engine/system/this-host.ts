@@ -1,11 +1,16 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import type { HostFacts } from './lock-record.ts';
+import { orElse } from './or-else.ts';
+
+/** Linux gives its first namespace of process ids this number. */
+const FIRST_PID_SPACE = '4026531836';
 
 /** The facts of this host, from /proc where there is one. */
 export const thisHost: HostFacts = {
   host: os.hostname(),
   bootId: readText('/proc/sys/kernel/random/boot_id').trim(),
+  pidSpace: readPidSpace(),
   startTicksOf(pid) {
     try {
       process.kill(pid, 0);
@@ -19,6 +24,11 @@ export const thisHost: HostFacts = {
     return fields[0] === 'Z' || fields[0] === 'X' ? null : Number(fields[19] ?? 0) || 0;
   },
 };
+
+function readPidSpace(): string | undefined {
+  const [space] = /\d+/.exec(orElse(() => fs.readlinkSync('/proc/self/ns/pid'), '')) ?? [];
+  return space === FIRST_PID_SPACE ? undefined : space;
+}
 
 function readText(file: string): string {
   try {

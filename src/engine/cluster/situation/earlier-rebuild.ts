@@ -27,17 +27,18 @@ export function observeRebuild(notes: Deliberation, clusters: readonly ServingCl
 }
 
 function hasGrown(notes: Deliberation, rebuild: BegunRebuild, clusters: readonly ServingCluster[]): boolean {
-  const { host: name, memberId, former, stage } = rebuild;
+  const { host: name, memberId, former } = rebuild;
+  const hasNewData = rebuild.stage === 'rebuilt' || rebuild.isSwapped === true;
   const isNew = ({ id }: { readonly id: string }): boolean => id !== memberId && !former.ids.includes(id);
   const own = clusters.find(({ hosts }) => names(hosts).includes(name));
   // Before the source has its new data, it may only have returned to the old cluster.
   if (own !== undefined)
-    return stage === 'rebuilt'
+    return hasNewData
       ? own.list.members.length > 1
       : own.list.members.some(isNew) && !own.list.members.some(({ id }) => id !== memberId && former.ids.includes(id));
   if (clusters.some(({ list }) => list.members.some(({ id }) => id === memberId) && list.members.some(isNew)))
     return true;
-  if (stage !== 'rebuilt') return false;
+  if (!hasNewData) return false;
   const [disk] = notes.read(notes.hosts.filter((host) => host.name === name));
   const { members = [], index = 0 } = disk?.evidence.report.confState ?? {};
   return (
@@ -93,7 +94,14 @@ function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: re
     const serving = unadded.filter((host) => provenCluster(host) !== null && !notes.discarded.has(host));
     return { old: unadded, disks: notes.readAll([...new Set([...serving, ...unseen])]) };
   }
-  const joined = clusters.find(({ hosts }) => names(hosts).includes(rebuild.host))?.hosts ?? [];
+  // The source may have been given under another name.
+  const hasOnlySource = ({ list }: ServingCluster): boolean =>
+    list.members
+      .filter(({ id }) => rebuild.former.ids.includes(id))
+      .map(({ id }) => id)
+      .join() === rebuild.memberId;
+  const own = clusters.find(({ hosts }) => names(hosts).includes(rebuild.host));
+  const joined = (own ?? clusters.find(hasOnlySource))?.hosts ?? [];
   const disks = notes
     .read(unadded.filter((host) => !joined.includes(host)))
     .filter((disk) => isLeftBehind(disk, rebuild, notes.facts.product.rejoinsWithOldId));

@@ -62,7 +62,12 @@ export interface HostHistory {
 export interface RunFacts {
   readonly caseDir: string;
   readonly rebuild:
-    | (Rebuild & Pick<RunReport, 'source' | 'loss'> & { readonly stage: 'decided' | 'rebuilt' | 'verified' })
+    | (Rebuild &
+        Pick<RunReport, 'source' | 'loss'> & {
+          readonly stage: 'decided' | 'rebuilt' | 'verified';
+          /** Set if the source shows that it has the new data, although the stage is `decided`. */
+          readonly isSwapped?: boolean;
+        })
     | null;
   /** The old voters that were unaccounted for when the rebuild was confirmed. */
   readonly oldVoters: OldVoters | null;

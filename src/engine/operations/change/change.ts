@@ -1,5 +1,6 @@
 // Every command that changes a running cluster does so through one `Change`, which holds its lock, keeps its record, and
 // owns its gate.
+import { restartsMembers } from '../../cluster/changes.ts';
 import { InspectorError, UsageError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { isTransient, resultOrError } from '../../live/failures.ts';
@@ -8,6 +9,8 @@ import type { ConnectionFlags } from '../../model/command.ts';
 import { type Host, HostError } from '../../sites/host.ts';
 import { type Holder, newHolder, releaseHolder, shareWithChildren } from '../../sites/lock-holder.ts';
 import { type HostLock, lockHosts } from '../../sites/lock.ts';
+import { withinTimeLimit } from '../../system/time-limit.ts';
+import { retry } from '../../system/wait.ts';
 import { operatorName } from '../steps/operator.ts';
 import { Claim, describeClaim } from './claim.ts';
 import { Gate, type GateKeeper, type HookToRun, isLockRefusal } from './gate.ts';
@@ -16,6 +19,7 @@ import { type Records, RecordWriter } from './records.ts';
 
 const KEPT_STEPS = 50;
 const KEPT_HISTORY = 50;
+const ELECTION_MS = 10_000;
 
 export interface ChangeRequest {
   /** Such as `member replace`. */
@@ -165,6 +169,8 @@ export class Change implements GateKeeper {
         record.isOpen = isOpen;
         if (!mayStillRun(this.ownHook)) this.ownHook = null;
         this.recording.delete(entry);
+        // A host that has failed once must not go on showing the change as unfinished.
+        if (!isOpen) entry.writer.retryAll();
         if (isDue || record.serial > 0) await entry.writer.write();
       },
     };
@@ -187,7 +193,7 @@ export class Change implements GateKeeper {
       this.ownHook = null;
       if (this.key !== null) this.key.hook = this.listHooks()[0] ?? null;
     }
-    if (isServing && this.key !== null) await this.useKey(this.key, 'hold');
+    if (isServing && this.key !== null) await this.useKey(this.key, 'hold', ELECTION_MS);
   }
 
   listHooks(): readonly RunningHook[] {
@@ -240,15 +246,19 @@ export class Change implements GateKeeper {
     for (const { writer } of this.recording) writer.retryAll();
   }
 
-  private async useKey(key: Claim, mode: 'hold' | 'check'): Promise<void> {
-    const failure = await resultOrError(key[mode]());
+  /** @param patienceMs Set before a step that needs the key. */
+  private async useKey(key: Claim, mode: 'hold' | 'check', patienceMs = 0): Promise<void> {
+    const patience = { timeoutMs: withinTimeLimit(2 * patienceMs) / 2, intervalMs: 200, retryOn: isTransient };
+    const failure = await resultOrError(patienceMs === 0 ? key[mode]() : retry(() => key[mode](), patience));
     if (key.hook !== this.ownHook && mayStillRun(key.hook)) this.earlierHooks.push(key.hook);
     if (key.foreign !== null)
       this.warn(`An upgrade or a drill is running or was interrupted: ${describeClaim(key.foreign)}.`);
-    if (!(failure instanceof InspectorError) || isTransient(failure)) return;
+    if (!(failure instanceof InspectorError) || (isTransient(failure) && patienceMs === 0)) return;
     if (isLockRefusal(failure)) throw failure;
-    await key.release();
-    this.key = null;
+    if (!isTransient(failure)) {
+      await key.release();
+      this.key = null;
+    } else if (this.hostLock === null && restartsMembers(this.request.kind)) throw failure;
     if (this.hostLock !== null) return;
     const reason = failure instanceof UsageError ? 'it has no keys' : `its key cannot be written (${failure.message})`;
     this.warn(

@@ -7,8 +7,8 @@ import { CHANGE_KINDS, type ChangeKind, type ChangeRecord } from '../../model/ch
 import { command, type Command, type ConnectionFlags, formatCommand } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import { showList } from '../../model/measure-words.ts';
-import { describeHolder, type Holder, isCaller, showMoment } from '../../sites/lock-holder.ts';
+import { showList, showMoment } from '../../model/measure-words.ts';
+import { describeHolder, type Holder, isCaller } from '../../sites/lock-holder.ts';
 import { describeClaim, readClaim, showsLife } from './claim.ts';
 import { mayStillRun } from './hooks.ts';
 import type { Records } from './records.ts';

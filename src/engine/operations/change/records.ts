@@ -1,5 +1,6 @@
 // Reads and writes the records of changes. A record only informs: whatever goes wrong with it is reported, and stops nothing.
-import { chooseRecord } from '../../cluster/changes.ts';
+import crypto from 'node:crypto';
+import { chooseRecord, findRenamedHosts } from '../../cluster/changes.ts';
 import { InspectorError } from '../../errors.ts';
 import { resultOrError } from '../../live/failures.ts';
 import { CHANGE_KINDS, CHANGE_RECORD, type ChangeKind, type ChangeRecord } from '../../model/change-record.ts';
@@ -14,11 +15,13 @@ export interface Records {
   readonly found: Readonly<Partial<Record<ChangeKind, ChangeRecord>>>;
   /** What is damaged or contradictory, by kind. Each completes "…, because ". */
   readonly doubts: Readonly<Partial<Record<ChangeKind, string | undefined>>>;
+  /** The present names of the hosts that the record of a recovery knows by other ones. */
+  readonly renamed: ReadonlyMap<string, string>;
   /** The files in which earlier versions have recorded a recovery. */
   readonly oldFiles: ReadonlyMap<string, string>;
 }
 
-export const NO_RECORDS: Records = { places: [], found: {}, doubts: {}, oldFiles: new Map() };
+export const NO_RECORDS: Records = { places: [], found: {}, doubts: {}, renamed: new Map(), oldFiles: new Map() };
 
 const fileOf = (kind: ChangeKind): string => `${kind}.json`;
 
@@ -27,6 +30,7 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
   const read = answers.flatMap(({ place, files }) => (files instanceof InspectorError ? [] : [{ place, files }]));
   const found: Partial<Record<ChangeKind, ChangeRecord>> = {};
   const doubts: Partial<Record<ChangeKind, string>> = {};
+  let renamed = new Map<string, string>();
   for (const kind of CHANGE_KINDS) {
     const copies = read.flatMap(({ place, files }) => {
       const text = files.get(fileOf(kind));
@@ -34,6 +38,10 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
     });
     const { record, rival } = chooseRecord(copies.flatMap(({ copy }) => copy ?? []));
     if (record !== null) found[kind] = record;
+    const nameIn = (place: RecordPlace): string | undefined =>
+      copies.find((each) => each.place === place && each.copy?.id === record?.id)?.copy?.host;
+    if (kind === 'recovery')
+      renamed = findRenamedHosts(places.map((place) => ({ now: place.host ?? place.name, before: nameIn(place) })));
     // One sound copy makes up for the others.
     if (record === null && copies.length > 0)
       doubts[kind] = `its record is damaged (${showList(copies.map(({ place }) => place.name))})`;
@@ -48,10 +56,18 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
   const oldFiles = read.flatMap(({ place, files }) =>
     place.isShared === true ? [...files].filter(([name]) => !known.includes(name)) : [],
   );
-  return { places, found, doubts, oldFiles: new Map(oldFiles) };
+  return { places, found, doubts, renamed, oldFiles: new Map(oldFiles) };
+}
+
+/** The first field is the digest of the text that follows it. */
+function formatRecord(record: ChangeRecord): string {
+  const rest = JSON.stringify(record).slice(1);
+  return `{"sha256":"${crypto.hash('sha256', rest)}",${rest}`;
 }
 
 function parseRecord(kind: ChangeKind, text: string): ChangeRecord | null {
+  const [field, digest] = /^\{"sha256":"([^"]*)",/.exec(text) ?? [];
+  if (field !== undefined && crypto.hash('sha256', text.slice(field.length)) !== digest) return null;
   const record = CHANGE_RECORD.safeParse(tryParseJson(text)).data;
   return record?.kind === kind ? record : null;
 }
@@ -87,12 +103,13 @@ export class RecordWriter {
 
   private async writeNow(): Promise<void> {
     const record = this.current();
-    const text = JSON.stringify(record);
     const { places, oldFiles } = this.records;
     const obsolete = record.kind === 'recovery' ? [...oldFiles.keys()] : [];
     const usable = places.filter((place) => !this.failed.has(place));
     const ends = await Promise.all(
-      usable.map((place) => resultOrError(place.write(fileOf(record.kind), text, obsolete))),
+      usable.map((place) =>
+        resultOrError(place.write(fileOf(record.kind), formatRecord({ ...record, host: place.host }), obsolete)),
+      ),
     );
     for (const [at, place] of usable.entries()) if (ends[at] instanceof InspectorError) this.failed.add(place);
     const [place] = usable;

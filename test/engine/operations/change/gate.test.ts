@@ -91,7 +91,7 @@ describe('the gate', () => {
   });
 
   it('counts a member as down while a hook may stop it, unless that member is the one to stop', async () => {
-    hooks = [{ memberId: 'n3' } as RunningHook];
+    hooks = [{ memberId: 'n3', until: '2027-01-01T00:00:00.000Z' } as RunningHook];
     await assert.rejects(gate.stop(stopOf('n2')), /the command that restarts n3 may still be running/);
     await assert.rejects(remove('n2'), { rule: 'margin-lost' });
     await gate.stop(stopOf('n3'));

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { chooseRecord, isOvertaken, withRecordedRemoval } from '../../../../src/engine/cluster/changes.ts';
+import {
+  chooseRecord,
+  findRenamedHosts,
+  isOvertaken,
+  withRecordedRemoval,
+} from '../../../../src/engine/cluster/changes.ts';
 import type { ChangeRecord } from '../../../../src/engine/model/change-record.ts';
 import { formatCommand } from '../../../../src/engine/model/command.ts';
 import { Change } from '../../../../src/engine/operations/change/change.ts';
@@ -84,6 +89,13 @@ describe('the record of a change on its hosts', () => {
     assert.deepEqual((await read(['a'])).doubts, { member: 'its record is damaged (a)' });
   });
 
+  it('prefers a sound copy to one in which a letter has changed', async () => {
+    await replace(['a', 'b'], '1', ['remove n3']);
+    fs.writeFileSync(fileOn('a'), fs.readFileSync(fileOn('a'), 'utf8').replace('remove n3', 'remove n2'));
+    assert.deepEqual((await read(['a', 'b'])).found.member?.steps, ['remove n3']);
+    assert.deepEqual((await read(['a'])).doubts, { member: 'its record is damaged (a)' });
+  });
+
   it('stops nothing if it cannot be written, and says so once if no host can take it', async () => {
     fs.writeFileSync(path.join(root, 'a'), '');
     await replace(['a', 'b'], '1', ['remove n3']);
@@ -129,6 +141,14 @@ describe('the judgment of a record', () => {
       assert.equal(isOvertaken(record({}), list), false);
     assert.equal(isOvertaken(record({ kind: 'recovery' }), whole('m1')), false);
     assert.equal(isOvertaken(record({ kind: 'upgrade', voters: null }), whole(...IDS)), false);
+  });
+
+  it('follows a host to its new name, unless the old one may have come with the copy of a disk', () => {
+    const rename = (...pairs: [string | undefined, string][]) =>
+      Object.fromEntries(findRenamedHosts(pairs.map(([before, now]) => ({ before, now }))));
+    assert.deepEqual(rename(['a', '10.0.0.1'], ['b', 'b'], [undefined, 'c']), { a: '10.0.0.1' });
+    assert.deepEqual(rename(['a', 'b'], [undefined, 'a']), {});
+    assert.deepEqual(rename(['a', 'b'], ['a', 'c']), {});
   });
 
   it('takes a name for removed only if a change of this cluster was to remove it', () => {

@@ -20,12 +20,17 @@ import type { Survey, SurveyedHost } from './survey.ts';
 const OLD_AFTER_MS = 24 * 3_600_000;
 
 /** A decision that has not changed its host binds nobody, so the course is chosen again from what the hosts hold now. */
-export async function dropUnappliedRebuilds({ journal, dropped }: RunCase, { hosts }: Survey): Promise<void> {
+export async function dropUnappliedRebuilds(runCase: RunCase, { hosts }: Survey): Promise<void> {
+  const { journal, dropped } = runCase;
   dropped.clear();
+  runCase.isSwapped = false;
   while (journal.rebuild?.stage === 'decided') {
     const { host: name, changeId } = journal.rebuild;
     const host = hosts.find((each) => each.name === name);
-    if (host === undefined || (await findChange(host, changeId)) !== undefined) return;
+    if (host === undefined) return;
+    const { change, undo } = journalsOf(await listData(host.server.data), changeId);
+    runCase.isSwapped = change?.state === 'done' && undo === undefined;
+    if (change !== undefined) return;
     dropped.add(changeId);
   }
 }

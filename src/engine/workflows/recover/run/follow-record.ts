@@ -1,10 +1,9 @@
 // Decides which run a command continues: the one in its own case, the one that is recorded beside the servers, or none.
 import type { StatedLoss } from '../../../cluster/verdicts.ts';
 import { printable } from '../../../model/control-characters.ts';
-import { showList } from '../../../model/measure-words.ts';
+import { showList, showMoment } from '../../../model/measure-words.ts';
 import type { Records } from '../../../operations/change/records.ts';
 import { listData } from '../../../sites/data/listing.ts';
-import { showMoment } from '../../../sites/lock-holder.ts';
 import { type Course, hostsWith } from './course.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
@@ -42,7 +41,9 @@ export function followRecord(records: Records, local: RunJournal, options: RunOp
   const isLater = (local.lines[0]?.at ?? '') > (run.lines[0]?.at ?? '');
   if (isOther && !isOvertaken && (isLater || !run.isUnfinished)) return NOTHING;
 
-  const followed = followRun(run, records, local, options);
+  const found = followRun(run, records, local, options);
+  const { recovery: rival } = records.doubts;
+  const followed = rival === undefined ? found : { ...found, earlierLoss: unknownRun(rival).earlierLoss };
   if (!isOvertaken) return followed;
   const closed = `The unfinished run in ${local.caseDir} is closed, because ${operatorsOf(run)} has made another one since.`;
   const elsewhere =

@@ -48,7 +48,7 @@ function describeBackup({ snapshot, fetched }: RunBackup): BackupFacts | null {
   };
 }
 
-function describeRun(journal: RunJournal, { survey, options }: Sources): RunFacts {
+function describeRun(journal: RunJournal, { survey, options, runCase }: Sources): RunFacts {
   const confirmed = journal.all('confirmed');
   const { rebuild } = journal;
   const joined = journal.sinceRebuild('joined').map(({ host }) => host);
@@ -65,6 +65,7 @@ function describeRun(journal: RunJournal, { survey, options }: Sources): RunFact
     caseDir: journal.caseDir,
     rebuild: rebuild && {
       ...rebuild,
+      isSwapped: runCase.isSwapped,
       source: confirmed.findLast(({ preview }) => preview.source !== null)?.preview.source ?? null,
       loss: journal.all('rebuild').at(-1)?.loss ?? { verdict: 'possible', lines: [] },
     },

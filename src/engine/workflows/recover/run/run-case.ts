@@ -20,6 +20,8 @@ export class RunCase {
   journal: RunJournal;
   /** The change ids of the rebuilds and rejoins that this run has not found on their hosts. */
   readonly dropped = new Set<string>();
+  /** Whether the source shows that it has the data of the rebuild. A journal that could not be written may not say so. */
+  isSwapped = false;
   private abandonedAt: string | undefined;
   private lock: { release(): void } | null = null;
 

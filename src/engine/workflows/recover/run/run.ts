@@ -272,6 +272,7 @@ class Run {
     if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
     const { runCase, options } = this;
     const change = (options.within ?? this.change) as Change;
+    change.heed(this.records);
     if (options.within === undefined) await claimCluster(change, survey, course, options.access);
     runCase.open();
     const { journal } = runCase;

@@ -15,6 +15,7 @@ import { incidentReport } from './report.ts';
 import { findRunCases, RunCase, unusedCase } from './run-case.ts';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
+const HOST_FIELDS = ['host', 'source', 'running', 'replace'];
 const ID = /^[A-Za-z0-9-]{1,100}$/;
 
 /** The last run that is recorded beside the servers. */
@@ -59,14 +60,19 @@ function withoutCommands(line: JournalLine): JournalLine {
 }
 
 /** Returns the run, or else why it is not known whether there is one. Null if there is none. */
-export function readRecordedRun({ found, oldFiles, doubts }: Records): RecordedRun | { readonly doubt: string } | null {
+export function readRecordedRun({
+  found,
+  oldFiles,
+  doubts,
+  renamed,
+}: Records): RecordedRun | { readonly doubt: string } | null {
   const files = found.recovery === undefined ? oldFiles : new Map(Object.entries(found.recovery.files));
   if (found.recovery === undefined && !files.has(RUN_JOURNAL))
     return doubts.recovery === undefined ? null : { doubt: doubts.recovery };
   const lines = (files.get(RUN_JOURNAL) ?? '')
     .trimEnd()
     .split('\n')
-    .map((text) => tryParseJson(text));
+    .map((text) => withPresentNames(tryParseJson(text), renamed));
   const runId =
     lines.every(isSoundLine) && planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name))
       ? runIdOf(lines)
@@ -75,6 +81,15 @@ export function readRecordedRun({ found, oldFiles, doubts }: Records): RecordedR
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
   const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
   return { runId, lines, files, isUnfinished, replaces: found.recovery?.replaces ?? [] };
+}
+
+/** Operators may name the same machines differently. Sentences and paths keep the names with which they were written. */
+function withPresentNames(value: unknown, renamed: Records['renamed'], field = ''): unknown {
+  if (renamed.size === 0) return value;
+  if (typeof value === 'string') return HOST_FIELDS.includes(field) ? (renamed.get(value) ?? value) : value;
+  if (Array.isArray(value)) return value.map((item) => withPresentNames(item, renamed, field));
+  if (!isRecord(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withPresentNames(each, renamed, name)]));
 }
 
 /** Checks the fields that the steps rely on. */
