@@ -26,18 +26,24 @@ export interface UndoVerdict {
 /** @param knownIds The ids of the old members, and that of the rebuilt one. */
 export function judgeUndo(hosts: readonly UndoHost[], knownIds: readonly string[]): UndoVerdict {
   const pending = hosts.filter(({ isPending }) => isPending);
+  // Once all data is back, the undo only ends, unless that would change the settings under a later recovery.
+  const isOver = pending.length === 0 && hosts.every(({ laterChanges }) => laterChanges.every(isOfMember));
   return {
     hasMovedOn: pending.some(
       ({ isRunning, isWritten, laterChanges }) => isRunning || isWritten || laterChanges.length > 0,
     ),
-    refusal: pending.length === 0 ? null : (refuseLaterChange(hosts) ?? refuseNewMembers(pending, knownIds)),
+    refusal: isOver ? null : (refuseLaterChange(hosts) ?? refuseNewMembers(pending, knownIds)),
   };
+}
+
+function isOfMember(changeId: string): boolean {
+  return changeId.startsWith('member-');
 }
 
 /** A member that was only replaced goes back with the others. After any other change, old and new data would meet. */
 function refuseLaterChange(hosts: readonly UndoHost[]): RefusedError | null {
   for (const { name, isPending, laterChanges } of hosts) {
-    const later = laterChanges.find((changeId) => !isPending || !changeId.startsWith('member-'));
+    const later = laterChanges.find((changeId) => !isPending || !isOfMember(changeId));
     if (later !== undefined)
       return new RefusedError(
         'other-plan',

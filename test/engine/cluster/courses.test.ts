@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../../helpers/cli.ts';
-import { courseFor } from './described-hosts.ts';
+import { courseFor, decideFor } from './described-hosts.ts';
 
 const DIRECTORY = path.join(ROOT, 'test/testdata/courses');
 const SEPARATOR = '\n----';
@@ -37,6 +37,19 @@ describe('recover run: the choice of a course', () => {
       for (const { title, hosts, expected } of readCases(file))
         it(title, () => assert.equal(courseFor(hosts).join('\n'), expected));
     });
+
+  it('names the rule of a follower that no start can help', () => {
+    const hosts =
+      'host a state=serving leader down=c\nhost b state=serving down=c\nhost c state=serving down=c stalled';
+    assert.match(decideFor(hosts).decision.conflict?.message ?? '', /^start-cannot-help: /);
+  });
+
+  it('checks the settings of a joiner against the cluster that it will find', () => {
+    const areRebuilt = (hosts: string) =>
+      decideFor(hosts).asked.flatMap(({ kind, about }) => (kind === 'server' ? about.isRebuilt === true : []));
+    assert.deepEqual(areRebuilt('host a\nhost b\nhost c log=2:1-40'), [true, true, true]);
+    assert.deepEqual(areRebuilt('host a state=serving leader down=c\nhost b state=serving down=c\nhost c'), [false]);
+  });
 
   it('is decided without input or output', () => {
     const folder = path.join(ROOT, 'src/engine/cluster/situation');

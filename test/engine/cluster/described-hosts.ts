@@ -347,6 +347,18 @@ export function courseFor(text: string): string[] {
   }
 }
 
+/** The decision on these hosts, and the questions that have led to it. */
+export function decideFor(text: string): Decided & { readonly asked: readonly Question[] } {
+  const described = new Described(text);
+  const [answers, asked] = [new Map<string, unknown>(), [] as Question[]];
+  for (;;) {
+    const result = decideCourse(described.facts, answers);
+    if (!('questions' in result)) return { ...result, asked };
+    asked.push(...result.questions);
+    for (const question of result.questions) answers.set(keyOf(question), described.answer(question));
+  }
+}
+
 /** The situation of these hosts, as `doctor` gets it. */
 export function situationFor(text: string): Fact<Decision> {
   const described = new Described(text);

@@ -38,7 +38,8 @@ describe('the undo of a recovery', () => {
       assert.equal(judge(host('c', { isRunning: true, list })), true);
   });
 
-  it('finishes once all data is back, whatever has happened since', () => {
+  it('finishes once all data is back, unless another recovery has followed', () => {
+    assert.equal(judge(untouched('c', { laterChanges: ['20270101T000000Z-abcd-1'] })), 'other-plan');
     assert.equal(judge(untouched('c', { isRunning: true, laterChanges: ['member-1'] })), false);
   });
 });
