@@ -72,6 +72,20 @@ describe('hosts: a change that another operator continues', function () {
     );
   });
 
+  it('lets a new run follow an undo whose old server does not start', async () => {
+    await Promise.all([bed().wipe(1), bed().wipe(2)]);
+    const done = await type('g', (await type('g', onHosts('recover run --skip-rehearsal'))).next[0]!);
+    assert.equal(done.code, 0, done.said);
+    const undo = (await type('g', onHosts('recover undo'))).next[0]!;
+    await bed().root(3, 'echo ETCD_SNAPSHOT_COUNT=many >>/etc/default/etcd');
+    const undone = await type('g', undo);
+    assert.equal(undone.code, 8, undone.said);
+    await bed().root(3, "sed -i '/SNAPSHOT_COUNT=many/d' /etc/default/etcd");
+    const again = await type('h', (await type('h', onHosts('recover run --skip-rehearsal'))).next[0]!);
+    assert.equal(again.code, 0, again.said);
+    await bed().waitHealthy();
+  });
+
   it('recovers although the records are damaged and cannot be replaced, and calls the earlier loss unknown', async () => {
     await bed().wipe(1);
     const spoil = 'cd /var/lib/raft-inspector/changes/etcd-*; echo "{" >recovery.json; mount --bind -o ro . .';

@@ -152,9 +152,12 @@ export async function checkLeftClaim(
 /** Deletes what a run has left behind. A failure is ignored, because the next change takes the claim over. */
 export async function removeLeftKeys(cluster: LiveCluster, planId: string, run = planId): Promise<void> {
   const found = await readClaim(cluster);
-  if (found === null || (found.claim === null ? found.value.toString() : found.claim.run) !== run) return;
-  // The claim of a running command ends with that command.
-  const keys = [trialKey(planId), ...(found.claim === null || hasEnded(found.claim) ? [KEY] : [])];
+  if (found === null) return;
+  const { claim, value } = found;
+  const isOwn = (claim === null ? value.toString() : claim.run) === run;
+  // The claim of a running command ends with that command. That of a killed drill comes back with the members' data.
+  const isLeft = claim === null ? isOwn : hasEnded(claim) && (isOwn || !mayStillRun(claim.hook));
+  const keys = [...(isOwn ? [trialKey(planId)] : []), ...(isLeft ? [KEY] : [])];
   for (const key of keys) await unlessFailed(cluster.kv().delete(key, { timeoutMs: CALL_MS }));
 }
 

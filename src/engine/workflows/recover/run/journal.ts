@@ -53,7 +53,7 @@ export type JournalEntry =
   | ({ readonly event: 'change' } & HostChange)
   | { readonly event: 'rebuilt' | 'starting' | 'serving' | 'verified' | 'undone' | 'done' }
   /** `found` lists the changes of any command that were in effect on the hosts at that moment. */
-  | { readonly event: 'undoing'; readonly found?: readonly HostChange[] }
+  | { readonly event: 'undoing'; readonly found?: readonly HostChange[]; readonly isDataBack?: boolean }
   | { readonly event: 'set-aside' | 'joined' | 'join-failed' | 'clients-restarted'; readonly host: string };
 
 export type JournalLine = JournalEntry & { readonly at: string };

@@ -201,7 +201,13 @@ class Run {
       this.earlierLoss = earlierLoss;
     }
     const { journal, directory } = this.runCase;
-    if (journal.isUndoing)
+    if (journal.isUndoing && journal.all('undoing').at(-1)?.isDataBack === true) {
+      // The old data may be the reason why a server does not start, so its start cannot be demanded first.
+      this.runCase.abandon();
+      this.notices.add(
+        `The undo in ${directory} has put all data back, and has not started every server. This is a new run.`,
+      );
+    } else if (journal.isUndoing)
       throw new PartialError(
         `the undo of the run in ${directory} was interrupted`,
         'Finish it first. If the cluster has been repaired in another way since, add --case <new directory> instead',

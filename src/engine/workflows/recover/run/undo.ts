@@ -220,6 +220,7 @@ async function putBack(
       return { ...row, keptIn, unblocked: await liftBlocksOn(server.host, preview.unblocks) };
     }),
   );
+  journal.note({ event: 'undoing', isDataBack: true });
   const started = await settleAll(rows.map(async ({ row, server }) => row.isStarted && startAgain(server, gate)));
   // A caller that holds the lock has stopped servers itself, and starts them when their data is back.
   if (within === undefined) await settleAll(rows.map(async ({ server }) => server.service.release?.()));
