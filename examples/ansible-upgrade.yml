@@ -1,18 +1,25 @@
-# A rolling upgrade of etcd: ansible-playbook ansible-upgrade.yml -e version=3.5.16
-# The tool decides when the next member may stop. restart.sh upgrades and restarts one member, for example:
-#   ssh "$RAFT_INSPECTOR_MEMBER" "apt-get install -y etcd-server='$RAFT_INSPECTOR_TO_VERSION*' && systemctl restart etcd"
+# Brings etcd to a version, and changes nothing if it has that version already:
+#   ansible-playbook -i inventory ansible-upgrade.yml -e version=3.5.30
+# The inventory has the group "etcd", whose names ssh accepts. install.sh installs one host and restarts nothing. It is
+# called with the old version in a rollback. For example:
+#   ssh "$RAFT_INSPECTOR_HOST" sudo dnf install -y "etcd-$RAFT_INSPECTOR_TO_VERSION"
 - hosts: localhost
+  connection: local
   gather_facts: false
-  vars:
-    cluster: https://10.0.0.11:2379,https://10.0.0.12:2379,https://10.0.0.13:2379
-    plan: 'upgrade-{{ version }}.yaml'
   tasks:
-    - name: Save a snapshot to go back to
-      ansible.builtin.command: raft-inspector snapshot save -o before-{{ version }}.snap --endpoint {{ cluster }}
-      args: { creates: 'before-{{ version }}.snap' }
-    - name: Plan
-      ansible.builtin.command: raft-inspector upgrade plan --to {{ version }} --endpoint {{ cluster }} --hook-restart ./restart.sh -o {{ plan }}
-      args: { creates: '{{ plan }}' }
-    # After a failure, run it again, and it continues where it stopped.
+    # After a failure, run the play again, or go back with the command in the "next" field of its output.
     - name: Upgrade one member after the other
-      ansible.builtin.command: raft-inspector upgrade run {{ plan }} --execute --json
+      ansible.builtin.command:
+        argv:
+          - raft-inspector
+          - upgrade
+          - run
+          - --to={{ version }}
+          - --host={{ groups['etcd'] | join(',') }}
+          - --hook-prepare=./install.sh
+          - --check=./smoke-test.sh
+          - --soak={{ soak | default('2m') }}
+          - --execute
+          - --json
+      register: upgrade
+      changed_when: (upgrade.stdout | from_json).data.changed | default(false)

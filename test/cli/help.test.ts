@@ -109,7 +109,7 @@ describe('help', () => {
   });
 
   it('offers --service-stop only where servers are stopped, and still passes it on elsewhere', async () => {
-    const stopping = ['drill run', 'member add', 'member replace', 'recover run', 'upgrade run'];
+    const stopping = ['drill run', 'member add', 'member replace', 'recover run', 'upgrade abort', 'upgrade run'];
     const inHelp = all.filter(({ id }) => full(id).includes('--service-stop')).map(({ id }) => id.replace(':', ' '));
     const completed = buildVocabulary(all as Command.Loadable[])
       .filter(({ flags }) => flags.some(({ names }) => names.includes('--service-stop')))

@@ -36,7 +36,7 @@ describe('the command lines of the manual', () => {
   });
 
   it('would be rejected with a wrong command, flag or value, or without an argument', async () => {
-    for (const line of ['recover now', 'recover run --hots a', 'drill run --engine zk', 'upgrade status'])
+    for (const line of ['recover now', 'recover run --hots a', 'drill run --engine zk', 'member wait'])
       await assert.rejects(parse(line.split(' ')), line);
   });
 

@@ -138,7 +138,7 @@ describe('the guide, on three hosts with etcd', function () {
   });
 
   it('restarts one member at a time, and previews a replacement', async () => {
-    for (const command of [/upgrade plan/, /upgrade run/, /member replace etcd-2 etcd-2/])
+    for (const command of [/upgrade plan/, /upgrade run upgrade-/, /member wait/, /member replace etcd-2 etcd-2/])
       await reader.type(GUIDE.upgrade, command);
     await assertWhole();
   });

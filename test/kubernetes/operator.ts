@@ -119,3 +119,18 @@ export class Operator {
     await workload.emptyClaims([0, 1]);
   }
 }
+
+/** Writes all the time while `work` runs. Every acknowledged key is counted by the next `waitHealthy`. */
+export async function whileWriting<T>({ workload }: Operator, work: () => Promise<T>): Promise<T> {
+  let isOver = false;
+  const write = async (): Promise<void> => {
+    while (!isOver) await workload.write(1).then(() => new Promise((resolve) => setTimeout(resolve, 500)));
+  };
+  const writing = write();
+  try {
+    return await work();
+  } finally {
+    isOver = true;
+    await writing;
+  }
+}

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { loadSimulator, type Simulator } from './simulated/bundle.ts';
 import { FAULTS } from './simulated/faults.ts';
 import type { Choices, Outcome } from './simulated/simulate.ts';
+import { FLAWS } from './simulated/world.ts';
 import { parseStory } from './story.ts';
 
 const SEEDS = 300;
@@ -49,6 +50,13 @@ describe('simulated outages', () => {
     const outcomes = await keepPromises(SEEDS, { events: 3 });
     const told = outcomes.flatMap(({ trail }) => trail).join('\n');
     for (const event of ['killed', 'loses its power', 'boots', 'carol$', 'bob$ recover undo', 'the neighbour'])
+      assert.ok(told.includes(event), `no story has "${event}"`);
+  });
+
+  it('stops each kind of bad release, and takes it back', async () => {
+    const outcomes = await keepPromises(SEEDS / 3, { job: 'release' });
+    const told = outcomes.flatMap(({ trail }) => trail).join('\n');
+    for (const event of [...FLAWS, 'trial-failed', 'killed'])
       assert.ok(told.includes(event), `no story has "${event}"`);
   });
 

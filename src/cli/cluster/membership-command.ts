@@ -1,4 +1,5 @@
 import crypto from 'node:crypto';
+import { findOddMember } from '../../engine/live/cluster-checks.ts';
 import { parseHost } from '../../engine/system/route.ts';
 import { namesHosts } from './live-flags.ts';
 import path from 'node:path';
@@ -64,7 +65,7 @@ import {
   startAdviceLines,
 } from '../render/new-member.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
-import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
+import { confirmOtherVoters, markSilent } from '../../engine/live/confirm-voters.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 
 /**
@@ -288,13 +289,25 @@ async function readMembers(opened: OpenedCluster, use: MembershipUse, mayWrite: 
     timeoutMs,
     mayWrite,
   });
-  const list = look?.(found) ?? found;
+  const list = look?.(found) ?? (await markIfOdd(cluster, found, use));
   if (list.leader !== null) return list;
   throw new RefusedError(
     'no-leader',
     'the cluster has no leader, so its members cannot be changed',
     `See which members are up: ${commandText('member list')}`,
   );
+}
+
+/** A running member that is to be rebuilt counts as down if its state differs from that of the majority. */
+async function markIfOdd(cluster: LiveCluster, list: MemberList, use: MembershipUse): Promise<MemberList> {
+  if (!isRebuild(use) || !list.members.every(({ healthy }) => healthy)) return list;
+  const id = await findOddMember(cluster, list, use.timeoutMs);
+  const isMeant = id !== undefined && memberNamed(list, use.leaving ?? '')?.id === id;
+  return isMeant ? markSilent(list, [{ id, problem: 'its state differs from that of the others' }]) : list;
+}
+
+function isRebuild({ joining, leaving }: MembershipUse): boolean {
+  return leaving !== undefined && leaving === joining?.id;
 }
 
 async function planChange(
@@ -328,7 +341,18 @@ function refuseObstacles([first, ...others]: readonly InspectorError[]): void {
 function alreadyAnswer(planned: Planned, use: MembershipUse): Answer<MembershipChangeReport> {
   const [first] = planned.plan.steps;
   const given = new Map(first === undefined || use.awaits === undefined ? [] : [[use.awaits, first.target]]);
-  return buildAnswer(planned, 'already', nextCommands(planned.onHosts === null ? use : {}, planned.opened, given));
+  const { onHosts, opened } = planned;
+  const answer = buildAnswer(planned, 'already', nextCommands(onHosts === null ? use : {}, opened, given));
+  if (!isRebuild(use)) return answer;
+  const { lab: _lab, endpoint: _endpoint, ...named } = opened.connection;
+  const rebuild =
+    onHosts === null
+      ? commandText('recover run', [], { host: placeholder('hosts'), replace: placeholder('host') })
+      : commandText('recover run', [], { ...named, replace: onHosts.server.host.name });
+  const advice = `No fault is seen in this member. To rebuild it anyway: ${rebuild}`;
+  return opened.isLab
+    ? answer
+    : { ...answer, screen: (style) => [...answer.screen(style), ...hang(style, '  ', advice)] };
 }
 
 function previewAnswer(planned: Planned, { pendingChange }: MemberList): Answer<MembershipChangeReport> {

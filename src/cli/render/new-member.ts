@@ -41,7 +41,8 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
   if (leaving === undefined) return;
   const when = leaving.healthy ? ', once it is removed' : '';
   const text = `${retireWords(product.recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
-  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [text], style);
+  const lists = 'Take it out of your profiles, and of the hosts that snapshot follow is given.';
+  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [text, lists], style);
 }
 
 /** What the command does on each host, or has done there. */

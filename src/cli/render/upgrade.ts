@@ -1,5 +1,5 @@
 import type { Finding } from '../../engine/model/finding.ts';
-import { showList, showDuration, showSize, counted } from '../../engine/model/measure-words.ts';
+import { showList, showDuration, showMoment, showSize, counted } from '../../engine/model/measure-words.ts';
 import { describeStopped } from '../../engine/operations/restart/stopped-servers.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
@@ -13,7 +13,7 @@ const RANDOM_NAME = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** `upgrade plan`: what was looked at, who is restarted when, and until when one can go back. */
 export function* upgradePlanLines(
   plan: UpgradePlan,
-  { checks: looked }: Preflight,
+  { checks: looked }: Pick<Preflight, 'checks'>,
   style: Style,
   warnings: readonly Finding[] = [],
 ): Lines {
@@ -41,8 +41,9 @@ export function* upgradePlanLines(
   ]);
   yield* paragraphs(style, [
     ['restart', describeRestart(plan, isPlannedOnHosts(plan))],
+    ...describeTurn(plan),
     ['rollback', plan.wayBack],
-    ...(plan.from === plan.to && plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
+    ['snapshot', describeSnapshot(plan, plan.snapshot, isPlannedOnHosts(plan))],
   ]);
   yield* findingLines(warnings, style);
 }
@@ -61,14 +62,7 @@ export function* upgradeReportLines(
   const { state, members, longestGapMs } = report;
   const done = members.filter(({ isDone }) => isDone).length;
   const left = members.length - done;
-  const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
-  const count = `${left > 0 ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
-  const [verdict, object] = isAborting
-    ? ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`]
-    : [
-        findings.some(({ rule }) => rule === 'upgrade-stopped') ? 'STOPPED' : showState(report),
-        `${describeVersionChange(plan)}: ${count}${gap}`,
-      ];
+  const [verdict, object] = describeStanding(report, plan, findings, isAborting);
   yield* head(style, verdict, object, `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`);
   const isOver = isAborting || state === 'aborted';
   yield* table(style, members, [
@@ -76,6 +70,7 @@ export function* upgradeReportLines(
       header: '',
       cell: (row) => {
         if (row.isUnverified === true) return style.caution('unverified');
+        if (row.fault !== undefined) return style.bad('failed');
         return row.isDone ? style.good('done') : row.isNext && !isOver ? style.caution('next') : '';
       },
     },
@@ -91,12 +86,58 @@ export function* upgradeReportLines(
   if (report.forecast !== undefined) yield* obstacleLines(report.forecast, style);
   yield* paragraphs(style, [
     ['now', describeAftermath(report), style.caution],
-    ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan, hasHosts)] as const]),
+    ...(left === 0 || isOver ? [] : [['restart', describeRestart(plan, hasHosts)] as const, ...describeTurn(plan)]),
+    ['finished', report.changed === false && report.finishedAt !== undefined ? showMoment(report.finishedAt) : null],
     // Where nothing is under way there is nothing to stop.
     [isOver ? 'left as is' : 'pausing', (done === 0 || left === 0) && report.isSafeToStop ? null : report.safeToStop],
-    ['rollback', report.wayBack],
-    ...(plan.snapshot === null ? [] : [['snapshot', describeSnapshot(plan)] as const]),
+    ['rollback', plan.rollBack === undefined ? report.wayBack : null],
+    [
+      'snapshot',
+      report.snapshot !== undefined || state === 'preview'
+        ? describeSnapshot(plan, report.snapshot ?? null, hasHosts)
+        : null,
+    ],
   ]);
+}
+
+/** `upgrade run --to` for a cluster that has this version. */
+export function* alreadyLines(
+  report: UpgradeReport,
+  plan: UpgradePlan,
+  findings: readonly Finding[],
+  style: Style,
+): Lines {
+  const { members, finishedAt, snapshot } = report;
+  const who = members.length === 1 ? 'the only member runs' : `all ${members.length} members run`;
+  yield* head(style, 'ALREADY', `${who} ${plan.to}`, `${plan.fork ?? plan.kind}  cluster ${plan.clusterId}`);
+  yield* findingLines(findings, style);
+  yield* paragraphs(style, [
+    ['finished', finishedAt === undefined ? null : showMoment(finishedAt)],
+    ['snapshot', snapshot === undefined ? null : describeSnapshot(plan, snapshot, true)],
+  ]);
+}
+
+function describeStanding(
+  report: UpgradeReport,
+  plan: UpgradePlan,
+  findings: readonly Finding[],
+  isAborting: boolean,
+): [string, string] {
+  const { members, longestGapMs } = report;
+  const done = members.filter(({ isDone }) => isDone).length;
+  const count = `${done < members.length ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
+  if (isAborting) return ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`];
+  const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
+  const hasStopped = findings.some(({ rule }) => rule === 'upgrade-stopped');
+  return [hasStopped ? 'STOPPED' : showState(report), `${describeVersionChange(plan)}: ${count}${gap}`];
+}
+
+function describeTurn({ hookPrepare, checkCommands = [], soakMs = 0 }: UpgradePlan) {
+  return [
+    ['prepare', hookPrepare ?? null],
+    ['soak', soakMs === 0 ? null : `${showDuration(soakMs)} for each member`],
+    ...checkCommands.map((check) => ['check', check] as const),
+  ] as const;
 }
 
 function showState({ state, changed }: UpgradeReport): string {
@@ -116,21 +157,31 @@ function describeAftermath({ stopped }: UpgradeReport): string | null {
   ].join(' ');
 }
 
-function describeSnapshot({ snapshot }: UpgradePlan): string {
-  if (snapshot === null) return 'none recorded: take one before you begin, and plan with --snapshot <file>';
+function describeSnapshot(plan: UpgradePlan, snapshot: UpgradePlan['snapshot'], hasHosts: boolean): string | null {
+  if (snapshot === null && (plan.from === plan.to || plan.rollBack !== undefined)) return null;
+  if (snapshot === null)
+    return hasHosts
+      ? 'taken before the first stop, and kept on a host'
+      : 'none recorded: take one before you begin, and plan with --snapshot <file>';
   const verb = snapshot.fileTime === undefined ? 'taken' : 'age not recorded, file written';
   const taken = snapshot.takenAt === null ? ', age not known' : `, ${verb} ${snapshot.takenAt}`;
   return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
 }
 
-function describeRestart({ hookRestart, from, to, connection }: UpgradePlan, hasHosts: boolean): string {
+function describeRestart(plan: UpgradePlan, hasHosts: boolean): string {
+  const { hookRestart, hookPrepare, from, to, connection, rollBack } = plan;
+  if (rollBack?.rebuilds === true)
+    return `in ${to} without its data, which is set aside on its host. The member then copies the data of the leader`;
   if (hookRestart !== null || !hasHosts) return hookRestart ?? 'by hand: upgrade run says which member is next';
+  if (hookPrepare !== undefined)
+    return connection['statefulset'] === undefined ? 'through the service on each host' : 'by replacing each pod';
   if (connection['statefulset'] !== undefined && from !== to)
     return `by replacing each pod. First give the StatefulSet the image of ${to}, for example with helm upgrade`;
   return `through the service on each host${from === to ? '' : `, where ${to} has to be installed first`}`;
 }
 
-function describeVersionChange({ from, to }: UpgradePlan): string {
+function describeVersionChange({ from, to, rollBack }: UpgradePlan): string {
+  if (rollBack !== undefined) return from === to ? `rollback of the restart in ${to}` : `rollback ${from} -> ${to}`;
   return from === to ? `rolling restart in ${to}` : `${from} -> ${to}`;
 }
 

@@ -22,7 +22,8 @@ import { withCluster, type LiveFlagValues, liveFlags, type OpenedCluster } from 
 import { lastingEndpoints, lastingFlags } from '../cluster/lasting-connection.ts';
 import { resolveAddress, checkMemberId } from '../flags/member.ts';
 import { settingsFor } from '../cluster/membership-command.ts';
-import { readUpgradePlan } from '../cluster/upgrade-file.ts';
+import { isPlannedOnHosts } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { readUpgradePlan } from '../upgrade/plan-file.ts';
 import { command, commandText, type ConnectionFlags, placeholder, unquoted } from '../../engine/model/command.ts';
 import { givenFlags } from '../flags/common.ts';
 import type { PlanName } from '../../engine/operations/install/plan/commands.ts';
@@ -104,13 +105,20 @@ export function isUpgradePlan(word: string | undefined): word is string {
 export async function runbookOfUpgrade(
   file: string,
   flags: LiveFlagValues,
+  unsealCommand?: string,
 ): Promise<{ planId: string; runbook: Runbook }> {
   for (const endpoint of flags.endpoint ?? []) refuseCredentials(endpoint);
   const plan = await readUpgradePlan(file);
   const given = Object.keys(givenFlags(liveFlags, flags)).length === 0 ? (plan.connection as LiveFlagValues) : flags;
   const endpoint = given.endpoint === undefined ? undefined : [[given.endpoint].flat().join(',')];
+  if (unsealCommand !== undefined && (plan.hookRestart !== null || !isPlannedOnHosts(plan)))
+    throw new UsageError(
+      '--unseal-command is for members that are restarted through their services',
+      'Plan with --host, or unseal in the restart command',
+    );
   const runbook = upgradeRunbook(plan, {
     file,
+    unsealCommand,
     connection: givenFlags(liveFlags, { ...given, endpoint }),
     confirm: shortId(plan.clusterId),
     made: madeAt(new Date()),

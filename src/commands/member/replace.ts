@@ -12,7 +12,8 @@ export default class MemberReplace extends MembershipCommand {
 stays until the new one is a voter: the steps are add, wait, promote and remove. If it is down, it is removed first.
 
 With --host, the command also prepares and starts the new server on its host, and stops the old one. To rebuild a member
-on the same host after its data was lost or damaged, give its name twice. The embedded engine needs a new id and the
+on the same host after its data was lost or damaged, or if its state differs from the others',
+give its name twice. The embedded engine needs a new id and the
 old address instead.
 
 After an interruption (exit 8), run the same command again. It continues where it stopped and repeats nothing.`;

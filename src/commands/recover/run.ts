@@ -24,6 +24,8 @@ import { UnknownServiceError } from '../../engine/sites/services/command-service
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { RunReport } from '../../engine/model/run-report.ts';
+import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
+import { fetchCopy } from '../../engine/sites/paths/remote-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { type PreparedRun, prepareRun } from '../../engine/workflows/recover/run/run.ts';
 import type { Interfaces } from '@oclif/core';
@@ -69,7 +71,7 @@ and 9 if there is no data to recover from.`;
   static override flags = {
     ...hostFlags,
     ...joinFlags,
-    snapshot: choices.text('<file>', 'Snapshot to restore if it is newer than the data on the hosts'),
+    snapshot: choices.text('<[host:]file>', 'Snapshot to restore if it is newer than the data on the hosts'),
     keep: choices.text('<host>', 'Host whose cluster to keep if the hosts disagree; all other data is set aside'),
     replace: choices.texts('<host>', 'Add these hosts as new members, and set their data aside even if it is intact'),
     'target-members': choices.count(1, 'Number of voters to end with (default: as many as before)'),
@@ -146,7 +148,10 @@ and 9 if there is no data to recover from.`;
     }
   }
 
-  private prepare(opened: OpenedHosts, flags: RunFlags): Promise<PreparedRun> {
+  private async prepare(opened: OpenedHosts, flags: RunFlags): Promise<PreparedRun> {
+    const remote = flags.snapshot === undefined ? null : parseHostPath(flags.snapshot);
+    // The host that keeps the snapshot may be one of those whose data is replaced.
+    const snapshot = remote === null ? flags.snapshot : await fetchCopy(remote);
     const { quiet, override } = this.globals;
     const rehearsal = serverOptions(flags, this.config.root);
     return prepareRun({
@@ -155,7 +160,8 @@ and 9 if there is no data to recover from.`;
       ...keysFrom(flags),
       tool: this.config.version,
       caseDir: flags.case,
-      snapshot: flags.snapshot,
+      snapshot,
+      snapshotPlace: remote === null ? undefined : flags.snapshot,
       repo: flags.repo,
       identity: flags.identity,
       timeline: flags.timeline,

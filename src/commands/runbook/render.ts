@@ -66,6 +66,10 @@ you to start the members.`;
     }),
     address: textFlag('<host:port>', 'Its peer address or URL (default: the old one)', { dependsOn: ['replace'] }),
     'hook-start': textFlag('<command>', 'Command that starts a member'),
+    'unseal-command': textFlag(
+      '<command>',
+      'For an upgrade: command that unseals Vault. It is written into the runbook',
+    ),
     ...caseFlags,
     ...liveFlags,
   };
@@ -93,7 +97,9 @@ you to start the members.`;
   }
 
   private async make(word: string | undefined, flags: Values<typeof RunbookRender.flags>): Promise<Made> {
-    const { replace, 'hook-start': start } = flags;
+    const { replace, 'hook-start': start, 'unseal-command': unseal } = flags;
+    if (unseal !== undefined && (replace !== undefined || !isUpgradePlan(word)))
+      throw new UsageError('--unseal-command needs the plan of an upgrade', 'Leave it out');
     if (replace !== undefined) {
       if (word !== undefined)
         throw new UsageError(`--replace needs no plan: leave out ${word}`, 'It asks the running cluster');
@@ -110,7 +116,7 @@ you to start the members.`;
           '--hook-start cannot be used with an upgrade plan',
           `Its restart command is part of the plan: ${commandText('upgrade plan', [], { 'hook-restart': placeholder('command') })}`,
         );
-      return { ...(await runbookOfUpgrade(word, flags)), first: command('upgrade run', [word]) };
+      return { ...(await runbookOfUpgrade(word, flags, unseal)), first: command('upgrade run', [word]) };
     }
     const opened = await this.openPlan(word, flags.case);
     const { plan } = opened;

@@ -1,18 +1,12 @@
-import { Args } from '@oclif/core';
+import { findChanges, withChanges } from '../../cli/cluster/changes.ts';
+import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
-import {
-  upgradeAnswer,
-  planConnection,
-  readUpgradePlan,
-  refuseOtherCluster,
-  typedConnection,
-} from '../../cli/cluster/upgrade-file.ts';
-import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import { findChanges, recordsOf, withChanges } from '../../cli/cluster/changes.ts';
-import { findMissingEvents } from '../../engine/workflows/upgrade/upgrade-record.ts';
+import { isOver, upgradeAnswer } from '../../cli/upgrade/answer.ts';
+import { readEvents, withUpgrade } from '../../cli/upgrade/find-upgrade.ts';
+import { upgradePlanArg } from '../../cli/upgrade/flags.ts';
+import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
 import { command } from '../../engine/model/command.ts';
+import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -21,27 +15,22 @@ export default class UpgradeStatus extends BaseCommand<UpgradeReport> {
   static override description = `Reads the members' versions from the cluster. It shows whether it is safe to pause the
 upgrade, and whether you can still go back to the old version. Exits 11 if all members are done but the result could not
 be verified.`;
-  static override examples = ['upgrade-3.5.16.yaml', 'upgrade-3.5.16.yaml --json'];
-  static override commonFlags = ['json'];
-  static override args = { plan: Args.string({ required: true, description: 'File that upgrade plan wrote' }) };
+  static override examples = ['--host etcd-1,etcd-2,etcd-3', 'upgrade-3.5.16.yaml --json'];
+  static override commonFlags = ['host', 'json'];
+  static override args = { plan: upgradePlanArg };
   static override flags = { ...liveFlags };
 
   protected async execute(): Promise<Answer<UpgradeReport>> {
     const { args, flags } = await this.parse(UpgradeStatus);
-    const plan = await readUpgradePlan(args.plan);
-    return withCluster(await planConnection(plan, flags), async (opened) => {
+    return withUpgrade(args.plan, flags, async (found, opened, records) => {
       const { cluster, hosts } = opened;
+      const { plan } = found;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
-      const own = UpgradeJournal.read(args.plan, plan.planId);
-      const report = upgradeReport(plan, list, [
-        ...own,
-        ...findMissingEvents(await recordsOf(opened, plan), plan.planId, own),
-      ]);
+      const report = upgradeReport(plan, list, readEvents(found, records, found.isNamed));
       const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
-      const isOver = ['done', 'unverified', 'aborted'].includes(report.state);
       const run = command('upgrade run', [args.plan], { execute: true, ...typedConnection(flags) });
-      const next = isOver || others.isRunning ? [] : [run];
+      const next = isOver(report) || report.state === 'aborted' || others.isRunning ? [] : [run];
       return withChanges(upgradeAnswer(report, plan, list, next, { hasHosts: hosts !== null }), others);
     });
   }

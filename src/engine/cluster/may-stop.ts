@@ -103,6 +103,15 @@ function adviseOnHook({ until }: Hook): string {
   return `Wait until that command has ended, or on another machine until ${showMoment(until)}`;
 }
 
+/** The refusal of a change that stops a member only while all others are well. */
+export function refuseUnsettled(trouble: string): RefusedError {
+  return new RefusedError(
+    'not-settled',
+    `no member is stopped now: ${trouble}`,
+    'Fix that, then run the same command again',
+  );
+}
+
 /** The refusal for a server that was to be stopped as part of a cluster without a majority. */
 export function refuseServingMember(name: string): DriftError {
   return new DriftError(

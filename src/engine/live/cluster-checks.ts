@@ -1,7 +1,8 @@
 import type { CheckLine } from '../model/check-line.ts';
 import { counted } from '../model/measure-words.ts';
 import { type MemberList, nameOf, toleranceOf } from './member-list.ts';
-import type { StateHash } from './cluster.ts';
+import type { LiveCluster, StateHash } from './cluster.ts';
+import { unlessFailed } from './failures.ts';
 
 /** The health checks that every command makes before it changes a cluster. `ok: null` is a warning. */
 export function clusterChecks(list: MemberList): CheckLine[] {
@@ -61,4 +62,22 @@ export function compareStates(list: MemberList, hashes: readonly StateHash[]): S
   if (most.length < 2) return { verdict: 'unknown', detail: 'the members were not at the same entry' };
   const who = most.length === list.members.length ? 'all' : `${most.length} members`;
   return { verdict: 'equal', detail: `equal on ${who} ${at}` };
+}
+
+/** The member whose state differs from that of a majority of the voters, if there is exactly one. */
+export function oddMember(list: MemberList, hashes: readonly StateHash[]): string | undefined {
+  if (compareStates(list, hashes).verdict !== 'apart') return undefined;
+  const alone = hashes.filter(({ hash }) => hashes.filter((other) => other.hash === hash).length === 1);
+  const rest = new Set(hashes.filter((each) => !alone.includes(each)).map(({ hash }) => hash));
+  return alone.length === 1 && rest.size === 1 && hashes.length > list.quorum ? alone[0]?.member : undefined;
+}
+
+/** Asks the members for the hashes of their states. Undefined also if the product has none, or they cannot be read. */
+export async function findOddMember(
+  cluster: LiveCluster,
+  list: MemberList,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const hashes = await unlessFailed(cluster.stateHashes?.(null, { timeoutMs }) ?? Promise.resolve(null));
+  return hashes === null ? undefined : oddMember(list, hashes);
 }

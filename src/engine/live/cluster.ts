@@ -243,6 +243,8 @@ export interface LiveCluster {
   features?(options: CallOptions): Promise<FeatureLevel[]>;
   /** Absent if members do not tell how they were started. */
   serverSetups?(options: CallOptions): Promise<ServerSetup[]>;
+  /** The versions of the agents that run workloads and are not down. Null if there are no such agents, or no answer. */
+  clientVersions?(options: CallOptions): Promise<string[] | null>;
   /** Absent if no edition of the product has it. */
   voteMigration?(): VoteMigration;
   /** Absent if members enable the features of a new version by themselves. */

@@ -17,6 +17,8 @@ export interface Obstacle {
   readonly hint: string;
   /** Whether the rule can be overridden. */
   readonly canLift: boolean;
+  /** Set if a change of the settings removes it, which the operator's hook may make. */
+  readonly isOfSettings?: true;
 }
 
 /** The checks that were made before an upgrade, and the obstacles that they found. */
@@ -32,10 +34,35 @@ export interface WayBack {
   readonly explanation: string;
 }
 
+/** What has to hold before a cluster enters a release line. */
+export interface Condition {
+  readonly name: string;
+  /** The first `major.minor` that needs it. */
+  readonly line: string;
+  /** Set if it applies to this fork, and not to the product itself. */
+  readonly fork?: string;
+  /** What happens if it does not hold, and what to do about it. */
+  readonly effect: string;
+  readonly advice: string;
+  /** Whether the settings with which a server starts next meet it. */
+  readonly isMetBy?: (settings: ReadonlyMap<string, string>) => boolean;
+  /** Returns true if it holds, what breaks it, or null if the cluster does not tell. */
+  readonly ask?: (upgraded: UpgradedCluster) => Promise<true | string | null>;
+}
+
+/** How the members that have run a new version return to the old one. */
+export type WayToReturn =
+  /** `restart`: on their own data. `rebuild`: without it, from a leader that has the old version. */
+  | { readonly by: 'restart' | 'rebuild' }
+  /** `advice` names another way than the restore of a snapshot. */
+  | { readonly by: 'restore'; readonly reason: string; readonly advice: string };
+
 /** What a rolling upgrade has to know about a product. */
 export interface UpgradeRules {
   /** How long all members must be healthy before the next one is stopped. */
   readonly stableMs: number;
+  /** True if a server may need keys after each start. */
+  readonly startsSealed?: boolean;
   /** True if an old leader is stopped without that wait, once it has handed over and the others are healthy. */
   readonly stopsAfterHandover: boolean;
   /** False if the servers report `2.0.0` for `2.0.0-rc.1` and for `2.0.0+ent` too. */
@@ -49,6 +76,9 @@ export interface UpgradeRules {
   checkVersionChange(step: VersionStep, worksAs: string | null): Obstacle[];
   /** Returns how to roll back an upgrade once `upgraded` of the `members` run the new version. */
   wayBack(step: VersionStep, upgraded: number, members: number): WayBack;
+  /** @param worksAs The version at which the cluster still operates, or null if that is unknown. */
+  wayToReturn(step: VersionStep, worksAs: string | null): WayToReturn;
+  readonly conditions: readonly Condition[];
   /** Further checks of a cluster that has a leader, or null if the product needs none. */
   readonly checkCluster: ((upgraded: UpgradedCluster) => Promise<Preflight>) | null;
 }

@@ -238,6 +238,14 @@ export const PORT_IN_USE: Cause = {
   returns: 'restart',
 };
 
+export const CLIENTS_SHUT_OUT: Cause = {
+  id: 'clients-shut-out',
+  summary: 'The server does not listen at the address that it advertises to clients',
+  check: 'Its own host is refused at that address, although the server is a healthy member',
+  repair: 'Let it listen at that address, or advertise the one at which it listens. Then restart the server',
+  returns: 'restart',
+};
+
 export const PRIVILEGED_PORT: Cause = {
   id: 'privileged-port',
   summary: 'The server is not allowed to listen on its port',

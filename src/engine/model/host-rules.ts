@@ -100,8 +100,31 @@ export interface Installation {
   readonly toSnapshot?: (database: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
   /** The arguments with which the program prints its version. */
   readonly versionArguments: readonly string[];
+  /** Absent if the program cannot check its settings without touching the data. */
+  readonly settingsTrial?: SettingsTrial;
   /** How a new value, or the removal of a setting, is written in a configuration file that has these settings now. */
   inFile(name: string, value: string | null, settings: ReadonlyMap<string, string>): FileSetting;
+}
+
+/** A data directory that can neither be read nor created. */
+export const NO_DIRECTORY = '/dev/null/data';
+
+/** How a server's program checks its real settings, beside the running server. */
+export interface SettingsTrial {
+  /** The variables of the server that it needs. */
+  readonly variables: RegExp;
+  /**
+   * Returns null if these settings cannot be tried. A variable without a value is removed.
+   * @param files The configuration files and directories that the flags name.
+   */
+  start(
+    flags: ServerCommand['flags'],
+    files: readonly string[],
+    settings: ReadonlyMap<string, string>,
+  ): { readonly args: readonly string[]; readonly environment?: Readonly<Record<string, string | null>> } | null;
+  /** What it prints once it has accepted them, and if it rejects them. Any other end says nothing about the settings. */
+  readonly accepted: string;
+  readonly rejected: readonly string[];
 }
 
 export interface ServerImage {

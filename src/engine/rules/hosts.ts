@@ -81,8 +81,10 @@ export const RUNNING = {
       remedy: 'Make it writable, or free some space.',
     },
     'no-way-back': {
-      cause: 'The run only started or replaced members, and a replaced member cannot return under its old id.',
-      remedy: 'Nothing has to be undone. The old data of a replaced member is still on its host.',
+      cause:
+        'A recovery only started or replaced members, which cannot return under their old ids, or an upgrade has passed its point of no return.',
+      remedy:
+        'The old data of a replaced member is still on its host. After an upgrade, finish it, or restore the snapshot as the message says.',
     },
   },
 } as const satisfies Section;

@@ -42,6 +42,19 @@ export const UPGRADES = {
         'Autopilot of an Enterprise edition moves the votes by version, which can cost an upgrade in place its quorum.',
       remedy: 'Disable the upgrade migration with the command that the message names.',
     },
+    'precondition-unmet': {
+      cause: 'The cluster or its settings do not meet a condition of a release line that the upgrade enters.',
+      remedy: 'Do what the message says. `--hook-prepare` may do it, and is checked afterwards.',
+    },
+    'trial-failed': {
+      cause:
+        'The program that is installed on a host rejects the settings there, or does not start on a copy of the data.',
+      remedy: 'Correct what its message names, or install another release.',
+    },
+    'client-address': {
+      cause: 'A member takes clients on other machines, and would not, or does not, after its restart.',
+      remedy: 'Correct the address at which it listens. Lift the rule if the clients are meant to use another one.',
+    },
     'snapshot-unfit': {
       cause: '`--snapshot` names a file that is damaged or belongs to another cluster.',
       remedy: 'Take a new snapshot with `snapshot save`.',

@@ -1,6 +1,18 @@
 import type { RuleId } from './catalogue.ts';
 
 const PLAN = ['certain-loss', 'other-source', 'quorum-present'] as const;
+const UPGRADE = [
+  'patch-too-old',
+  'bad-release',
+  'state-differs',
+  'version-skipped',
+  'v2-data',
+  'flag-removed',
+  'upgrade-migration',
+  'precondition-unmet',
+  'trial-failed',
+  'client-address',
+] as const;
 const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
 
 /**
@@ -29,13 +41,7 @@ export const OVERRIDES = {
   'snapshot save': ['other-cluster'],
   'snapshot follow': ['other-cluster'],
   'leader stepdown': ['target-lagging'],
-  'upgrade plan': [
-    'patch-too-old',
-    'bad-release',
-    'state-differs',
-    'version-skipped',
-    'v2-data',
-    'flag-removed',
-    'upgrade-migration',
-  ],
+  'upgrade plan': UPGRADE,
+  'upgrade run': UPGRADE,
+  'upgrade abort': ['trial-failed', 'client-address'],
 } as const satisfies Readonly<Record<string, readonly RuleId[]>>;

@@ -76,6 +76,12 @@ function decodeStrings(base64: string): string[] {
   return text === '' ? [] : text.replace(/\0$/, '').split('\0');
 }
 
+/** A child of the server has the same command line for a moment. */
+export function identifyOldest(processes: readonly HostProcess[]): string | null {
+  const certain = processes.filter(({ isUncertain }) => isUncertain !== true);
+  return certain.toSorted((a, b) => a.startTicks - b.startTicks || a.pid - b.pid)[0]?.identity ?? null;
+}
+
 export function killablePids(processes: readonly HostProcess[]): number[] {
   return processes.filter(({ isUncertain }) => isUncertain !== true).map(({ pid }) => pid);
 }

@@ -74,10 +74,14 @@ function placeOnHost(host: Host, record: string): RecordPlace {
   };
 }
 
-function placeOnThisMachine(record: string): RecordPlace {
+/** Where this user's commands keep what does not belong in the working directory. */
+export function stateDirectory(): string {
   const { XDG_STATE_HOME: state, HOME: home } = process.env;
-  const base = state || path.join(home || orElse(os.homedir, '/'), '.local', 'state');
-  const directory = path.join(base, 'raft-inspector', 'changes', record);
+  return path.join(state || path.join(home || orElse(os.homedir, '/'), '.local', 'state'), 'raft-inspector');
+}
+
+function placeOnThisMachine(record: string): RecordPlace {
+  const directory = path.join(stateDirectory(), 'changes', record);
   const attempt = async <T>(work: () => T): Promise<T> => {
     try {
       return work();

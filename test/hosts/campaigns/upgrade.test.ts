@@ -43,7 +43,10 @@ describe('a rolling upgrade through the services of the hosts', () => {
 
     const onAll = (script: string): Promise<unknown> => Promise.all(bed().members.map((n) => bed().root(n, script)));
     await onAll('ln -sfn /opt/next/etcd /usr/bin/etcd; echo ETCD_SNAPSHOT_COUNT=many >>/etc/default/etcd');
-    await upgrade(8, /etcd\.service on etcd-\d did not start: .*ETCD_SNAPSHOT_COUNT/, 'run', 'up.yaml', '--execute');
+    await upgrade(4, /trial-failed: .* rejects the settings .*ETCD_SNAPSHOT_COUNT/, 'run', 'up.yaml', '--execute');
+    assert.deepEqual(await pids(), before);
+    const anyway = ['run', 'up.yaml', '--execute', '--override', 'trial-failed'];
+    await upgrade(8, /etcd\.service on etcd-\d did not start: .*ETCD_SNAPSHOT_COUNT/, ...anyway);
     assert.equal((await pids()).filter((pid, at) => pid === before[at]).length, 2);
 
     await onAll("sed -i '$d' /etc/default/etcd");

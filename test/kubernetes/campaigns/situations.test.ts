@@ -6,7 +6,7 @@ import type { RunUndoReport } from '../../../src/engine/workflows/recover/run/un
 import type { UpgradeReport } from '../../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { IMAGES, kubernetesMissing, useKubernetes, waitFor } from '../bed/bed.ts';
-import { Operator } from '../operator.ts';
+import { Operator, whileWriting } from '../operator.ts';
 
 /** The times are not judged, because the machine may be busy. */
 const LENIENT =
@@ -238,18 +238,3 @@ describe('operations on a StatefulSet', function () {
     assert.equal((await operator.recover('recover')).source, 'vault-2');
   });
 });
-
-/** Writes all the time while `work` runs. Every acknowledged key is counted by the next `waitHealthy`. */
-async function whileWriting<T>({ workload }: Operator, work: () => Promise<T>): Promise<T> {
-  let isOver = false;
-  const write = async (): Promise<void> => {
-    while (!isOver) await workload.write(1).then(() => new Promise((resolve) => setTimeout(resolve, 500)));
-  };
-  const writing = write();
-  try {
-    return await work();
-  } finally {
-    isOver = true;
-    await writing;
-  }
-}

@@ -40,6 +40,12 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'operations/steps/check-command.ts': ['checkCommand'],
     'operations/restart/watch-presence.ts': ['watchPresence'],
   },
+  'releases.ts': {
+    'operations/rehearse/new-program.ts': ['trySettings', 'tryData'],
+    'operations/rehearse/verify.ts': ['operatorCheck'],
+    'operations/observe/client-addresses.ts': ['listClientAddresses', 'reachAsClient'],
+    'workflows/upgrade/keep-snapshot.ts': ['fetchSnapshot', 'keepSnapshot'],
+  },
   'cluster.ts': { 'sites/servers/access.ts': ['accessThroughHosts'] },
   'disks.ts': {
     'sites/data.ts': ['isWrittenSince'],

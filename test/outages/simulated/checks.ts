@@ -19,6 +19,8 @@ export type Promised =
   | 'own-cluster'
   | 'next-accepted'
   | 'repeatable'
+  | 'bad-release'
+  | 'way-back'
   | 'no-crash'
   | 'no-needless-alarm';
 

@@ -159,6 +159,19 @@ export const FAULTS: readonly PlantedFault[] = [
     choices: { job: 'upgrade', product: 'vault', events: 3 },
   },
   {
+    id: 'forgets-crash',
+    title: 'an upgrade goes on past a member that has crashed and come back',
+    edits: [
+      [
+        'engine/workflows/upgrade/upgraded-members.ts',
+        "signs[at] === 'restarted')",
+        "!PLANTED && signs[at] === 'restarted')",
+      ],
+    ],
+    breaks: 'bad-release',
+    choices: { job: 'release', events: 0 },
+  },
+  {
     id: 'retry-join',
     title: 'a new Vault node joins the neighbour through retry_join',
     edits: [['engine/operations/observe/outside-joins.ts', 'if (ways === null ||', 'if (PLANTED || ways === null ||']],

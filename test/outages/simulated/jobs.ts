@@ -3,6 +3,7 @@
 import { EXIT } from '../../../src/engine/errors.ts';
 import type { Prng } from '../../sim/prng.ts';
 import type { EventKind, PodEventKind, Story } from '../story.ts';
+import { BadRelease } from './bad-release.ts';
 import { checkStops, demand } from './checks.ts';
 import { playStory } from './events.ts';
 import { Operator } from './operator.ts';
@@ -14,7 +15,7 @@ import { type Ended, idOf } from './terminal.ts';
 import { Unrest } from './unrest.ts';
 import { type Machine, membersOf, VERSIONS } from './world.ts';
 
-export const JOBS = ['recovery', 'member', 'upgrade', 'drill'] as const;
+export const JOBS = ['recovery', 'member', 'upgrade', 'release', 'drill'] as const;
 export type Job = (typeof JOBS)[number];
 
 const ATTEMPTS = 8;
@@ -145,6 +146,14 @@ export class Team {
         'the upgrade has ended with 0, and a member has the old version',
       );
     return this.isServing();
+  }
+
+  async release(): Promise<boolean> {
+    const { stage, chance, alice, bob, carol } = this;
+    this.rivals.push(() => carol.type(['upgrade', 'run', ...carol.hosts]));
+    await new BadRelease(stage, chance, [alice, alice, bob], () => this.calmDown()).play();
+    await this.calmDown();
+    return stage.world.hasFlawedLed || this.isServing();
   }
 
   async drill(): Promise<boolean> {

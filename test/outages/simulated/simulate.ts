@@ -38,7 +38,8 @@ export async function simulate(seed: number, choices: Choices = {}): Promise<Out
   const draws = chance.split('job');
   const drawn = { job: draws.pick(JOB_MIX), size: draws.pick([3, 3, 3, 5]), events: draws.pick([0, 1, 2, 2, 3, 3]) };
   const { product = PRODUCTS[seed % 4]!, inPods = false, events = drawn.events } = choices;
-  const job = choices.job ?? (inPods || choices.story !== undefined ? 'recovery' : drawn.job);
+  const usual = drawn.job === 'upgrade' && draws.chance(0.5) ? 'release' : drawn.job;
+  const job = choices.job ?? (inPods || choices.story !== undefined ? 'recovery' : usual);
   const story = choices.story ?? (inPods ? drawPodStory(seed) : drawStory(seed));
   const title = `${product} ${seed} ${job} ${job === 'recovery' ? formatStory(story) : drawn.size}`;
 

@@ -8,6 +8,7 @@ import MemberRemove from '../../../src/commands/member/remove.ts';
 import MemberReplace from '../../../src/commands/member/replace.ts';
 import RecoverRun from '../../../src/commands/recover/run.ts';
 import RecoverUndo from '../../../src/commands/recover/undo.ts';
+import UpgradeAbort from '../../../src/commands/upgrade/abort.ts';
 import UpgradePlan from '../../../src/commands/upgrade/plan.ts';
 import UpgradeRun from '../../../src/commands/upgrade/run.ts';
 import { EXIT } from '../../../src/engine/errors.ts';
@@ -23,6 +24,7 @@ const COMMANDS: Readonly<Record<string, Runnable & Pick<typeof Command, 'args'>>
   'member replace': MemberReplace,
   'recover run': RecoverRun,
   'recover undo': RecoverUndo,
+  'upgrade abort': UpgradeAbort,
   'upgrade plan': UpgradePlan,
   'upgrade run': UpgradeRun,
 };

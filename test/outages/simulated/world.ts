@@ -66,6 +66,15 @@ export const VERSIONS = {
   nomad: ['1.9.3', '1.9.4'],
 } as const;
 
+export const FLAWS = [
+  'does not start',
+  'crashes later',
+  'listens in the wrong place',
+  'fails the check',
+  'hangs',
+] as const;
+export type Flaw = (typeof FLAWS)[number];
+
 /** A host or a StatefulSet, as the place of a lock and of records. */
 export class Site {
   lock: { readonly holder: Holder; readonly process: Process } | null = null;
@@ -89,6 +98,10 @@ export class Machine extends Site {
   installed = '';
   version = '';
   starts = 0;
+  /** The snapshots that upgrades have kept on it. */
+  snapshots = 0;
+  /** Whether its supervisor is about to start it again. */
+  isSupervised = false;
   isOn = true;
   isRunning = false;
   isCut = false;
@@ -158,6 +171,10 @@ export class World {
   readonly isEtcd: boolean;
   /** Whether the state is kept in a file, instead of being rebuilt at each start. */
   readonly hasDatabase: boolean;
+  /** What is wrong with the new version. */
+  flaw: Flaw | null = null;
+  onFlawedStart: (machine: Machine) => void = () => {};
+  hasFlawedLed = false;
   private serial = 0;
 
   constructor(
@@ -190,6 +207,10 @@ export class World {
     return this.machines.filter((machine) => machine.leader === machine);
   }
 
+  shows({ version }: Machine, flaw: Flaw | null = this.flaw): boolean {
+    return flaw !== null && flaw === this.flaw && version === VERSIONS[this.product][1];
+  }
+
   /** The id of a Vault node is in its settings. */
   newId({ name }: Machine): string {
     return this.product === 'vault' ? name : `id${++this.serial}`;
@@ -212,7 +233,7 @@ export class World {
   }
 
   stop(machine: Machine, lastWords = ''): void {
-    Object.assign(machine, { isRunning: false, isStalled: false, leader: null, lastWords });
+    Object.assign(machine, { isRunning: false, isStalled: false, isSupervised: false, leader: null, lastWords });
     const { disk } = machine;
     if (disk === null || this.hasDatabase) return;
     disk.keys = [...disk.snapshot.keys];
@@ -228,6 +249,7 @@ export class World {
       machine.disk ??= this.firstDisk(machine);
       Object.assign(machine, { isRunning: true, isWritten: true, version: machine.installed });
       machine.starts += 1;
+      if (this.shows(machine)) this.onFlawedStart(machine);
     }
     this.settle();
   }
@@ -248,6 +270,7 @@ export class World {
   private whyNotStarting(machine: Machine): string | null {
     const { disk, isCut, settings } = machine;
     if (disk?.damage != null) return 'panic: invalid database';
+    if (this.flaw === 'does not start' && machine.installed === VERSIONS[this.product][1]) return 'panic: bad release';
     if (disk === null && settings.has(JOINS_EXISTING))
       return this.addedDisk(machine) === undefined ? 'error validating peerURLs: member count is unequal' : null;
     if (this.isEtcd && disk === null && this.machines.indexOf(machine) >= this.founders.length)
@@ -261,6 +284,7 @@ export class World {
     return membersOf(own.disk!).flatMap(({ id, address }) => {
       const peer = this.machines.find((machine) => machine.address === address)!;
       if (!peer.isRunning || peer.disk!.memberId !== id || peer.disk!.clusterId !== own.disk!.clusterId) return [];
+      if (this.shows(own, 'hangs') || this.shows(peer, 'hangs')) return [];
       if (peer === own) return peer;
       const theirs = membersOf(peer.disk!);
       const isAlone = theirs.length === 1 && theirs[0]!.id === id;
@@ -287,6 +311,7 @@ export class World {
     if (!peers.includes(candidate) || voters.length < quorumOf(votersOf(disk).length)) return;
     disk.term = Math.max(...peers.map((peer) => peer.disk!.term)) + this.chance.pick([1, 1, 2]);
     candidate.leader = candidate;
+    this.hasFlawedLed ||= this.shows(candidate);
     candidate.matched.clear();
     append(disk);
     this.replicate(candidate);

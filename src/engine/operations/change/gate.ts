@@ -1,6 +1,6 @@
 // The only way to stop, start, remove or overwrite a member. A change takes minutes, so nothing that was seen at its
 // beginning is trusted here: the gate asks again just before each step.
-import { refuseRemoval, refuseServingMember, refuseStop } from '../../cluster/may-stop.ts';
+import { refuseRemoval, refuseServingMember, refuseStop, refuseUnsettled } from '../../cluster/may-stop.ts';
 import { RefusedError } from '../../errors.ts';
 import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
 import { markSilent, SIGN_OF_LIFE_MS } from '../../live/confirm-voters.ts';
@@ -30,6 +30,8 @@ export type Permit =
       readonly kind: 'spare';
       readonly cluster: LiveCluster;
       readonly memberIn: (list: MemberList) => LiveMember | undefined;
+      /** Set if the change needs more than a majority. It is given the members that are seen to work. */
+      readonly findTrouble?: (list: MemberList) => string | null;
     }
   /** The operator was told that it serves no cluster, so it must still serve none. */
   | { readonly kind: 'idle'; readonly server: HostServer; readonly access: ClusterAccess }
@@ -100,14 +102,19 @@ export class Gate {
 
   /**
    * Looks at servers that are about to be stopped together, and returns a pass for each of them.
+   * @param lastLook A check of the caller's own, which follows those of the gate.
    * @throws {InspectorError} `margin-lost`, `hosts-changed`, or why the cluster cannot be asked. None may be stopped then.
    */
-  async admit<const Stops extends readonly Stop[]>(stops: Stops): Promise<{ [At in keyof Stops]: Pass }> {
+  async admit<const Stops extends readonly Stop[]>(
+    stops: Stops,
+    lastLook?: () => Promise<void>,
+  ): Promise<{ [At in keyof Stops]: Pass }> {
     await this.keeper.confirmLock(stops.some(({ permit }) => permit.kind === 'spare'));
     const look = (own: readonly Stop[]) =>
       settleAll([this.checkMajority(stops), ...own.map((stop) => this.checkIdle(stop))]);
     await look(stops);
     const lookedAt = this.clock.nowMs();
+    await lastLook?.();
     const passes = stops.map((stop) => this.passFor(stop, async () => this.isStale(lookedAt) && look([stop])));
     return passes as { [At in keyof Stops]: Pass };
   }
@@ -193,8 +200,11 @@ export class Gate {
     const listed = await this.listWithMajority(cluster);
     const members = leaving.flatMap(({ memberIn }) => memberIn(listed) ?? []).filter(({ role }) => role === 'voter');
     if (members.length === 0) return;
-    const refusal = refuseStop(await confirmOthers(cluster, listed, members), members, this.keeper.listHooks());
+    const confirmed = await confirmOthers(cluster, listed, members);
+    const refusal = refuseStop(confirmed, members, this.keeper.listHooks());
     if (refusal !== null) throw refusal;
+    const [trouble] = leaving.flatMap(({ findTrouble }) => findTrouble?.(confirmed) ?? []);
+    if (trouble !== undefined) throw refuseUnsettled(trouble);
   }
 
   private listWithMajority(cluster: LiveCluster): Promise<MemberList> {

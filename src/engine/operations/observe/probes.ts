@@ -1,11 +1,13 @@
 // Lets `observeCluster` look at the servers that a platform has found.
 import type { CostlyProbes } from '../../cluster/answers.ts';
 import { DiskReader } from '../../cluster/disks/reader.ts';
+import { findExpectedMember } from '../../cluster/identify.ts';
 import { observeCluster, type Probes } from '../../cluster/observe.ts';
 import type { ObservedHost } from '../../cluster/view.ts';
 import { readNetwork } from '../../sites/addresses.ts';
 import { measureData } from '../../sites/data.ts';
 import type { ConfiguredIdentity } from '../../live/join-rules.ts';
+import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import { REAL_CLOCK } from '../../system/wait.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
@@ -52,4 +54,14 @@ export async function identifyServers(
 export async function configuredIdentity(server: HostServer): Promise<ConfiguredIdentity> {
   const identity = await (await server.product.loadJoinRules()).identity(installedServer(server));
   return { ...identity, address: identity.address?.split(',')[0] ?? null };
+}
+
+/** Returns a function that finds the member on the named host in a list. */
+export async function memberFinderOn(
+  name: string,
+  { servers, access }: { readonly servers: readonly HostServer[]; readonly access: ClusterAccess },
+): Promise<(list: MemberList) => LiveMember | undefined> {
+  const all = await identifyServers(servers, access);
+  const host = all.find(({ server }) => server.host.name === name || server.host.target === name);
+  return ({ members }) => host && findExpectedMember(members, host, all);
 }

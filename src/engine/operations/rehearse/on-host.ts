@@ -12,7 +12,7 @@ import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { SPARE_BYTES } from './rehearse.ts';
-import { doesNotStart, passed, rehearsalReport, unproven } from './verdict.ts';
+import { doesNotStart, passed, rehearsalReport, unproven, type Verdict } from './verdict.ts';
 
 const NO_CHANGE = { journal: '', plan: null, files: [], directories: [] };
 
@@ -27,7 +27,7 @@ const REASONS: Readonly<Record<string, (host: string) => string>> = {
 type Server = Pick<HostServer, 'host' | 'product' | 'program'>;
 
 /** The directory of the rehearsal and the user of the server, which all scripts take first. */
-function placeArguments(listing: Listing): string[] {
+export function placeArguments(listing: Listing): string[] {
   const home = chooseHome(listing, NO_CHANGE)?.source ?? listing.data.dataDir;
   const owner = listing.owner ?? listing.files.find((file) => isMainFile(file.path))?.owner ?? '0:0';
   return [`${home}/${WORK_DIRECTORY}-rehearsal`, owner];
@@ -43,7 +43,7 @@ function serverPid({ product }: Server, { user }: Listing): string {
   return user !== null && user.program === product.server?.onHost?.processName ? user.pid : '';
 }
 
-function reasonIn({ stdout, stderr }: HostResult, host: string): string {
+export function reasonIn({ stdout, stderr }: HostResult, host: string): string {
   const reason = REASONS[/^skipped\t(.*)$/m.exec(stdout)?.[1] ?? ''];
   return reason?.(host) ?? `the rehearsal could not be prepared on ${host} (${stderr.trim().split('\n')[0]})`;
 }
@@ -88,20 +88,27 @@ export async function keepProgram(server: Server, listing: Listing): Promise<voi
   await server.host.run(shellScript('operations/rehearse/shell/keep-program.sh'), args);
 }
 
-/** Starts the host's own server program on a copy of a staged result. The member's files and the result are only read. */
-export async function rehearseOnHost(
-  plan: RecoveryPlan,
+/** How a start on a copy has ended. `software` is null if no server was started. */
+export interface StartOnCopy {
+  readonly verdict: Verdict;
+  readonly software: string | null;
+}
+
+/**
+ * Starts the host's own server program on a copy of some files there, which are only read.
+ * @param files Where each is on the host, by its path below the data directory.
+ */
+export async function startOnCopy(
   server: Server,
   listing: Listing,
-  staged: StagedChange,
+  files: StagedChange['files'],
   startMs = startTimeoutFor(dataBytes(listing)),
-): Promise<RehearsalReport> {
+): Promise<StartOnCopy> {
   const { host, product } = server;
   const rules = product.server?.onHost;
   if (rules === undefined) throw new Error(`${product.title} has no rules for a rehearsal on its host`);
-  const startedAt = performance.now();
   const words = [...rules.variables, '', ...rules.args];
-  const lines = [...[...staged.files].map((file) => ['file', ...file]), ...words.map((word) => ['word', word])];
+  const lines = [...[...files].map((file) => ['file', ...file]), ...words.map((word) => ['word', word])];
   const seconds = Math.ceil(startMs / 1000);
   const result = await host.run(
     shellScript('operations/rehearse/shell/rehearse.sh'),
@@ -117,17 +124,31 @@ export async function rehearseOnHost(
   );
   const [first = '', outcome, ...log] = result.stdout.trim().split('\n');
   const software = `${rules.processName} ${/\d+\.\d+\.\d+\S*/.exec(first)?.[0] ?? 'of unknown version'}`;
-  const durationMs = Math.round(performance.now() - startedAt);
-  if (outcome !== 'serving' && outcome !== 'ended' && outcome !== 'late') {
-    const nothing = { software: null, isolation: null, phases: [], checks: [], durationMs };
-    return rehearsalReport(plan, unproven(reasonIn(result, host.name)), nothing);
-  }
+  if (outcome !== 'serving' && outcome !== 'ended' && outcome !== 'late')
+    return { verdict: unproven(reasonIn(result, host.name)), software: null };
   const verdict = {
     serving: passed(`${software} serves on a copy on ${host.name}`),
     ended: doesNotStart(software, log.join(' | ') || 'it printed nothing'),
     late: unproven(`${software} did not serve on a copy on ${host.name} within ${seconds} s`),
   }[outcome];
-  const ok = outcome === 'serving';
+  return { verdict, software };
+}
+
+/** Rehearses the staged result of a recovery. The member's files and the result are only read. */
+export async function rehearseOnHost(
+  plan: RecoveryPlan,
+  server: Server,
+  listing: Listing,
+  staged: StagedChange,
+  startMs?: number,
+): Promise<RehearsalReport> {
+  const { host } = server;
+  const startedAt = performance.now();
+  const { verdict, software } = await startOnCopy(server, listing, staged.files, startMs);
+  const durationMs = Math.round(performance.now() - startedAt);
+  if (software === null)
+    return rehearsalReport(plan, verdict, { software, isolation: null, phases: [], checks: [], durationMs });
+  const ok = verdict.verdict === 'pass';
   return rehearsalReport(plan, verdict, {
     software,
     isolation: {

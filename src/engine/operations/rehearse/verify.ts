@@ -174,8 +174,8 @@ const SHOWN_CHARS = 300;
 
 export interface OperatorCheckOptions {
   readonly timeoutMs: number;
-  /** Passed to the command in RAFT_INSPECTOR_ENDPOINTS. */
-  readonly endpoints: readonly string[];
+  /** Passed to the command in RAFT_INSPECTOR_ENDPOINTS. Absent if it reaches the cluster as the operator's shell does. */
+  readonly endpoints?: readonly string[];
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>;
   /** Set if the check is meant for the operator's real cluster, whose credentials may be in a profile. */
@@ -194,7 +194,7 @@ export async function operatorCheck(
   });
   // The hosts of a profile take precedence over the endpoints, and would lead the check to production.
   const profile = keepsProfile ? {} : { RAFT_INSPECTOR_PROFILE: '' };
-  const variables = { ...env, ...profile, RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') };
+  const variables = { ...env, ...profile, ...(endpoints && { RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') }) };
   const ended = await runShell(command, { timeoutMs, env: variables }).catch((error: Error) => error);
   if (ended instanceof Error) return result(false, ended.message);
   const { code, signal, timedOut, output } = ended;

@@ -16,9 +16,15 @@ import {
 
 const ASK_MS = 5000;
 
-export type HookVerb = 'stop' | 'start' | 'restart';
+export type HookVerb = 'stop' | 'start' | 'restart' | 'prepare';
 
-/** The operator's commands, which run on this machine through `sh -c`. A drill has two, and an upgrade has one. */
+/** ssh exits with this code when its connection ends, as it does in a reboot. */
+const CONNECTION_LOST = 255;
+
+/** A hook has ended in a way that leaves open whether it has done its work. */
+export class HookCutOffError extends CheckFailedError {}
+
+/** The operator's commands, which run on this machine through `sh -c`. A drill has two, and so has an upgrade. */
 export type HookCommands = Readonly<Partial<Record<HookVerb, string>>>;
 
 /** A member as it is passed to the operator's commands in their environment. */
@@ -85,6 +91,12 @@ export class HookService implements Service {
     return this.run('restart');
   }
 
+  /** Runs the command that installs a version. It is run again each time, unless an earlier call has left it running. */
+  async prepare(): Promise<void> {
+    if (this.stateOf('prepare').state === 'ended') this.forget('prepare');
+    await this.run('prepare');
+  }
+
   /** Waits for a command that an earlier run has started, and throws if it fails. */
   async awaitEnd(verb: HookVerb): Promise<void> {
     if (['running', 'ended'].includes(this.stateOf(verb).state)) await this.run(verb);
@@ -125,17 +137,18 @@ export class HookService implements Service {
     const end = await runOnce({ command, env: hookEnvironment(member, env), cwd, file, timeoutMs });
     if (end.state === 'ended' && end.code === 0) return;
     const subject = `the ${verb} command for ${member.name}`;
+    const code = end.state === 'ended' ? end.code : null;
+    const output = explainFailure(file, code);
+    const cause = output === '' ? '' : `: ${output}`;
     if (end.state === 'running')
       throw new CheckFailedError(
-        `${subject} is still running after ${Math.round(timeoutMs / 1000)} s`,
+        `${subject} is still running after ${Math.round(timeoutMs / 1000)} s${cause}`,
         `Its output is in ${file}.log. Run the same command again to keep waiting, or end it first: kill -- -${end.pid}`,
       );
     this.forget(verb);
-    const code = end.state === 'ended' ? end.code : null;
-    const cause = explainFailure(file, code);
-    throw new CheckFailedError(
-      `${subject} ${code === null ? 'was killed' : `ended with ${code}`}${cause === '' ? '' : `: ${cause}`}`,
-      `Fix it, or ${verb} the member by hand, then run the same command again`,
+    throw new (code === CONNECTION_LOST ? HookCutOffError : CheckFailedError)(
+      `${subject} ${code === null ? 'was killed' : `ended with ${code}`}${cause}`,
+      `Fix it${verb === 'prepare' ? '' : `, or ${verb} the member by hand`}, then run the same command again`,
     );
   }
 }
@@ -148,7 +161,7 @@ export async function forecastHooks(commands: HookCommands): Promise<Forecast> {
   return mergeForecasts(await Promise.all(checks));
 }
 
-function hookEnvironment({ name, id }: HookedMember, more: HookSetup['env'] = {}): Record<string, string> {
+export function hookEnvironment({ name, id }: HookedMember, more: HookSetup['env'] = {}): Record<string, string> {
   return { RAFT_INSPECTOR_MEMBER: name, RAFT_INSPECTOR_MEMBER_ID: id, ...more };
 }
 

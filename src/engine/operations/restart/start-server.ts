@@ -151,7 +151,8 @@ export async function waitUntilServing(
   const findProblem = async (own: EndpointState): Promise<string> => {
     // The others may take the server in although one of them is down.
     const [ofMembers, ofJoin] = [await watch?.(), await introduceAgain(own)];
-    return ofMembers ?? ofJoin ?? own.problem ?? 'it knows no leader yet';
+    const ofOwn = own.state === 'closed' ? `nothing listens at ${own.endpoint}` : own.problem;
+    return ofMembers ?? ofJoin ?? ofOwn ?? 'it knows no leader yet';
   };
   const keys = deadline(options.unsealTimeoutMs ?? options.timeoutMs);
   const start = deadline(options.timeoutMs);

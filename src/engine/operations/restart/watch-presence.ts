@@ -1,5 +1,8 @@
 import net from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { InspectorError } from '../../errors.ts';
+import { resultOrError } from '../../live/failures.ts';
+import type { Service } from '../../sites/services/service.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 
@@ -8,6 +11,8 @@ export type ProcessSign = 'restarted' | 'same' | 'unknown';
 
 /** Watches the process of a member. Only the process itself counts: its uptime, or a refused connection. */
 export interface Presence {
+  /** The process that is watched, as its host names it. Absent if it is watched from outside. */
+  readonly process?: string;
   readonly sign: () => Promise<ProcessSign>;
   /** Whether a process is running again. Nomad reports a stopped server as healthy for a while. */
   readonly isBack: () => Promise<boolean>;
@@ -19,6 +24,8 @@ export interface EarlierMoment {
   readonly agoMs: number;
   /** The member had been running for at least this long by then. */
   readonly uptimeMs: number;
+  /** Its process at that moment, if a host has named it. */
+  readonly process?: string | undefined;
 }
 
 export interface WatchedCluster {
@@ -51,6 +58,32 @@ export async function watchPresence(
   const uptimeMs = await readUptime();
   if (uptimeMs !== null) return watchUptime(readUptime, earlier ?? { agoMs: 0, uptimeMs });
   return watchConnections(addressesToWatch(member, list, endpoints), earlier !== null);
+}
+
+/**
+ * Watches a process through its host. Returns null if the host does not show it.
+ * @param reconnect Is called after the host has failed, which it does during a reboot.
+ */
+export async function watchOnHost(
+  service: Pick<Service, 'identify'>,
+  earlier: EarlierMoment | null,
+  reconnect: () => Promise<void>,
+): Promise<Presence | null> {
+  const identify = async (): Promise<string | null | undefined> => {
+    const found = await resultOrError(service.identify?.() ?? Promise.resolve(undefined));
+    return found instanceof InspectorError ? reconnect().then(() => undefined) : found;
+  };
+  const process = earlier === null ? await identify() : earlier.process;
+  if (process == null) return null;
+  return {
+    process,
+    async sign() {
+      const now = await identify();
+      return now === undefined ? 'unknown' : now === process ? 'same' : 'restarted';
+    },
+    isBack: async () => (await identify()) !== null,
+    close: () => undefined,
+  };
 }
 
 /** A process that has kept running is older by the time that has passed. A new one is younger than that time. */
@@ -110,7 +143,7 @@ async function watchConnections(addresses: readonly Address[], isLate: boolean):
 /**
  * Returns one client address (or else the peer address), and the named endpoints on a host that only this member uses.
  */
-function addressesToWatch(
+export function addressesToWatch(
   member: LiveMember,
   { members }: WatchedCluster['list'],
   endpoints: readonly string[],

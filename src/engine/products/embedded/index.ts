@@ -71,6 +71,8 @@ const product: Product = {
     snapshotFormat: 'native',
     checkVersionChange: refuseDowngrade,
     wayBack: ({ from }) => openWayBack(`open: install ${from} again and restart, at any time`),
+    wayToReturn: () => ({ by: 'restart' }),
+    conditions: [],
     checkCluster: null,
   },
   health: {

@@ -6,6 +6,7 @@ import {
   type ServerProgram,
   serverProgram,
   typedValue,
+  NO_DIRECTORY,
 } from '../../model/host-rules.ts';
 import { findBitnamiHazard, findBitnamiOnDelete } from './bitnami.ts';
 import { INSTALLERS } from './installers/index.ts';
@@ -84,6 +85,21 @@ const server: ServerProfile = {
       yield* (await import('./snapshot/stamp.ts')).withHash(database);
     },
     versionArguments: ['--version'],
+    // etcd checks its flags before it looks at its data directory. A configuration file would outrank that directory.
+    settingsTrial: {
+      variables: /^ETCD_/,
+      start(flags, files, settings) {
+        if (files.length > 0 || settings.has('config-file')) return null;
+        // A flag without a value may be a switch or an empty text, and the log must not reach the server's own file.
+        const kept = flags.filter(({ name, value }) => value !== '' && !['log-outputs', 'data-dir'].includes(name));
+        return {
+          args: [...kept.map(({ name, value }) => `--${name}=${value}`), `--data-dir=${NO_DIRECTORY}`],
+          environment: { ETCD_DATA_DIR: null, ETCD_LOG_OUTPUTS: null, ETCD_ENABLE_LOG_ROTATION: null },
+        };
+      },
+      accepted: 'not a directory',
+      rejected: ['flag provided but not defined', 'failed to verify flags', 'error verifying flags', 'invalid value'],
+    },
     inFile(name, value) {
       const [, peer, security] =
         /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)$/.exec(name) ?? [];

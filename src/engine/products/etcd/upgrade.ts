@@ -18,6 +18,7 @@ import {
   type UpgradeRules,
   type VersionStep,
   type WayBack,
+  type WayToReturn,
   type WithdrawnReleases,
 } from '../../live/upgrade-rules.ts';
 import { compareVersions, isVersionBetween, majorMinor } from '../../model/version.ts';
@@ -92,6 +93,15 @@ export const upgrade: UpgradeRules = {
     ...refuseWithdrawn(WITHDRAWN, step),
   ],
   wayBack,
+  wayToReturn,
+  conditions: [
+    {
+      name: 'v2 clients',
+      line: '3.4',
+      effect: 'serves the v2 API only with --enable-v2, and the gateway at /v3 in place of /v3beta',
+      advice: 'Check which of them your clients use',
+    },
+  ],
   checkCluster: async (upgraded) => joinPreflights(await checkAuthentication(upgraded), await checkSetups(upgraded)),
 };
 
@@ -129,7 +139,26 @@ function wayBack({ from, to }: VersionStep, upgraded: number, members: number): 
       : openWayBack(`open: etcdctl downgrade enable ${old}, then upgrade plan --to ${from}`);
   return upgraded < members
     ? openWayBack(`open until every member runs ${wanted}: install ${from} again and restart`)
-    : closedWayBack(`closed: the cluster runs ${wanted}; only a snapshot from before brings ${old} back`);
+    : closedWayBack(
+        `closed: the cluster runs ${wanted}; ${old === '3.4' ? `${ROLLING_DOWNGRADE}, or` : 'only'} a snapshot from before brings ${old} back`,
+      );
+}
+
+const ROLLING_DOWNGRADE = "etcd's own downgrade to 3.4.32 or later";
+
+function wayToReturn({ from, to }: VersionStep, worksAs: string | null): WayToReturn {
+  const old = majorMinor(from);
+  if (old === majorMinor(to) || old === majorMinor(worksAs ?? to)) return { by: 'restart' };
+  const reason =
+    worksAs === null
+      ? `it is not known whether the cluster still works as ${old}`
+      : `the cluster works as ${majorMinor(worksAs)}, and etcd ${from} does not start on its data`;
+  const advice = canDowngrade(to, from)
+    ? `To keep the writes, run etcdctl downgrade enable ${old}, and then this command again`
+    : old === '3.4'
+      ? `To keep the writes, follow the guide of ${ROLLING_DOWNGRADE}, which needs authentication off`
+      : '';
+  return { by: 'restore', reason, advice };
 }
 
 function transferNeedsRoot(version: string): boolean {
@@ -190,6 +219,7 @@ async function checkSetups({ cluster, list, step: { from, to }, timeoutMs }: Upg
           message: `${stale.join('; ')}, which etcd ${line} does not have`,
           hint: 'Take that out of the settings of each member, and restart it',
           canLift: true,
+          isOfSettings: true,
         });
   if (line === WITHOUT_V2_ENTRIES) return joinPreflights(passedCheck('old entries', null, OLD_ENTRIES), flags);
   return joinPreflights(line === WITHOUT_V2 ? checkV2Store(setups) : NOTHING_FOUND, flags);

@@ -5,14 +5,18 @@ import {
   type ConfigurationDocument,
   firstSetting,
   type HostRules,
+  joinItems,
+  NO_DIRECTORY,
   type ServerProfile,
   serverProgram,
   type Settings,
+  splitItems,
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { addAgentTokenSetting } from './agent-token.ts';
 import { CONSUL_IMAGE, VAULT_IMAGES } from './images.ts';
-import { addListenerSettings } from './listener.ts';
+import { SEAL_PLUGINS, SEALS } from './conditions.ts';
+import { addListenerSettings, records } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 
 const RAFT_DATABASES = ['raft/wal/wal-meta.db', 'raft/raft.db'];
@@ -56,6 +60,12 @@ const consul: ServerProfile = {
     heldFiles: RAFT_FILES,
     versionArguments: ['version'],
     inFile: consulSetting,
+    settingsTrial: {
+      variables: /^CONSUL_/,
+      start: (_flags, files) => ({ args: ['validate', ...files] }),
+      accepted: 'Configuration is valid',
+      rejected: ['failed to parse', 'invalid config key', 'Error parsing'],
+    },
   },
 };
 
@@ -86,6 +96,12 @@ const nomad: ServerProfile = {
     heldFiles: [...RAFT_FILES, ...RAFT_FILES.map((name) => `server/${name}`)],
     versionArguments: ['version'],
     inFile: nomadSetting,
+    settingsTrial: {
+      variables: /^NOMAD_/,
+      start: (_flags, files) => ({ args: ['config', 'validate', ...files] }),
+      accepted: 'Configuration is valid',
+      rejected: ['rror loading'],
+    },
   },
 };
 
@@ -129,6 +145,19 @@ const vault: ServerProfile = {
     heldFiles: ['vault.db', ...RAFT_FILES],
     versionArguments: ['version'],
     inFile: vaultSetting,
+    // Vault has no command for this. It checks its settings before it opens its storage, and listens only after that.
+    settingsTrial: {
+      variables: /^(?:VAULT|BAO)_/,
+      start: (_flags, files, settings) =>
+        settings.get('storage') === 'raft'
+          ? {
+              args: ['server', ...files.map((file) => `-config=${file}`)],
+              environment: { VAULT_RAFT_PATH: NO_DIRECTORY, BAO_RAFT_PATH: NO_DIRECTORY },
+            }
+          : null,
+      accepted: 'Error initializing storage',
+      rejected: ['rror loading configuration', 'disable_mlock must be configured'],
+    },
   },
 };
 
@@ -142,7 +171,12 @@ const STAY_ON = ['server.enabled', 'tls.http', 'tls.verify_https_client'];
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
   const areOn = STAY_ON.filter((name) => settings.get(name) === 'true');
   for (const [name, value] of document.readBlock('server', ['bootstrap-expect'])) settings.set(name, value);
-  for (const [name, value] of document.readBlock('server', ['data-dir', 'enabled', 'authoritative-region']))
+  for (const [name, value] of document.readBlock('server', [
+    'data-dir',
+    'enabled',
+    'authoritative-region',
+    'raft-protocol',
+  ]))
     settings.set(`server.${name}`, value);
   for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy', 'enable-token-persistence']))
     settings.set(`acl.${name}`, value);
@@ -151,7 +185,20 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
   for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);
   addListenerSettings(settings, document);
+  addSealSettings(settings, document);
   for (const name of areOn) settings.set(name, 'true');
+}
+
+/** Only the names of the blocks are kept, because their content may hold the credentials of a key service. */
+function addSealSettings(settings: Settings, { content }: ConfigurationDocument): void {
+  const plugins = records(content['plugin']).flatMap((block) => records(block['kms']));
+  for (const [name, blocks] of [
+    [SEALS, records(content['seal'])],
+    [SEAL_PLUGINS, plugins],
+  ] as const) {
+    const all = [...splitItems(settings.get(name)), ...blocks.flatMap((block) => Object.keys(block))];
+    if (all.length > 0) settings.set(name, joinItems([...new Set(all)]));
+  }
 }
 
 /** A storage block replaces that of an earlier file as a whole. */

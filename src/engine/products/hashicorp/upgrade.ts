@@ -18,6 +18,7 @@ import {
   type WithdrawnReleases,
 } from '../../live/upgrade-rules.ts';
 import { isVersionBetween, majorMinor, releaseOf } from '../../model/version.ts';
+import { CONDITIONS, isEnterprise } from './conditions.ts';
 import type { HashicorpKind } from './live/api.ts';
 
 const CONSUL: ReleaseLines = {
@@ -58,17 +59,22 @@ const NOMAD_WITHDRAWN: WithdrawnReleases = {
   '1.9.2': ['1.9.3', 'it could drop all state'],
 };
 
+const BY_REBUILD = 'the upgraded members are rebuilt from the others. After that, only a snapshot from before helps';
+
 const CONSUL_AND_NOMAD: Omit<
   UpgradeRules,
-  'snapshotFormat' | 'checkVersionChange' | 'reportsSuffixes' | 'checkCluster'
+  'snapshotFormat' | 'checkVersionChange' | 'reportsSuffixes' | 'checkCluster' | 'conditions'
 > = {
   // Matches the time that Autopilot waits before it considers a server stable.
   stableMs: 10_000,
   // An old server receives what the new leader writes, and older releases crash on entries that they do not know.
   stopsAfterHandover: true,
-  wayBack: (_step, upgraded) =>
+  wayToReturn: () => ({ by: 'rebuild' }),
+  wayBack: (_step, upgraded, members) =>
     openWayBack(
-      upgraded === 0 ? 'open: nothing was upgraded yet' : 'not promised by the product: keep a snapshot from before',
+      upgraded < members
+        ? `open until an upgraded server has led: ${BY_REBUILD}`
+        : 'not promised by the product: keep a snapshot from before',
     ),
 };
 
@@ -78,6 +84,7 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
     reportsSuffixes: false,
     checkCluster: checkMigration('consul operator autopilot'),
     snapshotFormat: 'consul-archive',
+    conditions: CONDITIONS.consul,
     checkVersionChange: (step) => [
       ...refuseDowngrade(step),
       ...judgeConsulStep(step),
@@ -89,6 +96,7 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
     reportsSuffixes: true,
     checkCluster: checkMigration('nomad operator autopilot'),
     snapshotFormat: 'nomad-archive',
+    conditions: CONDITIONS.nomad,
     checkVersionChange: (step) => [
       ...refuseDowngrade(step),
       ...refuseLongStep(NOMAD, step),
@@ -99,20 +107,19 @@ export const upgrade: Readonly<Record<HashicorpKind, UpgradeRules>> = {
     // Vault still reports a node as healthy for a little over 10 s after it has stopped or was sealed.
     stableMs: 15_000,
     stopsAfterHandover: false,
+    startsSealed: true,
     reportsSuffixes: false,
     snapshotFormat: 'vault-archive',
+    conditions: CONDITIONS.vault,
+    wayToReturn: () => ({ by: 'rebuild' }),
     checkVersionChange: refuseDowngrade,
-    wayBack: ({ from }, upgraded) =>
-      upgraded === 0
-        ? openWayBack(`open until an upgraded node is active: install ${from} again and restart`)
+    wayBack: (_step, upgraded, members) =>
+      upgraded < members
+        ? openWayBack(`open until an upgraded node has been active: ${BY_REBUILD}`)
         : closedWayBack('closed once an upgraded node was active: then only a snapshot from before helps'),
     checkCluster: checkMigration('vault operator raft autopilot'),
   },
 };
-
-function isEnterprise(version: string): boolean {
-  return /\+ent\b/.test(version);
-}
 
 function judgeConsulStep({ from, to }: VersionStep): Obstacle[] {
   if (

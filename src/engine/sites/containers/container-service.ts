@@ -28,6 +28,11 @@ export class ContainerService implements Service {
     return hasProcess(await this.host.look());
   }
 
+  async identify(): Promise<string | null> {
+    const now = await this.host.look();
+    return hasProcess(now) ? now.State.StartedAt : null;
+  }
+
   async stop(onKill?: (notice: string) => void): Promise<void> {
     const before = await this.host.look();
     this.wasRestarting ||= before.State.Status === 'restarting';

@@ -52,6 +52,11 @@ export class PodService implements Service {
     return statusOf(await this.look(), this.container)?.state?.running !== undefined;
   }
 
+  async identify(): Promise<string | null> {
+    const { state, containerID = null } = statusOf(await this.look(), this.container) ?? {};
+    return state?.running === undefined ? null : containerID;
+  }
+
   async stop(): Promise<void> {
     const step = async (): Promise<boolean> => {
       const pod = await this.look();

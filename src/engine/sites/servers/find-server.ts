@@ -4,7 +4,7 @@ import { commandService, unknownService } from '../services/command-service.ts';
 import type { HostData } from '../data.ts';
 import { type Host, HostError } from '../host.ts';
 import { activeManifestPath, parkedManifestPath } from '../services/pod-manifest.ts';
-import { type FindProcesses, killablePids, listProcesses } from '../processes.ts';
+import { type FindProcesses, identifyOldest, killablePids, listProcesses } from '../processes.ts';
 import { runTask } from '../task.ts';
 import { extendService, type Service } from '../services/service.ts';
 import { findStaticPodPids, staticPodService } from '../services/static-pod.ts';
@@ -154,6 +154,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
         ? findStaticPodPids(host, source.file)
         : killablePids(await findProcesses()),
     service: extendService(service, {
+      identify: async () => identifyOldest(await findProcesses()),
       start: (onNotice = hints.onKill) => service.start(onNotice),
       stop: (onKill = hints.onKill) => note().then(() => service.stop(onKill)),
       kill: () => note().then(() => service.kill()),

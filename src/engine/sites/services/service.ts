@@ -7,6 +7,8 @@ export interface Service {
   readonly title: string;
   /** Whether a process of the server exists. */
   isRunning(): Promise<boolean>;
+  /** A word that differs for each process of the server, or null if it has none. Absent if that cannot be seen. */
+  identify?(): Promise<string | null>;
   /**
    * Resolves once the process is gone and its supervisor will not start it again.
    * @param onKill Is given a sentence if the server hangs in its shutdown and the tool kills it.
@@ -41,6 +43,7 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     kind: service.kind,
     title: service.title,
     isRunning: () => service.isRunning(),
+    ...(service.identify && { identify: service.identify.bind(service) }),
     stop: (onKill) => service.stop(onKill),
     kill: () => service.kill(),
     start: (onNotice) => service.start(onNotice),

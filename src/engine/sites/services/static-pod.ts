@@ -70,12 +70,12 @@ class StaticPod implements Service {
   }
 
   async findPids(): Promise<number[]> {
-    return (await this.look(await this.identify())).pids.map(Number);
+    return (await this.look(await this.identifyPod())).pids.map(Number);
   }
 
   async stop(): Promise<void> {
     const { noticeMs, isStateless } = this.options;
-    const pod = await this.identify();
+    const pod = await this.identifyPod();
     await this.refuseCopies(pod);
     const before = await this.look(pod);
     const isStopping = (await this.move('park', shellScript('sites/shell/pod-park.sh'))) !== '';
@@ -96,13 +96,13 @@ class StaticPod implements Service {
   }
 
   async kill(): Promise<void> {
-    await killProcesses(this.host, (await this.look(await this.identify())).pids);
+    await killProcesses(this.host, (await this.look(await this.identifyPod())).pids);
     await this.stop();
   }
 
   async start(): Promise<void> {
     const { noticeMs, startMs } = this.options;
-    const pod = await this.identify();
+    const pod = await this.identifyPod();
     const found = await this.look(pod);
     if (found.isInPlace && isAlive(found)) {
       await this.move('return', shellScript('sites/shell/pod-return.sh'));
@@ -138,7 +138,7 @@ class StaticPod implements Service {
 
   async readLog(lines: number): Promise<string | null> {
     const { code, stdout } = await this.host.run(shellScript('sites/shell/pod-log.sh'), [
-      ...this.logArguments(await this.identify()),
+      ...this.logArguments(await this.identifyPod()),
       String(lines),
     ]);
     // The container runtime puts the time, the stream and a tag before each line. `P` tags a line that continues.
@@ -147,7 +147,7 @@ class StaticPod implements Service {
       : null;
   }
 
-  private identify(): Promise<PodIdentity> {
+  private identifyPod(): Promise<PodIdentity> {
     return readPodIdentity(this.host, this.manifestPath);
   }
 

@@ -1,3 +1,4 @@
+import { findOddMember } from '../../live/cluster-checks.ts';
 import { observed } from '../../cluster/fact.ts';
 import { notCompared } from '../../cluster/history.ts';
 import { findClashes, findExpectedMember, findNamedHost, provenMember } from '../../cluster/identify.ts';
@@ -37,6 +38,7 @@ import { NO_JOURNAL } from '../../operations/members/step-journal.ts';
 import type { ForecastOptions } from '../../operations/rejoin/forecast.ts';
 
 const LIST_MS = 10_000;
+const HASH_MS = 60_000;
 
 /** A member that the operator named. Its address may be left to the settings of its host. */
 export interface NamedMember {
@@ -334,6 +336,7 @@ async function refuseOutdatedPlan(cluster: LiveCluster, { steps, members }: Memb
   const list = await cluster.memberList({ timeoutMs: LIST_MS });
   const now = list.members.find(({ addresses }) => addresses.some((address) => old.addresses.includes(address)));
   if (now === undefined || (now.id === old.id && (old.healthy || !now.healthy))) return;
+  if (now.id === old.id && (await findOddMember(cluster, list, HASH_MS)) === old.id) return;
   throw new DriftError(
     'hosts-changed',
     `${old.name} ${now.id === old.id ? 'is up again' : 'has been replaced'} since the preview`,

@@ -1,6 +1,6 @@
 import { mdBlock, mdCode, mdText } from '../../model/markdown-text.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../upgrade/upgrade-plan.ts';
-import { judgeWayBack } from '../upgrade/version-rules.ts';
+import { judgeWayBack, upgradeRules } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
 import { factsTable, type LiveWords, saveStep } from './words.ts';
 import { commandText } from '../../model/command.ts';
@@ -14,13 +14,18 @@ const HOOK_TIMEOUT = '30m';
  * after it, so a repeated step never moves on to the next member.
  * @param words `file` is the quoted path of the plan.
  */
-export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: string }): Runbook {
+export function upgradeRunbook(
+  plan: UpgradePlan,
+  words: LiveWords & { file: string; unsealCommand?: string | undefined },
+): Runbook {
   const { members, from, to, kind } = plan;
   const isByHand = plan.hookRestart === null && !isPlannedOnHosts(plan);
   const isRestart = from === to;
   const what = isRestart ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
   const confirm = members.filter(({ role }) => role === 'voter').length < 3 ? words.confirm : undefined;
   const atEnd = judgeWayBack(kind, from, to, members.length, members.length);
+  const unseal = { 'unseal-command': words.unsealCommand };
+  const waitsForKeys = upgradeRules(kind).startsSealed === true && words.unsealCommand === undefined;
   const steps = members.map((member, at): RunbookStep => {
     const count = `${at + 1} of ${members.length}`;
     return {
@@ -29,11 +34,12 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
       text: [
         `As planned this is ${mdText(member.name)}. The member that leads at that time is restarted last.`,
         ...(isByHand ? ['The command says which member to restart, and waits for it.'] : []),
+        ...describeUnsealing(plan, words.unsealCommand),
       ],
-      commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm })],
+      commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm, ...unseal })],
       expect: `${count} done, exit 0`,
       otherwise: 'the others still serve. Fix the problem that it reports, and repeat the command',
-      timeout: isByHand ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
+      timeout: isByHand || waitsForKeys ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
       isResumable: true,
     };
   });
@@ -93,11 +99,20 @@ export function upgradeRunbook(plan: UpgradePlan, words: LiveWords & { file: str
     after: [
       '## Rolling back a partial upgrade',
       '',
-      'Stop after any step, end the upgrade, and plan one to the old version: only members that run the newer one are ' +
-        'restarted.',
+      'This previews the rollback, which begins with the member that has failed. It says what has to be installed first.',
       '',
-      ...mdBlock([commandText('upgrade abort', [words.file], { execute: true })], 'sh'),
+      ...mdBlock([commandText('upgrade abort', [words.file], { 'roll-back': true, ...unseal })], 'sh'),
     ],
     blanks: [],
   };
+}
+
+function describeUnsealing({ kind, hookRestart }: UpgradePlan, unsealCommand: string | undefined): string[] {
+  if (upgradeRules(kind).startsSealed !== true) return [];
+  if (unsealCommand !== undefined) return ['The server is sealed after its start, and the command unseals it.'];
+  const unless = `Unless it has auto-unseal${hookRestart === null ? '' : ' or the restart command unseals it'}`;
+  return [
+    `The server is sealed after its start. ${unless}, the key holders run \`vault operator unseal\` against it ` +
+      'while the command waits.',
+  ];
 }

@@ -5,7 +5,7 @@ import { type MemberList, memberOf } from '../../live/member-list.ts';
 import { readCommandState } from '../../operations/steps/command-once.ts';
 import { describeStopped, observeStopped, type StoppedServer } from '../../operations/restart/stopped-servers.ts';
 import { findUnfinishedMember, type UpgradeJournal } from './upgrade-journal.ts';
-import type { UpgradePlan } from './upgrade-plan.ts';
+import { asPlannedMembers, type UpgradePlan } from './upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from './upgrade-report.ts';
 import type { ServiceRestarts } from './upgrade-run.ts';
 
@@ -33,7 +33,7 @@ export async function reportAftermath(
   const stopped = [
     ...(await observeStopped(onHosts)),
     ...others.flatMap(({ id, name }): StoppedServer[] => {
-      if (list !== null && memberOf(list, id)?.healthy === true) return [];
+      if (list !== null && memberOf(asPlannedMembers(plan, list), id)?.healthy === true) return [];
       return [{ name, state: list?.leader == null ? 'unknown' : 'down' }];
     }),
   ];

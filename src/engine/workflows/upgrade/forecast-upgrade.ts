@@ -1,5 +1,4 @@
 import fs from 'node:fs';
-import { RefusedError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { isTransient } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
@@ -9,16 +8,22 @@ import { retry } from '../../system/wait.ts';
 import { forecastUnsealing, runChecks } from '../../operations/steps/forecasts.ts';
 import { forecastHooks } from '../../operations/restart/hook-service.ts';
 import { checkLeftClaim, runName } from '../../operations/change/claim.ts';
-import { findUnfinishedMember, isUpgraded, type UpgradeEvent } from './upgrade-journal.ts';
-import { preflight, restartOrder, type UpgradePlan } from './upgrade-plan.ts';
+import { findUnfinishedMember, listFaulty, listRemaining, type UpgradeEvent } from './upgrade-journal.ts';
+import { asSentence } from '../../model/measure-words.ts';
+import { checkCommand } from '../../operations/steps/check-command.ts';
+import { settingsOf } from './conditions.ts';
+import { hookCommands } from './hooks.ts';
+import { listRefusals, preflight } from './preflight.ts';
+import { forecastRollBack } from './roll-back.ts';
+import type { UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
-import { findMissingMember } from './waits.ts';
+import { findMissingMember, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 
 export interface ForecastRequest extends Pick<
   UpgradeRun,
-  'services' | 'refuseStops' | 'oneStep' | 'mostMembers' | 'connection' | 'nowMs' | 'pause'
+  'hosts' | 'services' | 'refuseStops' | 'oneStep' | 'mostMembers' | 'connection' | 'nowMs' | 'pause'
 > {
   readonly journal: { readonly events: readonly UpgradeEvent[]; readonly place: string };
   /** How long a question to the cluster is repeated while it gets no answer. */
@@ -33,22 +38,25 @@ export function forecastUpgrade(
   request: ForecastRequest,
 ): Promise<Forecast> {
   const { services, oneStep, mostMembers = Infinity, journal, connection } = request;
-  const left = restartOrder(list).filter((member) => !isUpgraded(plan, member, journal.events));
+  const left = listRemaining(plan, list, journal.events);
   const count = Math.min(oneStep ? 1 : Infinity, mostMembers - (list.members.length - left.length));
   const patiently = <T>(ask: () => Promise<T>): Promise<T> =>
     retry(ask, { timeoutMs: request.settleMs, clock: request, retryOn: isTransient });
   const unsealer = services?.unsealer ?? { by: plan.hookRestart === null ? 'hand' : 'hook' };
   const me = { kind: 'upgrade', run: runName(plan.planId, journal.place) } as const;
-  const hasLeader = list.leader !== null;
+  // A rollback first ends the upgrade, whose key may still be there.
+  const mayBeClaimed = list.leader !== null && plan.rollBack === undefined;
   return runChecks([
     async () => request.refuseStops?.(),
-    async () => (hasLeader ? patiently(() => checkLeftClaim(cluster, me, connection)) : undefined),
+    async () => (mayBeClaimed ? patiently(() => checkLeftClaim(cluster, me, connection)) : undefined),
     () => patiently(() => forecastCluster(cluster, plan, list, request)),
-    async () => (plan.hookRestart === null ? undefined : forecastHooks({ restart: plan.hookRestart })),
+    () => forecastHooks(hookCommands(plan)),
+    ...(plan.checkCommands ?? []).map((command) => () => checkCommand(command, { what: '--check' })),
     async () => services?.forecast(left, left.slice(0, Math.max(0, count))),
     () => forecastUnsealing(cluster, unsealer),
     async () => checkMembers(plan, list, request),
     async () => checkSnapshot(plan),
+    async () => warnOfUntried(plan, request),
   ]);
 }
 
@@ -57,36 +65,69 @@ async function forecastCluster(
   cluster: LiveCluster,
   plan: UpgradePlan,
   list: MemberList,
-  { journal, connection }: ForecastRequest,
+  { journal, connection, hosts }: ForecastRequest,
 ): Promise<Partial<Forecast>> {
+  const failed = listFaulty(plan, journal.events);
+  if (plan.rollBack !== undefined) return forecastRollBack(cluster, plan, list, journal.events);
   const down = list.members.filter(({ healthy }) => !healthy);
   const unfinished = findUnfinishedMember(plan, journal.events);
   // A run deals with the member whose restart it has begun before it looks at the others.
   const isMidway = unfinished !== undefined && down.length === 1 && down[0]?.id === unfinished.id;
-  const { obstacles } = await preflight(cluster, list, plan.to, ASK_MS, connection);
+  const { obstacles, unchecked } = await preflight(cluster, list, plan.to, {
+    timeoutMs: ASK_MS,
+    connection,
+    failed,
+    settings: hosts && settingsOf(hosts.servers),
+    hasHook: plan.hookRestart !== null || plan.hookPrepare !== undefined,
+  });
+  const due = obstacles.filter(({ rule }) => !isMidway || (rule !== 'member-down' && rule !== 'no-leader'));
   return {
-    obstacles: obstacles
-      .filter(({ rule, canLift }) => !canLift || !plan.overrides.includes(rule))
-      .filter(({ rule }) => !isMidway || (rule !== 'member-down' && rule !== 'no-leader'))
-      .map(({ rule, message, hint, canLift }) => {
-        const lift = canLift ? `. To do it anyway, plan again with --override ${rule}` : '';
-        return new RefusedError(rule, message, `${hint}${lift}`);
-      }),
-    warnings: isMidway
-      ? [`${unfinished.name} is down after its restart. No other member is stopped until it is back.`]
-      : [],
+    obstacles: listRefusals({ obstacles: due }, plan.overrides),
+    warnings: [
+      ...(isMidway
+        ? [`${unfinished.name} is down after its restart. No other member is stopped until it is back.`]
+        : []),
+      ...unchecked.map(({ name, detail }) => asSentence(`${name}: ${detail}`)),
+    ],
+  };
+}
+
+/** Whether the run takes a snapshot. Until the first member is stopped, each run takes a new one. */
+export function needsSnapshot({ from, to, snapshot, rollBack }: UpgradePlan, events: readonly UpgradeEvent[]): boolean {
+  return from !== to && snapshot === null && rollBack === undefined && !events.some(({ event }) => event === 'restart');
+}
+
+function warnOfUntried(plan: UpgradePlan, { hosts, services, journal }: ForecastRequest): Partial<Forecast> {
+  const { from, to, rollBack } = plan;
+  if (from === to || rollBack !== undefined || journal.events.some(({ event }) => event === 'restart')) return {};
+  const reason = hosts === undefined ? 'no host is named' : 'the restart command installs it';
+  return {
+    warnings: [
+      ...(services === undefined ? [`${to} is not tried before the first stop, because ${reason}.`] : []),
+      ...(hosts === undefined && plan.snapshot === null
+        ? [`No snapshot is taken, because there is no host to keep it on. You may need one to go back to ${from}.`]
+        : []),
+    ],
   };
 }
 
 /** @throws {RefusedError} `membership-moved`. */
-function checkMembers(plan: UpgradePlan, list: MemberList, { connection }: ForecastRequest): Partial<Forecast> {
-  const missing = findMissingMember(list, plan, connection);
+function checkMembers(
+  plan: UpgradePlan,
+  list: MemberList,
+  { connection, journal }: ForecastRequest,
+): Partial<Forecast> {
+  // A rebuilt member may get a new id.
+  if (plan.rollBack?.rebuilds === true) return {};
+  const failed = listFaulty(plan, journal.events);
+  const others = { ...plan, members: plan.members.filter(({ id }) => !failed.includes(id)) };
+  const missing = findMissingMember(withoutMembers(list, failed), others, connection);
   return { warnings: missing === null ? [] : [`${missing}. No member is stopped until it is a voter again.`] };
 }
 
 /** The snapshot may have been moved to a safer place, so its absence is only a warning. */
-function checkSnapshot({ snapshot }: UpgradePlan): Partial<Forecast> {
-  if (snapshot === null) return CLEAR_FORECAST;
+function checkSnapshot({ snapshot, rollBack }: UpgradePlan): Partial<Forecast> {
+  if (snapshot === null || rollBack !== undefined) return CLEAR_FORECAST;
   const bytes = orElse(() => fs.statSync(snapshot.file).size, null);
   if (bytes === snapshot.bytes) return CLEAR_FORECAST;
   const problem = bytes === null ? 'is no longer there' : 'has changed its size since the plan was made';

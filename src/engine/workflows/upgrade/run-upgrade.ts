@@ -1,27 +1,33 @@
-import path from 'node:path';
-import { DeclinedError, InspectorError, RefusedError } from '../../errors.ts';
-import type { Service } from '../../sites/services/service.ts';
+import { DeclinedError, RefusedError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { handOver as transfer, longestGap, startProbing } from '../../live/leader-gap.ts';
-import { type LiveMember, type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
-import type { HookToRun, Pass, Permit } from '../../operations/change/gate.ts';
-import { forecastUpgrade } from './forecast-upgrade.ts';
-import { HookService } from '../../operations/restart/hook-service.ts';
-import { waitUntilRestarted } from './wait-for-restart.ts';
-import { waitUntilStable, waitForReplication } from './waits.ts';
-import { findUnfinishedMember, isUnfinished, isUpgraded, type UpgradeEvent } from './upgrade-journal.ts';
+import { findTrouble } from '../../live/cluster-checks.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { handOver as transfer } from '../../live/leader-gap.ts';
+import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
+import { Preparation } from './preparation.ts';
+import { awaitRestartCommand, repeatFailedRestart, restartMember } from './restart-member.ts';
+import {
+  attemptOf,
+  isUnfinished,
+  isUpgraded,
+  listFaulty,
+  listRemaining,
+  type UpgradeEvent,
+} from './upgrade-journal.ts';
+import { restorePrograms } from './roll-back.ts';
+import type { UpgradePlan } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
-import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
+import { UpgradedMembers } from './upgraded-members.ts';
+import { verifyMember } from './verify-member.ts';
 import { judgeWayBack, upgradeRules } from './version-rules.ts';
-import { type Clock } from '../../system/wait.ts';
+import { type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
 
-const PROBE_MS = 1000;
-const PROBE_EVERY_MS = 10;
+const ASK_MS = 5000;
 const HAND_OVER_MS = 15_000;
-/** An answer that takes longer than this came from a person. */
-const ANSWER_MS = 500;
 /** A member list of this age is read again before a member is stopped. */
-const STALE_MS = 5000;
+const STALE_MS = 500;
+/** Without a soak, a new version has to have run for this long before the last member takes the old one away. */
+const LEAST_TRIAL_MS = 30_000;
 
 /**
  * Restarts the members one at a time in the new version. Progress is read from the cluster before each member, so an
@@ -29,146 +35,151 @@ const STALE_MS = 5000;
  */
 export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: UpgradeRun): Promise<void> {
   const upgrade = { cluster, plan, run };
-  const { events } = run.journal;
-  const { mostMembers = Infinity } = run;
-  let isJudged = false;
-  for (;;) {
-    let list = await waitUntilStable(upgrade, 'restart', (now) => repeatFailedRestart(upgrade, now));
-    const isNew = (member: LiveMember): boolean =>
-      isUpgraded(plan, member, events) || (plan.from === plan.to && wasStopped(member, events));
-    const begun = list.members.find((member) => isNew(member) && isUnfinished(member, events));
+  const rollout = new Rollout(upgrade);
+  if (plan.rollBack?.rebuilds === true)
+    await (await import('./rebuild-members.ts')).rebuildMembers(upgrade, rollout.preparation);
+  else await rollout.restartMembers();
+  if (plan.rollBack !== undefined) await restorePrograms(upgrade);
+}
+
+class Rollout {
+  readonly preparation: Preparation;
+  private readonly upgraded: UpgradedMembers;
+  private isResumed = false;
+  private hasPassedNoReturn = false;
+  /** Set after the gate has found a member that only seemed healthy. */
+  private isWary = false;
+
+  constructor(private readonly upgrade: Upgrade) {
+    this.preparation = new Preparation(upgrade);
+    this.upgraded = new UpgradedMembers(upgrade);
+  }
+
+  async restartMembers(): Promise<void> {
+    const { plan, run } = this.upgrade;
+    const { events } = run.journal;
+    const due = plan.members.filter((member) => !isUpgraded(plan, member, events)).map(({ id }) => id);
+    // The programs on the hosts are tried while the first wait runs.
+    if (
+      !run.oneStep &&
+      run.mostMembers === undefined &&
+      !events.some(({ event }) => event === 'restart' || event === 'fault')
+    )
+      run.services?.lookAhead(due);
+    try {
+      while (await this.step());
+    } finally {
+      this.upgraded.close();
+    }
+  }
+
+  /** Takes the next step that the cluster shows to be due. Returns whether the run goes on. */
+  private async step(): Promise<boolean> {
+    const { upgrade, upgraded, preparation } = this;
+    const { plan, run } = upgrade;
+    const { events } = run.journal;
+    const { mostMembers = Infinity } = run;
+    const list = await this.waitUntilStable({ repair: (now) => repeatFailedRestart(upgrade, now, preparation) });
+    if (!this.isResumed && !events.some(({ event }) => event === 'done')) {
+      this.isResumed = true;
+      const watchMs = await upgraded.resume(list);
+      if (watchMs > 0) return this.waitUntilStable({ watchMs }).then(() => true);
+    }
+    const begun = list.members.find((member) => isNew(plan, member, events) && isUnfinished(member, events));
     if (begun !== undefined) {
-      await finishRestart(upgrade, begun, nameOf(list, begun.id));
-      continue;
+      await awaitRestartCommand(upgrade, begun.id, nameOf(list, begun.id));
+      await verifyMember(upgrade, upgraded, { member: begun, list }, {});
+      return true;
     }
-    const rest = restartOrder(list).filter((member) => !isUpgraded(plan, member, events));
+    const rest = listRemaining(plan, list, events);
     const [next] = rest;
-    if (next === undefined || list.members.length - rest.length >= mostMembers) return;
-    const checkedAt = run.nowMs();
-    // A restart command may have rebooted its host, which ends the lock there.
-    await run.gate.confirmLock();
-    await (isJudged ? run.refuseStops?.() : refuseObstacles(upgrade, list));
-    // Asking the hosts can take a while, in which another member may have failed.
-    if (run.nowMs() - checkedAt > STALE_MS) list = await waitUntilStable(upgrade);
-    isJudged = true;
-    const atEnd = judgeWayBack(plan.kind, plan.from, plan.to, list.members.length, list.members.length);
-    if (rest.length === 1 && atEnd.isClosed) {
-      const askedAt = run.nowMs();
-      if (!(await run.passNoReturn(nameOf(list, next.id))))
-        throw new DeclinedError(
-          `stopped before ${nameOf(list, next.id)}, the last member`,
-          'Run the same command again',
-        );
-      // The cluster may have changed while the operator was thinking.
-      if (run.nowMs() - askedAt > ANSWER_MS) list = await waitUntilStable(upgrade);
-    }
-    if (memberOf(list, next.id)?.isLeader === true && (await handOver(upgrade, list)))
-      list = await waitUntilStable(upgrade, 'hand-over');
-    await restart(upgrade, memberOf(list, next.id) ?? next, list);
-    if (run.oneStep || list.members.length - rest.length + 1 >= mostMembers) return;
+    const doneCount = plan.members.length - rest.length;
+    if (next === undefined) await this.finish();
+    if (next === undefined || doneCount >= mostMembers) return false;
+    const ready = await this.prepare(next, list, rest.length === 1);
+    if (ready === null || !(await this.restart(memberOf(ready, next.id) ?? next, ready))) return true;
+    return !run.oneStep && doneCount + 1 < mostMembers;
+  }
+
+  /** Returns the members as they are now, or null if they have changed meanwhile. */
+  private async prepare(next: LiveMember, stable: MemberList, isLast: boolean): Promise<MemberList | null> {
+    const { upgrade, preparation } = this;
+    const { run } = upgrade;
+    const named = { ...next, name: memberOf(stable, next.id) === undefined ? next.name : nameOf(stable, next.id) };
+    const lookedAt = run.nowMs();
+    await preparation.judge(stable);
+    if (isLast) await this.passNoReturn(named.name, stable);
+    await preparation.install(named);
+    await preparation.rehearse(named);
+    const list = run.nowMs() - lookedAt > STALE_MS ? await this.lookAgain(stable, next) : stable;
+    if (list === null || memberOf(list, next.id)?.isLeader !== true || !(await handOver(upgrade, list))) return list;
+    return this.waitUntilStable({ after: 'hand-over' });
+  }
+
+  /** A hook, a trial and a question take time, in which a member may fail, and a hook may restart its member. */
+  private async lookAgain(before: MemberList, { id }: LiveMember): Promise<MemberList | null> {
+    const { cluster, plan, run } = this.upgrade;
+    const list = await unlessFailed(cluster.memberList({ timeoutMs: ASK_MS }));
+    if (list?.term !== before.term) return null;
+    const { events } = run.journal;
+    const member = memberOf(list, id);
+    const isDone = member !== undefined && isUpgraded(plan, member, events);
+    return isDone || findTrouble(withoutMembers(list, listFaulty(plan, events))) !== null ? null : list;
+  }
+
+  /** @throws {DeclinedError} If the operator does not want to give the old version up. */
+  private async passNoReturn(name: string, { members }: MemberList): Promise<void> {
+    const { plan, run } = this.upgrade;
+    const { kind, from, to } = plan;
+    if (this.hasPassedNoReturn || from === to || plan.rollBack !== undefined) return;
+    const isFinal = upgradeRules(kind).wayToReturn(plan, to).by !== 'restart';
+    const { longestMs } = this.upgraded;
+    if (isFinal && plan.soakMs === undefined && longestMs > 0 && longestMs < LEAST_TRIAL_MS)
+      await this.waitUntilStable({ watchMs: LEAST_TRIAL_MS - longestMs, after: 'hand-over' });
+    if (judgeWayBack(kind, from, to, members.length, members.length).isClosed && !(await run.passNoReturn(name)))
+      throw new DeclinedError(`stopped before ${name}, the last member`, 'Run the same command again');
+    this.hasPassedNoReturn = true;
+  }
+
+  /** Returns false if the gate has found another member in trouble, which is then waited for. */
+  private async restart(member: LiveMember, list: MemberList): Promise<boolean> {
+    const { upgrade, upgraded } = this;
+    upgraded.forget(member.id);
+    let isStopping = false;
+    const lastLook = () => upgraded.check().then(() => void (isStopping = true));
+    const outcome = await restartMember(upgrade, member, list, lastLook).catch((error: unknown) => {
+      const isTrouble = error instanceof RefusedError && ['margin-lost', 'not-settled'].includes(error.rule);
+      if (!isTrouble || isStopping || this.isWary) throw error;
+      return null;
+    });
+    this.isWary = outcome === null;
+    if (outcome !== null) await verifyMember(upgrade, upgraded, { member, list }, outcome);
+    return outcome !== null;
+  }
+
+  private async finish(): Promise<void> {
+    const { journal } = this.upgrade.run;
+    await this.upgraded.check();
+    if (!journal.events.some(({ event }) => event === 'done')) journal.add({ event: 'done' });
+  }
+
+  /** The gate sees for itself that the others work, which can take seconds. Only other steps need that from the wait. */
+  private waitUntilStable(options: StableOptions): Promise<MemberList> {
+    const { cluster, plan, run } = this.upgrade;
+    const confirms = (list: MemberList): boolean => {
+      const [next] = listRemaining(plan, list, run.journal.events);
+      const movesLeader = next?.isLeader === true && cluster.choosesLeader !== false;
+      return this.isWary || next === undefined || movesLeader;
+    };
+    return waitUntilStable(this.upgrade, { upgraded: this.upgraded, confirms, ...options });
   }
 }
 
-/** @throws {InspectorError} The first obstacle. */
-async function refuseObstacles({ cluster, plan, run }: Upgrade, list: MemberList): Promise<void> {
-  const forecast = await forecastUpgrade(cluster, plan, list, run);
-  run.onForecast?.(forecast);
-  if (forecast.obstacles[0] !== undefined) throw forecast.obstacles[0];
-}
-
-/**
- * An earlier run may have left its member down, because the restart failed or was interrupted. The cluster does not
- * become stable by waiting then. Restarting a member that is down takes nothing from the quorum.
- */
-async function repeatFailedRestart(upgrade: Upgrade, list: MemberList | null): Promise<boolean> {
-  const { plan, run } = upgrade;
-  const { journal } = run;
-  const member = findUnfinishedMember(plan, journal.events);
-  if (member === undefined) return false;
-  const { id, name } = member;
-  if (list !== null && memberOf(list, id)?.healthy === true) return false;
-  const service = serviceOf(upgrade, { id, name, version: plan.from });
-  if (service === null) return false;
-  if (service instanceof HookService) {
-    // Without an answer from the cluster, it is not known that this member is the one that is down.
-    const hook = service.stateOf('restart');
-    if (list === null || hook.state === 'running' || (hook.state === 'ended' && hook.code === 0)) return false;
-  }
-  run.progress(`starting ${name} again`);
-  journal.add({ event: 'restart', member: id });
-  await noteFailure(run, id, async () => {
-    if (service instanceof HookService) return run.gate.start(name, service, { hook: hookOf(run, id) });
-    if (!(await service.isRunning())) journal.add({ event: 'stopped', member: id });
-    return run.services?.start(id, run.gate);
-  });
-  return true;
-}
-
-/** The service that restarts a member, or null if the operator does. A hook may install the new version, so it comes first. */
-function serviceOf(
-  { cluster, plan, run }: Upgrade,
-  member: Pick<LiveMember, 'id' | 'name' | 'version'>,
-): Service | null {
-  if (plan.hookRestart === null) return run.services?.serviceOf(member.id) ?? null;
-  return new HookService({
-    member,
-    commands: { restart: plan.hookRestart },
-    env: { RAFT_INSPECTOR_FROM_VERSION: member.version ?? plan.from, RAFT_INSPECTOR_TO_VERSION: plan.to },
-    stateFile: () => run.journal.restartFile(member.id),
-    timeoutMs: run.restartMs,
-    cluster,
-  });
-}
-
-function hookOf({ journal, restartMs }: UpgradeRun, memberId: string): HookToRun {
-  return { memberId, file: path.resolve(journal.restartFile(memberId)), timeoutMs: restartMs };
-}
-
-async function restartService(service: Service, pass: Pass, id: string, run: UpgradeRun): Promise<void> {
-  if (service instanceof HookService) return pass.restart(hookOf(run, id));
-  await pass.stop();
-  run.journal.add({ event: 'stopped', member: id });
-  await run.services?.start(id, run.gate);
-}
-
-/** With fewer than three voters, the operator has confirmed that every restart stops the cluster. */
-function permitFor({ cluster }: Upgrade, { id }: LiveMember, list: MemberList): Permit {
-  if (toleranceOf(list.members).voters < 3) return { kind: 'confirmed-outage' };
-  return { kind: 'spare', cluster, memberIn: (now) => memberOf(now, id) };
-}
-
-/** Whether a member's restart command is running or has run to its end. */
-function hasHookRun(service: Service | null): service is HookService {
-  return service instanceof HookService && ['running', 'ended'].includes(service.stateOf('restart').state);
-}
-
-async function noteFailure<T>({ journal }: UpgradeRun, id: string, attempt: () => Promise<T>): Promise<T> {
-  try {
-    return await attempt();
-  } catch (error) {
-    if (error instanceof InspectorError) journal.addFailure({ event: 'failed', member: id, detail: error.message });
-    throw error;
-  }
-}
-
-function wasStopped({ id }: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  return events.some(({ event, member }) => event === 'stopped' && member === id);
-}
-
-/**
- * Completes an interrupted restart of a member that already runs the new version. It waits for the restart command,
- * which may have more to do, and checks that a write arrives.
- */
-async function finishRestart(upgrade: Upgrade, member: LiveMember, name: string): Promise<void> {
-  const { plan, run } = upgrade;
-  const service = plan.hookRestart === null ? null : serviceOf(upgrade, { name, id: member.id, version: plan.from });
-  if (hasHookRun(service)) {
-    run.progress(`waiting for the restart command of ${name}`);
-    await service.awaitEnd('restart');
-  }
-  await waitForReplication(upgrade, member, name);
-  run.journal.add({ event: 'upgraded', member: member.id, isObserved: true });
-  run.onDone(name, null, true);
+/** Whether a member is known to run in a process that this upgrade has started. */
+function isNew(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
+  if (listFaulty(plan, events).includes(member.id)) return false;
+  const wasStopped = attemptOf(member.id, events).some(({ event }) => event === 'stopped');
+  return isUpgraded(plan, member, events) || (plan.from === plan.to && wasStopped);
 }
 
 /** Moves the leadership to a member in the new version, once, where the product allows it. */
@@ -189,77 +200,4 @@ async function handOver({ cluster, plan, run }: Upgrade, list: MemberList): Prom
   }
   journal.add({ event: 'hand-over', member: target.id });
   return true;
-}
-
-async function restart(upgrade: Upgrade, member: LiveMember, list: MemberList): Promise<void> {
-  const { cluster, plan, run } = upgrade;
-  const { journal } = run;
-  const name = nameOf(list, member.id);
-  const service = serviceOf(upgrade, { ...member, name });
-  const begun = journal.events.findLast(({ event, member: id }) => event === 'restart' && id === member.id);
-  // A command that an earlier run began, or the operator, may have restarted the member already.
-  const mayBeDone = begun !== undefined && (plan.hookRestart === null || hasHookRun(service));
-  // A run that was killed before it started the command has already journaled the restart.
-  const isNoted = begun !== undefined && begun === journal.events.findLast(({ member: id }) => id === member.id);
-  const { stableMs } = upgradeRules(plan.kind);
-  const earlier = mayBeDone ? { agoMs: Date.now() - Date.parse(begun.at), uptimeMs: stableMs } : null;
-  const others = await connectThroughOthers(member.id, list, run);
-  const presence =
-    plan.from === plan.to && run.services === undefined ? await run.watchPresence(member, list, earlier) : null;
-  let gap = (): Promise<number> => Promise.resolve(0);
-  let gapMs: number;
-  let isObserved: boolean;
-  let isConfirmed = false;
-  try {
-    const [pass] = await run.gate.admit([{ name, service, permit: permitFor(upgrade, member, list) }]);
-    if (!mayBeDone && !isNoted) journal.add({ event: 'restart', member: member.id });
-    gap = measureGap(others ?? cluster, run);
-    isObserved = await noteFailure(run, member.id, async () => {
-      if (service === null) {
-        await pass.stop();
-        run.askPeople(member, name, () => (isConfirmed = presence !== null));
-      } else {
-        run.progress(`restarting ${name}`);
-        await restartService(service, pass, member.id, run);
-      }
-      return waitUntilRestarted(upgrade, {
-        id: member.id,
-        service,
-        name,
-        mark: list.commitIndex,
-        presence,
-        isConfirmed: () => isConfirmed,
-      });
-    });
-  } finally {
-    presence?.close();
-    gapMs = await gap();
-    await others?.close();
-  }
-  await waitForReplication(upgrade, member, name);
-  journal.add({ event: 'upgraded', member: member.id, gapMs, isObserved });
-  run.onDone(name, gapMs, isObserved);
-}
-
-/** Connects through the other voters. Returns null if their client addresses are unknown or unreachable. */
-async function connectThroughOthers(own: string, list: MemberList, run: UpgradeRun): Promise<LiveCluster | null> {
-  const others = await run.through(list.members.filter(({ id, role }) => id !== own && role === 'voter'));
-  const isReached = await others?.probe({ timeoutMs: PROBE_MS }).then(
-    () => true,
-    () => false,
-  );
-  if (isReached === true) return others;
-  await others?.close();
-  return null;
-}
-
-/** Probes the cluster until the returned function is called, which returns the longest time without an answer. */
-function measureGap(cluster: LiveCluster, { nowMs, pause }: Clock): () => Promise<number> {
-  const startedAt = nowMs();
-  const { answers, stop } = startProbing(cluster, { timeoutMs: PROBE_MS, nowMs, pause }, PROBE_EVERY_MS);
-  return async () => {
-    await stop();
-    const endedAt = nowMs(); // A gap that lasts until now counts too.
-    return Math.round(longestGap([startedAt, ...answers, endedAt], startedAt, endedAt));
-  };
 }

@@ -1,21 +1,45 @@
 import path from 'node:path';
-import type { LiveMember } from '../../live/member-list.ts';
+import { z } from 'zod';
+import { type LiveMember, type MemberList, memberOf } from '../../live/member-list.ts';
 import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../../operations/steps/command-once.ts';
 import { readPlanEvents, type PlanEvent, PlanJournal } from '../../operations/steps/plan-journal.ts';
-import type { UpgradePlan } from './upgrade-plan.ts';
+import { restartOrder, UPGRADE_SNAPSHOT, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
 import { isTargetVersion } from './version-rules.ts';
 import { pathExists } from '../../system/permission.ts';
 
-export interface UpgradeEvent extends PlanEvent {
-  /** `stopped`: the member's process was seen to be gone, so any that runs later is a new one. */
-  readonly event: 'run' | 'restart' | 'stopped' | 'upgraded' | 'hand-over' | 'failed' | 'aborted';
-  readonly member?: string;
-  readonly gapMs?: number;
+export const UPGRADE_EVENT = z.object({
+  planId: z.string(),
+  at: z.iso.datetime(),
+  /**
+   * - `stopped`: the member's process was seen to be gone, so any that runs later is a new one.
+   * - `failed`: its restart did not succeed. `fault`: it did, and the member has gone wrong since.
+   * - `done`: all members were upgraded, and then seen to stay healthy.
+   */
+  event: z.enum([
+    ...['run', 'snapshot', 'hand-over', 'done', 'aborted'],
+    ...['prepare', 'restart', 'stopped', 'set-aside', 'upgraded', 'failed', 'fault'],
+  ] as const),
+  member: z.string().exactOptional(),
+  gapMs: z.number().exactOptional(),
   /** For `upgraded`: whether a new process was observed. Earlier versions did not write it. */
-  readonly isObserved?: boolean;
-  readonly detail?: string;
-}
+  isObserved: z.boolean().exactOptional(),
+  /** The member's process before a `restart`, or once it is `upgraded`, if its host has named it. */
+  process: z.string().exactOptional(),
+  /** For `restart`: the term, which shows later whether there has been an election. */
+  term: z.number().exactOptional(),
+  /** The addresses at which the member took clients before its first restart. */
+  addresses: z.array(z.string().max(300)).max(20).readonly().exactOptional(),
+  /** For `failed`: the restart command lost its connection. For `fault`: what has shown it. */
+  cause: z.enum(['cut-off', 'restarted', 'check', 'address', 'earlier-upgrade']).exactOptional(),
+  /** For `fault`: how long the member has to run before it is trusted again. */
+  probationMs: z.number().nonnegative().exactOptional(),
+  snapshot: UPGRADE_SNAPSHOT.exactOptional(),
+});
+
+/** `detail` may hold the output of a hook, and stays on this machine. */
+export type UpgradeEvent = z.output<typeof UPGRADE_EVENT> & { readonly detail?: string };
+export type NewEvent = Omit<UpgradeEvent, keyof PlanEvent>;
 
 /**
  * Finds the event that records a member's restart. Earlier versions skipped the restart command of a member whose id
@@ -31,10 +55,78 @@ export function restartRecord(
   return wasSkipped ? undefined : last;
 }
 
-/** A member's version shows whether it is done. For a plain restart, or a member that is down, the journal does. */
-export function isUpgraded(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  if (plan.from === plan.to || member.version === null) return restartRecord(plan, member.id, events) !== undefined;
-  return isTargetVersion(member.version, plan);
+/** A member's version shows whether it is done. For a plain restart, a rollback, or a member that is down, the journal does. */
+export function isUpgraded(
+  plan: UpgradePlan,
+  member: Pick<LiveMember, 'id' | 'version'>,
+  events: readonly UpgradeEvent[],
+): boolean {
+  if (findFault(member.id, events) !== undefined) return false;
+  if (plan.only?.includes(member.id) === false) return true;
+  const isRecorded = restartRecord(plan, member.id, events) !== undefined;
+  if (plan.from === plan.to || member.version === null) return isRecorded;
+  return isTargetVersion(member.version, plan) && (isRecorded || plan.rollBack === undefined);
+}
+
+/** The fault of a member that has not come through a restart since. */
+export function findFault(id: string, events: readonly UpgradeEvent[]): UpgradeEvent | undefined {
+  const last = events.findLast(({ event, member }) => member === id && (event === 'fault' || event === 'upgraded'));
+  return last?.event === 'fault' ? last : undefined;
+}
+
+export function listFaulty({ members }: UpgradePlan, events: readonly UpgradeEvent[]): string[] {
+  return members.map(({ id }) => id).filter((id) => findFault(id, events) !== undefined);
+}
+
+/**
+ * The members that are not done, in the order of their restarts. The faulty ones come first, and of those the ones that
+ * are down. Consul and Nomad may have dropped such a member from their list.
+ */
+export function listRemaining(plan: UpgradePlan, list: MemberList, events: readonly UpgradeEvent[]): LiveMember[] {
+  const faulty = listFaulty(plan, events);
+  const dropped = plan.members
+    .filter(({ id }) => faulty.includes(id) && memberOf(list, id) === undefined)
+    .map(({ id, name, role, address }) => ({ ...DOWN, id, name, role, addresses: [address] }));
+  const rank = ({ id, healthy }: LiveMember): number => (faulty.includes(id) ? Number(healthy) : 2);
+  return [...dropped, ...restartOrder(list)]
+    .filter((member) => !isUpgraded(plan, member, events))
+    .toSorted((a, b) => rank(a) - rank(b));
+}
+
+const DOWN = {
+  isLeader: false,
+  healthy: false,
+  matchIndex: null,
+  lag: null,
+  version: null,
+  lastContactMs: null,
+  problem: 'it is not listed',
+};
+
+/** What has happened to a member since its last fault, after which it begins again. */
+export function attemptOf(id: string, events: readonly UpgradeEvent[]): UpgradeEvent[] {
+  const own = events.filter(({ member }) => member === id);
+  return own.slice(own.findLastIndex(({ event }) => event === 'fault') + 1);
+}
+
+export function addressesBefore(id: string, events: readonly UpgradeEvent[]): readonly string[] | undefined {
+  return events.find(({ member, addresses }) => member === id && addresses !== undefined)?.addresses;
+}
+
+/** The faults with which a new plan begins, for the members that an earlier one has left in trouble. */
+export function inheritFaults(earlier: readonly UpgradeEvent[]): NewEvent[] {
+  const stopped = earlier.filter(({ event }) => event === 'restart' || event === 'fault');
+  return [...new Set(stopped.flatMap(({ member }) => member ?? []))]
+    .filter((id) => isUnfinished({ id }, earlier))
+    .map((id) => {
+      const [addresses, { probationMs = 0 } = {}] = [addressesBefore(id, earlier), findFault(id, earlier)];
+      return { event: 'fault', member: id, cause: 'earlier-upgrade', probationMs, ...(addresses && { addresses }) };
+    });
+}
+
+/** The snapshot that the operator has given, or else the one that a run has taken. */
+export function snapshotOf(plan: UpgradePlan, events: readonly UpgradeEvent[]): UpgradeSnapshot | null {
+  return plan.snapshot ?? events.findLast(({ event }) => event === 'snapshot')?.snapshot ?? null;
 }
 
 /** Whether an earlier run began to restart this member and did not finish. */
@@ -73,13 +165,19 @@ export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
     });
   }
 
-  /** Finds a restart command that is still running. Such a command outlives the run that started it. */
-  restartUnderWay(members: UpgradePlan['members']): { name: string; pid: string } | null {
-    for (const { id, name } of members) {
-      const current = readCommandState(this.restartFile(id));
-      if (current.state === 'running') return { name, pid: current.pid };
-    }
+  /** Finds a hook that is still running. Such a command outlives the run that started it. */
+  hookUnderWay(members: UpgradePlan['members']): { verb: string; name: string; pid: string } | null {
+    for (const { id, name } of members)
+      for (const verb of ['restart', 'prepare']) {
+        const current = readCommandState(this.hookFile(verb, id));
+        if (current.state === 'running') return { verb, name, pid: current.pid };
+      }
     return null;
+  }
+
+  hookFile(verb: string, member: string): string {
+    if (verb === 'restart') return this.restartFile(member);
+    return path.join(this.directory, `${verb}-${this.planId.slice(0, 8)}-${hexNameFor(member)}`);
   }
 
   /** The file in which the restart command of a member records its state. */

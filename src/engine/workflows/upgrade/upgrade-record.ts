@@ -1,50 +1,73 @@
 // The plan and the journal of an upgrade are also in its record, so that it can be continued from another directory.
 import { z } from 'zod';
+import { isAboutCluster } from '../../cluster/changes.ts';
+import type { MemberList } from '../../live/member-list.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import type { Intent } from '../../operations/change/change.ts';
 import type { Records } from '../../operations/change/records.ts';
-import type { UpgradeEvent } from './upgrade-journal.ts';
+import { inheritFaults, type NewEvent, UPGRADE_EVENT, type UpgradeEvent } from './upgrade-journal.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from './upgrade-plan.ts';
 
-const EVENTS = z.array(
-  z.object({
-    planId: z.string(),
-    at: z.iso.datetime(),
-    event: z.enum(['run', 'restart', 'stopped', 'upgraded', 'hand-over', 'failed', 'aborted']),
-    member: z.string().exactOptional(),
-    gapMs: z.number().exactOptional(),
-    isObserved: z.boolean().exactOptional(),
-  }),
-);
+const COMMAND_FLAGS = ['hook-restart', 'hook-prepare', 'check'] as const;
+export type CommandFlag = (typeof COMMAND_FLAGS)[number];
+
+/** The flags through which a plan has got commands of the operator. */
+export function listCommandFlags({ hookRestart, hookPrepare, checkCommands }: UpgradePlan): CommandFlag[] {
+  const commands = { 'hook-restart': hookRestart, 'hook-prepare': hookPrepare, check: checkCommands?.[0] };
+  return COMMAND_FLAGS.filter((flag) => commands[flag] != null);
+}
+
+/** A command may hold secrets, and nobody must run one that a host has supplied. */
+export function withoutCommands({ hookPrepare: _hook, checkCommands: _checks, ...plan }: UpgradePlan): UpgradePlan {
+  return { ...plan, hookRestart: null, connection: {} };
+}
 
 /** @param events The journal, which goes on growing. */
 export function describeUpgrade(plan: UpgradePlan, events: readonly UpgradeEvent[]): Intent {
-  const { planId, kind, from, to, members, hookRestart } = plan;
-  // A restart command may hold secrets, and so may its output. Nobody must run one that a host has supplied.
-  const shared = hookRestart === null && { plan: JSON.stringify({ ...plan, connection: {}, snapshot: null }) };
+  const { planId, kind, from, to, members, rollBack } = plan;
+  const shared = { plan: JSON.stringify(withoutCommands(plan)), commands: listCommandFlags(plan).join() };
   const journal = (): string => JSON.stringify(events.map(({ detail: _detail, ...event }) => event));
+  const change = from === to ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
   return {
     id: planId,
-    command: 'upgrade run',
-    intent: from === to ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`,
+    command: rollBack === undefined ? 'upgrade run' : 'upgrade abort',
+    intent: rollBack === undefined ? change : `roll ${kind} back to ${to}`,
     members: members.map(({ id }) => id),
     voters: null,
     update: () => ({ files: { ...shared, journal: journal() } }),
   };
 }
 
-/** The events that a run from another directory has recorded, and that this journal lacks. */
-export function findMissingEvents({ found }: Records, planId: string, own: readonly UpgradeEvent[]): UpgradeEvent[] {
-  const record = found.upgrade;
-  // A new copy of a plan that was finished begins again.
-  if (record?.id !== planId || (!record.isOpen && own.length === 0)) return [];
-  const recorded = EVENTS.safeParse(tryParseJson(record.files['journal'] ?? '')).data ?? [];
-  return recorded.filter((line) => !own.some(({ at, event }) => at === line.at && event === line.event));
+export function recordedEvents({ files }: ChangeRecord): UpgradeEvent[] {
+  return z.array(UPGRADE_EVENT).safeParse(tryParseJson(files['journal'] ?? '')).data ?? [];
 }
 
-/** Null if the record has no plan, because that has a restart command. */
-export function recordedPlan({ files }: ChangeRecord): UpgradePlan | null {
+/**
+ * The events that a run from another directory has recorded, and that this journal lacks.
+ * @param mayBeginAgain Set for the run of a plan file, a new copy of which begins again once the upgrade is over.
+ */
+export function findMissingEvents(
+  { found }: Records,
+  planId: string,
+  own: readonly UpgradeEvent[],
+  mayBeginAgain = false,
+): UpgradeEvent[] {
+  const record = found.upgrade;
+  if (record?.id !== planId || (mayBeginAgain && !record.isOpen && own.length === 0)) return [];
+  return recordedEvents(record).filter((line) => !own.some(({ at, event }) => at === line.at && event === line.event));
+}
+
+/** The faults that the last upgrade of a cluster has left, if this one has not begun. A new plan must not get past them. */
+export function findEarlierFaults({ found }: Records, list: MemberList, own: readonly UpgradeEvent[]): NewEvent[] {
+  const record = found.upgrade;
+  const isBegun = own.some(({ event }) => event === 'restart' || event === 'fault');
+  return record === undefined || isBegun || !isAboutCluster(record, list) ? [] : inheritFaults(recordedEvents(record));
+}
+
+/** The plan without its commands, and the flags that gave those. Null if it is missing or damaged. */
+export function recordedPlan({ files }: ChangeRecord): { plan: UpgradePlan; commands: CommandFlag[] } | null {
   const plan = UPGRADE_PLAN.safeParse(tryParseJson(files['plan'] ?? '')).data;
-  return plan === undefined || plan.hookRestart !== null ? null : { ...plan, connection: {}, snapshot: null };
+  const commands = COMMAND_FLAGS.filter((flag) => files['commands']?.split(',').includes(flag));
+  return plan === undefined ? null : { plan: withoutCommands(plan), commands };
 }

@@ -2,8 +2,15 @@ import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/membe
 import type { ForecastReport } from '../../operations/steps/forecasts.ts';
 import type { StoppedServer } from '../../operations/restart/stopped-servers.ts';
 import { isAllWell } from './waits.ts';
-import { isUpgraded, restartRecord, type UpgradeEvent } from './upgrade-journal.ts';
-import { restartOrder, type UpgradePlan } from './upgrade-plan.ts';
+import {
+  findFault,
+  isUpgraded,
+  listRemaining,
+  restartRecord,
+  snapshotOf,
+  type UpgradeEvent,
+} from './upgrade-journal.ts';
+import { asPlannedMembers, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
 import { judgeWayBack } from './version-rules.ts';
 
 export interface UpgradedMember {
@@ -18,6 +25,8 @@ export interface UpgradedMember {
   readonly isDone: boolean;
   /** Set if it is done, but nothing showed that its process is a new one. */
   readonly isUnverified?: true;
+  /** Set if it has gone wrong after its restart, and is restarted again before any other member. */
+  readonly fault?: NonNullable<UpgradeEvent['cause']>;
   /** Whether it is restarted next. */
   readonly isNext: boolean;
   /** False if it left the cluster or was removed after the plan was made. */
@@ -32,6 +41,10 @@ export interface UpgradeReport {
   readonly changed?: boolean;
   readonly members: readonly UpgradedMember[];
   readonly longestGapMs: number | null;
+  /** When the last member was done. Absent while one is left, and if that is not recorded. */
+  readonly finishedAt?: string;
+  /** The snapshot from before the upgrade, if one was given or taken. */
+  readonly snapshot?: UpgradeSnapshot;
   readonly wayBack: string;
   /** A sentence that says whether the upgrade can be paused now. */
   readonly safeToStop: string;
@@ -44,14 +57,16 @@ export interface UpgradeReport {
 
 export function upgradeReport(
   plan: UpgradePlan,
-  list: MemberList,
+  listed: MemberList,
   events: readonly UpgradeEvent[],
   state?: UpgradeReport['state'],
 ): UpgradeReport {
-  const next = restartOrder(list).find((member) => !isUpgraded(plan, member, events));
+  const list = asPlannedMembers(plan, listed);
+  const [next] = listRemaining(plan, list, events);
   const members = plan.members.map((planned): UpgradedMember => {
     const member = list.members.find(({ id }) => id === planned.id);
     const ended = restartRecord(plan, planned.id, events);
+    const fault = findFault(planned.id, events)?.cause;
     return {
       name: member === undefined ? planned.name : nameOf(list, member.id),
       from: planned.version,
@@ -59,6 +74,7 @@ export function upgradeReport(
       version: member?.version ?? null,
       gapMs: ended?.gapMs ?? null,
       isDone: member !== undefined && isUpgraded(plan, member, events),
+      ...(fault !== undefined && { fault }),
       ...(ended?.isObserved === false && { isUnverified: true }),
       isNext: planned.id === next?.id,
       isMember: member !== undefined,
@@ -70,11 +86,22 @@ export function upgradeReport(
   const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
   const isVerified = members.every(({ isUnverified }) => isUnverified !== true) && isAllWell(list);
   const end = isVerified ? 'done' : 'unverified';
+  const finishedAt = done === members.length ? events.findLast(({ event }) => event === 'upgraded')?.at : undefined;
+  const snapshot = snapshotOf(plan, events);
   return {
     state:
-      state ?? (isAborted ? 'aborted' : done === members.length ? end : done === 0 && !isBegun ? 'preview' : 'partial'),
+      state ??
+      (isAborted
+        ? 'aborted'
+        : done === members.length
+          ? end
+          : (done === 0 || plan.only !== undefined) && !isBegun
+            ? 'preview'
+            : 'partial'),
     members,
     longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
+    ...(finishedAt !== undefined && { finishedAt }),
+    ...(snapshot !== null && { snapshot }),
     wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
     ...judgeStopping(list, plan, done),
   };

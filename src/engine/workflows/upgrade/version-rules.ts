@@ -48,7 +48,7 @@ export function checkVersionChange(
 
 /** Returns how to roll back to the old version once `upgraded` of the `members` run the new one. */
 export function judgeWayBack(kind: ClusterKind, from: string, to: string, upgraded: number, members: number): WayBack {
-  if (from === to) return openWayBack('not needed: the version stays the same');
+  if (from === to) return openWayBack('open: the version stays the same, and changed settings can be put back');
   if (compareVersions(to, from) < 0) return openWayBack(`open: upgrade to ${from} again, at any time`);
   return upgradeRules(kind).wayBack({ from, to }, upgraded, members);
 }

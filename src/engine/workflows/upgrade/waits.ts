@@ -4,8 +4,11 @@ import type { LiveCluster, KvAccess } from '../../live/cluster.ts';
 import { productNamed } from '../../products/index.ts';
 import { type MemberList, memberOf, type LiveMember, nameOf } from '../../live/member-list.ts';
 import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
-import type { UpgradeEvent } from './upgrade-journal.ts';
+import { listFaulty, type UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
+import type { UpgradedMembers } from './upgraded-members.ts';
+import { refuseUnsettled } from '../../cluster/may-stop.ts';
+import { showDuration } from '../../model/measure-words.ts';
 import { upgradeRules } from './version-rules.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { type Clock, retry, waitUntil } from '../../system/wait.ts';
@@ -20,34 +23,50 @@ const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
 
+export interface StableOptions {
+  /** The last thing that the upgrade did. */
+  readonly after?: 'restart' | 'hand-over';
+  /** Is called while something is wrong, and returns whether it has done something about it. */
+  readonly repair?: (list: MemberList | null) => Promise<boolean>;
+  /** The members whose unasked restart ends the wait. */
+  readonly upgraded?: UpgradedMembers;
+  /** How long the cluster is watched at least. */
+  readonly watchMs?: number;
+  /** A faulty member that has been restarted, and has to be healthy like the others. */
+  readonly subject?: string;
+  /** Whether the followers have to be seen to work in the end. They have to by default. */
+  readonly confirms?: (list: MemberList) => boolean;
+}
+
 /**
- * Waits until it is safe to stop a member.
- * @param after The last thing that the upgrade did.
- * @param repair Is called while something is wrong, and returns whether it has done something about it.
+ * Waits until it is safe to stop a member. The faulty members may be down, because they are restarted first.
  * @throws {RefusedError} `not-settled`, after the timeout.
  */
-export async function waitUntilStable(
-  { cluster, plan, run }: Upgrade,
-  after: 'restart' | 'hand-over' = 'restart',
-  repair?: (list: MemberList | null) => Promise<boolean>,
-): Promise<MemberList> {
+export async function waitUntilStable(upgrade: Upgrade, options: StableOptions = {}): Promise<MemberList> {
+  const { cluster, plan, run } = upgrade;
+  const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms } = options;
   const rules = upgradeRules(plan.kind);
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
+  const excused = listFaulty(plan, run.journal.events).filter((id) => id !== subject);
+  const others = { ...plan, members: plan.members.filter(({ id }) => !excused.includes(id)) };
   let since = run.nowMs();
-  const endsAt = since + run.settleMs;
+  const watchedUntil = since + watchMs;
   let term: number | null = null;
   let trouble: string | null = null;
   let unconfirmed: string | null = null;
   const readIfStable = async (): Promise<MemberList | 'repaired' | null> => {
     let list: MemberList | null = null;
+    await upgraded?.checkNowAndThen();
     try {
       list = await cluster.memberList({ timeoutMs: ASK_MS });
       if (list.term !== (term ?? list.term)) since = run.nowMs();
       term = list.term;
-      trouble = findMissingMember(list, plan, run.connection) ?? findTrouble(list);
-      if (trouble === null && run.nowMs() - since >= stableMs) {
+      const counted = withoutMembers(list, excused);
+      trouble = findMissingMember(counted, others, run.connection) ?? findTrouble(counted);
+      if (trouble === null && run.nowMs() >= Math.max(since + stableMs, watchedUntil)) {
+        if (confirms?.(list) === false) return list;
         list = await confirmOtherVoters(cluster, list, list.leader, { timeoutMs: LIST_MS, mayWrite: true });
-        trouble = unconfirmed = findTrouble(list);
+        trouble = unconfirmed = findTrouble(withoutMembers(list, excused));
         if (trouble === null) return list;
       }
       if (trouble !== null) since = run.nowMs();
@@ -57,17 +76,21 @@ export async function waitUntilStable(
     }
     if (trouble !== null && (await repair?.(list)) === true) return 'repaired';
     // After the timeout, reporting progress would throw a general error in place of the refusal below.
-    if (run.nowMs() < endsAt) run.progress(trouble ?? 'checking that all members stay healthy');
+    if (run.nowMs() < watchedUntil + run.settleMs) run.progress(trouble ?? describeWatch(watchedUntil - run.nowMs()));
     return null;
   };
-  const list = await waitUntil(readIfStable, { timeoutMs: run.settleMs, clock: run });
-  if (list === 'repaired') return waitUntilStable({ cluster, plan, run }, after);
+  const list = await waitUntil(readIfStable, { timeoutMs: watchMs + run.settleMs, clock: run });
+  if (list === 'repaired') return waitUntilStable(upgrade, options);
   if (list !== null) return list;
-  throw new RefusedError(
-    'not-settled',
-    `no member is stopped now: ${trouble ?? unconfirmed ?? 'the leader keeps changing'}`,
-    'Fix that, then run the same command again',
-  );
+  throw refuseUnsettled(trouble ?? unconfirmed ?? 'the leader keeps changing');
+}
+
+function describeWatch(leftMs: number): string {
+  return `checking that all members stay healthy${leftMs > 1000 ? `, for another ${showDuration(Math.round(leftMs / 1000) * 1000)}` : ''}`;
+}
+
+export function withoutMembers(list: MemberList, ids: readonly string[]): MemberList {
+  return { ...list, members: list.members.filter(({ id }) => !ids.includes(id)) };
 }
 
 /**

@@ -171,7 +171,7 @@ describe('a record of format 1', () => {
     const records = await readRecords([place]);
     const record = records.found.upgrade as ChangeRecord;
     assert.deepEqual([record.isOpen, record.steps], [true, ['stop nomad-2.global']]);
-    assert.equal(recordedPlan(record)?.members.length, 3);
+    assert.equal(recordedPlan(record)?.plan.members.length, 3);
     const events = findMissingEvents(records, record.id, []).map(({ event }) => event);
     assert.deepEqual(events, ['run', 'restart', 'failed']);
   });

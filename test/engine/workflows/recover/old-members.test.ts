@@ -77,7 +77,10 @@ describe('the steps on the host of a former member', () => {
       .filter((file) =>
         /['`][^'`\n]*(\bwip(e|ed|ing)\b|\brm -r)/i.test(fs.readFileSync(path.join(ROOT, 'src', file), 'utf8')),
       );
-    // The one exception removes the copies on this machine, and never the data of a member.
-    assert.deepEqual(wiping, ['engine/workflows/recover/run/stored-values.ts']);
+    // The exceptions remove the tool's own copies, and never the data of a member.
+    assert.deepEqual(wiping, [
+      'engine/operations/rehearse/new-program.ts',
+      'engine/workflows/recover/run/stored-values.ts',
+    ]);
   });
 });

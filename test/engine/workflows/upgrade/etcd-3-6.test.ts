@@ -7,7 +7,8 @@ import { versionInUse } from '../../../../src/engine/workflows/upgrade/waits.ts'
 import { Gate } from '../../../../src/engine/operations/change/gate.ts';
 import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
-import { planUpgrade, preflight } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { preflight } from '../../../../src/engine/workflows/upgrade/preflight.ts';
+import { planUpgrade } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
 import { EtcdStandIn } from '../../../helpers/etcd-stand-in.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
@@ -30,7 +31,9 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
   });
 
   const refusals = async (to: string): Promise<string[]> =>
-    (await preflight(cluster, await cluster.memberList(ASK), to, 5000)).obstacles.map(({ rule }) => rule);
+    (await preflight(cluster, await cluster.memberList(ASK), to, { timeoutMs: 5000 })).obstacles.map(
+      ({ rule }) => rule,
+    );
 
   it('is refused while one member is below the patch level that the step needs', async () => {
     await start('3.5.32');
@@ -47,7 +50,7 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
   it('warns of entries of 3.5 in the log before the step to 3.7, and not before a patch release', async () => {
     await start('3.6.12');
     const warning = async (to: string) =>
-      (await preflight(cluster, await cluster.memberList(ASK), to, 5000)).checks.find(
+      (await preflight(cluster, await cluster.memberList(ASK), to, { timeoutMs: 5000 })).checks.find(
         ({ name }) => name === 'old entries',
       );
     assert.equal((await warning('3.7.1'))?.ok, null);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { checkRollback } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { checkRollback } from '../../../../src/engine/workflows/upgrade/preflight.ts';
 
 describe('a plan for a half-upgraded cluster', () => {
   const check = (kind: 'vault' | 'etcd', older: string, newer: string, to: string) =>
@@ -8,7 +8,7 @@ describe('a plan for a half-upgraded cluster', () => {
   it('warns before it takes Vault back', () => {
     const [warning] = check('vault', '1.20.4', '1.21.4', '1.20.4');
     assert.equal(warning?.ok, null);
-    assert.match(warning.detail, /1\.21\.4.*only a snapshot/);
+    assert.match(warning.detail, /1\.21\.4.*upgrade abort --roll-back/);
   });
 
   it('does not warn if it goes on, or if the product can go back', () => {

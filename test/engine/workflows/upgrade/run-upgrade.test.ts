@@ -14,12 +14,8 @@ import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade
 import { readMembersAtStart } from '../../../../src/engine/workflows/upgrade/waits.ts';
 import type { UpgradeRun } from '../../../../src/engine/workflows/upgrade/upgrade-run.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
-import {
-  compareData,
-  planUpgrade,
-  type UpgradePlan,
-  wantedVersion,
-} from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { compareData } from '../../../../src/engine/workflows/upgrade/preflight.ts';
+import { planUpgrade, type UpgradePlan, wantedVersion } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
 import type { ProcessSign } from '../../../../src/engine/operations/restart/watch-presence.ts';
 import { down, FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
@@ -359,7 +355,7 @@ describe('a rolling upgrade', () => {
       cluster.change('n3', { healthy: false });
       return null;
     };
-    await assert.rejects(run(planned(), { through }), /margin-lost: the cluster needs n2 .* n3 is down/);
+    await assert.rejects(run(planned(), { through }), /not-settled: .* n3 is down/);
     assert.deepEqual([cluster.restarts, journal?.events], [[], []]);
   });
 

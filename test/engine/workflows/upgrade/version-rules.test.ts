@@ -84,15 +84,19 @@ describe('steps between versions', () => {
     assert.match(judgeWayBack('etcd', '3.5.9', '3.5.16', 3, 3).explanation, /^open: install 3\.5\.9 again/);
     assert.match(judgeWayBack('etcd', '3.5.33', '3.6.14', 2, 3).explanation, /^open: install 3\.5\.33 again/);
     assert.match(judgeWayBack('etcd', '3.5.33', '3.6.14', 3, 3).explanation, /^open: etcdctl downgrade enable 3\.5/);
-    assert.match(judgeWayBack('consul', '1.15.4', '1.17.1', 1, 3).explanation, /^not promised/);
+    assert.match(
+      judgeWayBack('consul', '1.15.4', '1.17.1', 1, 3).explanation,
+      /^open until an upgraded server has led/,
+    );
+    assert.match(judgeWayBack('consul', '1.15.4', '1.17.1', 3, 3).explanation, /^not promised/);
   });
 
   it('closes the way back only where a snapshot is the only way to the old version', () => {
     assert.equal(judgeWayBack('etcd', '3.4.23', '3.5.16', 3, 3).isClosed, true);
-    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 1, 3).isClosed, true);
+    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 3, 3).isClosed, true);
     assert.equal(judgeWayBack('etcd', '3.4.23', '3.5.16', 2, 3).isClosed, false);
     assert.equal(judgeWayBack('etcd', '3.5.33', '3.6.14', 3, 3).isClosed, false);
-    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 0, 3).isClosed, false);
+    assert.equal(judgeWayBack('vault', '1.15.4', '1.16.1', 2, 3).isClosed, false);
     assert.equal(judgeWayBack('consul', '1.15.4', '1.17.1', 3, 3).isClosed, false);
   });
 });

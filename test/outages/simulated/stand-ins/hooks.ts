@@ -1,4 +1,4 @@
-// A stand-in for the operator's restart command. It installs for a while, restarts its member, and outlives the tool.
+// Stand-ins for the operator's hooks. Each installs for a while and outlives the tool, and one restarts its member.
 import { CLEAR_FORECAST } from '../../../../src/engine/model/forecast.ts';
 import type * as presence from '../../../../src/engine/operations/restart/watch-presence.ts';
 import type * as once from '../../../../src/engine/operations/steps/command-once.ts';
@@ -15,8 +15,10 @@ export const checkCommand = async () => CLEAR_FORECAST;
 export const readCommandState: typeof once.readCommandState = (file) =>
   fs.existsSync(file) ? JSON.parse(fs.readFileSync(file).toString()) : { state: 'none' };
 
-export const runOnce: typeof once.runOnce = async ({ file, env, timeoutMs }) => {
-  if (readCommandState(file).state === 'none') await startHook(file, env['RAFT_INSPECTOR_MEMBER']!);
+export const runOnce: typeof once.runOnce = async ({ command, file, env, timeoutMs }) => {
+  const start = command === 'install' ? startInstalling : startHook;
+  if (readCommandState(file).state === 'none')
+    await start(file, env['RAFT_INSPECTOR_MEMBER']!, env['RAFT_INSPECTOR_TO_VERSION']!);
   await waitUntil(() => readCommandState(file).state === 'ended', { timeoutMs });
   return readCommandState(file);
 };
@@ -31,7 +33,22 @@ export const watchPresence: typeof presence.watchPresence = async (_cluster, { a
   };
 };
 
-function startHook(file: string, name: string): Promise<void> {
+function startInstalling(file: string, name: string, version: string): Promise<void> {
+  const { scheduler, command } = stage();
+  const machine = machineOf({ name });
+  const process = new Process(command.process.pid, command.process.laptop);
+  const end = (): void => {
+    if (machine.isOn) machine.installed = version;
+    stage().tell(`* the hook ${machine.isOn ? 'installs' : 'cannot install'} ${version} on ${name}`);
+    fs.writeFileSync(file, JSON.stringify({ state: 'ended', code: machine.isOn ? 0 : 1 }));
+  };
+  return stage().note(() => {
+    fs.writeFileSync(file, JSON.stringify({ state: 'running', pid: String(process.pid) }));
+    scheduler.after(AWAY_MS, end, process);
+  });
+}
+
+function startHook(file: string, name: string, version: string): Promise<void> {
   const { world, scheduler, referee, command, chance } = stage();
   const machine = machineOf({ name });
   const write = (state: once.CommandState): void => fs.writeFileSync(file, JSON.stringify(state));
@@ -44,6 +61,7 @@ function startHook(file: string, name: string): Promise<void> {
     const watchStop = referee.watchHook(command);
     const stop = (): void => {
       const judge = watchStop();
+      if (machine.isOn) machine.installed = version;
       stage().disturb(`the hook stops ${name}`, () => world.stop(machine), command);
       stage().check(judge);
       scheduler.after(AWAY_MS, start);

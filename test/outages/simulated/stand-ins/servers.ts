@@ -43,12 +43,14 @@ export const findServer: typeof platforms.findServer = (host) => {
 
 function serviceOn(world: World, host: Host): Service {
   const stop = async (verb: string): Promise<void> => {
-    if (await lookAt(host, ({ isRunning }) => isRunning)) await stepOn(host, verb, (machine) => world.stop(machine));
+    if (await lookAt(host, ({ isRunning, isSupervised }) => isRunning || isSupervised))
+      await stepOn(host, verb, (machine) => world.stop(machine));
   };
   return {
     kind: world.inPods ? 'pod' : 'systemd',
     title: `${world.product}.service`,
     isRunning: () => lookAt(host, ({ isRunning }) => isRunning),
+    identify: () => lookAt(host, ({ isRunning, starts }) => (isRunning ? String(starts) : null)),
     stop: () => stop('stop'),
     kill: () => stop('kill'),
     async start() {

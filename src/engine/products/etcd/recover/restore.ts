@@ -171,6 +171,13 @@ export function etcdIds(peerUrls: readonly string[], token: string): { memberId:
   return { memberId: hex(member), clusterId: hex(first(member)) };
 }
 
+/** A database that has no index yet gets that of its `.snap`, or etcd would look for a newer one. */
+const FIRST_INDEX: BucketEdit = {
+  bucket: 'meta',
+  kind: 'set',
+  items: [['consistent_index', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1])]],
+};
+
 /**
  * Builds a cluster of one with new ids from a file of `etcdctl snapshot save`. The log and the `.snap` begin at the
  * entry that the image has applied. Users and leases are kept.
@@ -183,10 +190,11 @@ async function buildEtcd(
   into: string,
   edits: readonly BucketEdit[],
 ): Promise<RestoredEtcd> {
-  if (report.index === null) throw badSnapshotError(report, 'does not say which entry it has applied');
+  const isUnwritten = report.index === null && report.state?.revision === 1;
+  if (report.index === null && !isUnwritten) throw badSnapshotError(report, 'does not say which entry it has applied');
   const { memberId, clusterId } = etcdIds(identity.peerUrls, identity.token);
   const member: MemberToWrite = { id: memberId, name: identity.name, peerUrls: identity.peerUrls, clientUrls: [] };
-  const position = { term: report.term ?? 1, index: report.index };
+  const position = { term: report.term ?? 1, index: report.index ?? 1 };
   const version = report.formatVersion === null ? null : String(report.formatVersion);
   const hasConfState = guessMinorVersion(version, report) >= FIRST_MINOR_WITH_CONF_STATE;
   const confState = { voters: [memberId], learners: [] };
@@ -201,6 +209,7 @@ async function buildEtcd(
     ...(hasConfState
       ? [{ bucket: 'meta', kind: 'set' as const, items: [['confState', confStateJson(memberId)] as const] }]
       : []),
+    ...(isUnwritten ? [FIRST_INDEX] : []),
     ...(identity.revision === null ? [] : bumpEdits(identity.revision)),
     ...edits,
   ]);

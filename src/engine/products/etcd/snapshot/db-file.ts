@@ -118,11 +118,13 @@ function tryRestore(db: EtcdDb, list: CheckList): void {
   const { revision, liveKeys, hash, consistentIndex } = db;
   if (revision === null || liveKeys === null || hash === null)
     list.fail('trial-restore', 'its keys cannot all be decoded', null);
-  else if (consistentIndex === null) list.fail('trial-restore', 'it does not say which entry it has applied', null);
+  // Up to 3.4, etcd stores the index with the first write.
+  else if (consistentIndex === null && revision > 1)
+    list.fail('trial-restore', 'it does not say which entry it has applied', null);
   else
     list.pass(
       'trial-restore',
-      `${liveKeys} live keys rebuilt at revision ${revision}, HashKV ${hash}, index ${consistentIndex}`,
+      `${liveKeys} live keys rebuilt at revision ${revision}, HashKV ${hash}, index ${consistentIndex ?? 0}`,
     );
 }
 

@@ -38,6 +38,8 @@ export interface HashicorpApi {
   readonly edition: readonly Question<boolean>[];
   /** How many keys a server needs after a start. Absent if the servers have no seal. */
   readonly unsealKeys?: Question<number>;
+  /** The versions of the clients that are not down. Absent if no agents run workloads. */
+  readonly clientVersions?: Question<string[]>;
   /** The settings of autopilot. */
   readonly autopilot: string;
   /** Asks whether the token may hand over the leadership. Null if listing the members or upgrading needs no less. */
@@ -72,6 +74,8 @@ function consulRight({ path, method = 'GET' }: Call): string {
   if (path.startsWith('/v1/txn')) return 'a token with policy = "write" for the key';
   return `a token with operator = "${method === 'GET' ? 'read' : 'write'}"`;
 }
+
+const NOMAD_NODES = z.array(z.object({ status: z.string(), version: z.string() }));
 
 function nomadRight({ path }: Call): string {
   if (path === '/v1/agent/self') return 'a token with agent { policy = "read" }';
@@ -135,6 +139,11 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
     tokenHeader: 'X-Nomad-Token',
     tokenVariable: 'NOMAD_TOKEN',
     right: nomadRight,
+    clientVersions: {
+      path: '/v1/nodes',
+      read: (nodes) =>
+        NOMAD_NODES.safeParse(nodes).data?.flatMap(({ status, version }) => (status === 'down' ? [] : version)) ?? null,
+    },
     configuration: `${operator}/raft/configuration`,
     health: `${operator}/autopilot/health`,
     snapshot: `${operator}/snapshot`,

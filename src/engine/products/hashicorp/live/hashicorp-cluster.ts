@@ -280,6 +280,11 @@ export class HashicorpCluster implements LiveCluster {
     return unsealKeys === undefined ? 0 : this.firstFact('seal', [unsealKeys], options);
   }
 
+  async clientVersions(options: CallOptions): Promise<string[] | null> {
+    const { clientVersions } = this.product;
+    return clientVersions === undefined ? null : this.firstFact('clients', [clientVersions], options);
+  }
+
   voteMigration(): VoteMigration {
     const { edition, autopilot } = this.product;
     return {

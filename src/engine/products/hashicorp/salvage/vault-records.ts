@@ -83,7 +83,8 @@ export const CONCERNS: readonly Concern[] = [
     prefixes: ['sys/token/id/', TOKEN_SALT],
     sentence:
       'Tokens may be lost, the root token among them. None is taken from an older copy, because it may have been ' +
-      'revoked. vault operator generate-root makes a new root token.',
+      'revoked. vault operator generate-root makes a new root token. For that, Vault 2 needs the setting ' +
+      'enable_unauthenticated_access, and OpenBao 2.6 needs disable_unauthed_generate_root_endpoints = false.',
   },
   {
     prefixes: ['sys/policy/'],

@@ -1,6 +1,6 @@
 import { InspectorError } from '../../../errors.ts';
 import type { StateHash } from '../../../live/cluster.ts';
-import { clusterChecks, compareStates } from '../../../live/cluster-checks.ts';
+import { clusterChecks, compareStates, oddMember } from '../../../live/cluster-checks.ts';
 import {
   type LiveMember,
   type MemberList,
@@ -13,7 +13,6 @@ import { UNREAD_FIX, unreadChecks } from '../../../live/unread-endpoints.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { parseHost } from '../../../system/route.ts';
 import { isLoopback } from './host-commands.ts';
-import { oddMember } from './maintenance.ts';
 import { hasMovedMajority, IF_LOST, ifMoved, movedAdvice } from './outage.ts';
 import { type RoundTrip, roundTripCheck } from './round-trip.ts';
 import type { EndpointRow } from '../../../cluster/endpoints.ts';
@@ -450,9 +449,9 @@ export function isAmong(urls: readonly string[], endpoint: string): boolean {
 function versionCheck({ members }: MemberList): DoctorCheck {
   const name = 'version';
   const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted(compareVersions);
-  const plan = commandText('upgrade plan', [], { to: versions.at(-1) });
+  const rest = commandText('upgrade run', [], { to: versions.at(-1) });
   if (versions.length > 1)
-    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade with its plan, or plan the rest: ${plan}`);
+    return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade, with its plan or with ${rest}`);
   return versions[0] === undefined ? notKnown(name, 'no member reports its version') : good(name, versions[0]);
 }
 

@@ -1,3 +1,4 @@
+import { oddMember } from '../../../live/cluster-checks.ts';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { CallOptions, LiveCluster } from '../../../live/cluster.ts';
 import { markSilent } from '../../../live/confirm-voters.ts';
@@ -14,7 +15,6 @@ import {
   compactionCheck,
   type Cure,
   describeCure,
-  oddMember,
   planCures,
   spaceCheck,
   withVitals,

@@ -1,7 +1,7 @@
 // What `doctor` says about full databases and alarms, and the steps with which `--execute` ends them.
 import { InspectorError } from '../../../errors.ts';
 import type { MemberSpace, RaisedAlarm, StateHash } from '../../../live/cluster.ts';
-import { compareStates } from '../../../live/cluster-checks.ts';
+import { oddMember } from '../../../live/cluster-checks.ts';
 import { type MemberList, memberOf, nameOf } from '../../../live/member-list.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
 import { type DoctorCheck, good, notKnown, unread, warning, wrong } from '../../../model/doctor-check.ts';
@@ -122,14 +122,6 @@ export function alarmAdvice(facts: StorageFacts, disarmCommand: string): string 
     ? `All voters hold equal data now. Save a snapshot, then disarm the alarm: ${disarmCommand}`
     : `Check the data of each member with ${commandText('inspect fsck', [placeholder('data directory')])}, and remove ` +
         `those that differ. When the rest is intact, disarm the alarm: ${disarmCommand}`;
-}
-
-/** The member whose state differs from that of a majority of the voters, if there is exactly one. */
-export function oddMember(list: MemberList, hashes: readonly StateHash[]): string | undefined {
-  if (compareStates(list, hashes).verdict !== 'apart') return undefined;
-  const alone = hashes.filter(({ hash }) => hashes.filter((other) => other.hash === hash).length === 1);
-  const rest = new Set(hashes.filter((each) => !alone.includes(each)).map(({ hash }) => hash));
-  return alone.length === 1 && rest.size === 1 && hashes.length > list.quorum ? alone[0]?.member : undefined;
 }
 
 export function spaceCheck(

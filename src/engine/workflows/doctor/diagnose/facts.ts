@@ -31,6 +31,8 @@ export interface AuditFile {
 
 /** What was found on one host. */
 export interface HostFindings extends LinkFindings {
+  /** An address that a healthy member advertises to its clients, and at which nothing listens. */
+  readonly closedAddress?: string | undefined;
   readonly host: string;
   /** Its entry in the member list, if that could be read and has one. */
   readonly member: LiveMember | undefined;

@@ -22,6 +22,7 @@ import { withinTimeLimit } from '../../../system/time-limit.ts';
 import { REAL_CLOCK, sleep } from '../../../system/wait.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { findClosedAddress } from '../../../operations/observe/client-addresses.ts';
 import { hostProbes } from '../../../operations/observe/probes.ts';
 import { answersWithoutCase } from '../../../operations/install/read-disk.ts';
 import { unsealLine } from '../../../operations/restart/start-server.ts';
@@ -247,6 +248,7 @@ async function toFindings(
     data: reportOf(facts.data),
     failsRequests: own.failsRequests,
     peerAddress: own.peerAddress,
+    closedAddress: own.isWell && member !== undefined ? await findClosedAddress(member, found) : undefined,
     brokenLinks: own.brokenLinks,
     linksTried: own.linksTried,
     auditFile:

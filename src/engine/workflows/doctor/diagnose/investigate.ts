@@ -150,7 +150,7 @@ function nextInCluster(
   const next = nextOnHosts(list, kind, naming);
   const versions = [...new Set(list.members.flatMap(({ version }) => version ?? []))].sort(compareVersions);
   const isHalfUpgraded = next.length === 0 && list.leader !== null && versions.length > 1;
-  return isHalfUpgraded ? [command('upgrade plan', [], { to: versions.at(-1), ...connection })] : next;
+  return isHalfUpgraded ? [command('upgrade run', [], { to: versions.at(-1), ...connection })] : next;
 }
 
 /** The members whose hosts were not named are added by their addresses. */

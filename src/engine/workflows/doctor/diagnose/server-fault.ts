@@ -159,9 +159,11 @@ export function leftoversOf({ checks }: HostFindings): DoctorCheck[] {
  * @param list Null unless the cluster was seen to have a leader.
  */
 function whileServing(findings: HostFindings, server: ServerFacts, list: MemberList | null): Fault | null {
-  const { failsRequests, brokenLinks, member } = findings;
+  const { failsRequests, brokenLinks, member, closedAddress } = findings;
   const ofAudit = findAuditFault(findings);
   if (ofAudit !== null) return ofAudit;
+  if (closedAddress !== undefined)
+    return { cause: causes.CLIENTS_SHUT_OUT, evidence: [`it advertises ${closedAddress}, and nothing listens there`] };
   const isOutside = list !== null && member === undefined;
   if (brokenLinks.length > 0 && (isOutside || failsRequests === true))
     return { cause: causes.CUT_OFF, evidence: brokenLinks };

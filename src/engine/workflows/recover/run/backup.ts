@@ -16,6 +16,7 @@ import { names } from './course.ts';
 import type { RestoreFacts } from '../../../cluster/situation/facts.ts';
 import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
+import { withNames } from '../../../sites/paths/remote-files.ts';
 import type { RunOptions } from './options.ts';
 
 /** What `--snapshot` or `--repo` names. */
@@ -27,7 +28,10 @@ export interface RunBackup {
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const { snapshot: file, repo, identity, timeline, overrides = [] } = options;
   refuseRepositoryWithLog(file);
-  if (file !== undefined) return { snapshot: await verifyForRestore({ file, overrides, ...readOptions(options) }) };
+  if (file !== undefined) {
+    const names = new Map(options.snapshotPlace === undefined ? [] : [[file, options.snapshotPlace]]);
+    return { snapshot: await withNames(names, () => verifyForRestore({ file, overrides, ...readOptions(options) })) };
+  }
   if (repo === undefined) return { snapshot: null };
   const { openRepository } = await import('../../repository/catalog.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');

@@ -21,6 +21,8 @@ export interface RunOptions {
   readonly caseDir?: string | undefined;
   /** It is restored only if no host has more. */
   readonly snapshot?: string | undefined;
+  /** `host:path`, if `snapshot` is a temporary copy. */
+  readonly snapshotPlace?: string | undefined;
   /** A backup repository that takes the place of `snapshot`, and the file with its private key. */
   readonly repo?: string | undefined;
   readonly identity?: string | undefined;

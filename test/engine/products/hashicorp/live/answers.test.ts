@@ -11,7 +11,7 @@ import { isTransient } from '../../../../../src/engine/live/failures.ts';
 import type { HashicorpKind } from '../../../../../src/engine/products/hashicorp/live/api.ts';
 import { openHashicorpCluster } from '../../../../../src/engine/products/hashicorp/live/hashicorp-cluster.ts';
 import { setTimeLimit } from '../../../../../src/engine/system/time-limit.ts';
-import { checkRights, preflight } from '../../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { checkRights, preflight } from '../../../../../src/engine/workflows/upgrade/preflight.ts';
 import { ClusterCertificates } from '../../../../helpers/cluster-certificates.ts';
 
 const ASK = { timeoutMs: 20_000 };
@@ -164,7 +164,7 @@ describe('answers of Consul, Nomad and Vault', () => {
   describe('before an upgrade', () => {
     async function refusals(kind: HashicorpKind, to: string, answer: Answer): Promise<string[]> {
       const cluster = open(kind, await serve(answer));
-      const { obstacles } = await preflight(cluster, await cluster.memberList(ASK), to, ASK.timeoutMs);
+      const { obstacles } = await preflight(cluster, await cluster.memberList(ASK), to, ASK);
       return obstacles.map(({ rule, hint }) => `${rule}: ${hint}`);
     }
     const EDITIONS: Readonly<Record<HashicorpKind, readonly [from: string, to: string, Answer]>> = {

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import type { ClusterKind } from '../../../../src/engine/live/cluster.ts';
+import type { LiveMember } from '../../../../src/engine/live/member-list.ts';
+import { findReasonToStay } from '../../../../src/engine/operations/members/safe-to-stop.ts';
+import { checkSettings } from '../../../../src/engine/workflows/upgrade/conditions.ts';
+import {
+  findFaults,
+  forecastRollBack,
+  judgeLeaders,
+  planRollBack,
+  withLateStarters,
+} from '../../../../src/engine/workflows/upgrade/roll-back.ts';
+import { listRemaining, type NewEvent } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
+import { planUpgrade } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { listExpected } from '../../../../src/engine/workflows/upgrade/verify-member.ts';
+import { FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
+
+const [OLD, NEW] = ['1.19.0', '1.21.4'];
+const DOWN = { healthy: false, version: null };
+
+/** n1 leads, unless another member is said to. */
+function cluster(changes: Record<string, Partial<LiveMember>> = {}) {
+  return listOf(['n1', 'n2', 'n3'].map((id) => member(id, { version: OLD, ...changes[id] })));
+}
+
+function upgrade(kind: ClusterKind = 'vault') {
+  const facts = { createdAt: '', tool: '', snapshot: null, overrides: [], connection: {}, hookRestart: null };
+  return planUpgrade(cluster(), { ...facts, kind, planId: 'plan', to: NEW });
+}
+
+const stamped = (...events: NewEvent[]) => events.map((each) => ({ ...each, planId: 'plan', at: '' }));
+const upgraded = (id: string): NewEvent[] => [
+  { event: 'restart', member: id, term: cluster().term },
+  { event: 'upgraded', member: id },
+];
+
+describe('the rollback of an upgrade', () => {
+  const events = stamped(...upgraded('n2'), { event: 'restart', member: 'n3' }, { event: 'prepare', member: 'n1' });
+  const list = cluster({ n2: { version: NEW }, n3: DOWN });
+  const back = planRollBack(upgrade(), list, events, true);
+
+  it('begins with the member that has failed, and leaves the untouched one running', () => {
+    const faults = stamped(...findFaults(back, list, events, []));
+    assert.deepEqual(
+      listRemaining(back, list, faults).map(({ id }) => id),
+      ['n3', 'n2'],
+    );
+    assert.deepEqual([back.to, back.rollBack], [OLD, { planId: 'plan', rebuilds: true, prepared: ['n1'] }]);
+  });
+
+  it('does not wait for an upgraded member that has crashed since', () => {
+    const faults = findFaults(back, cluster({ n2: DOWN, n3: DOWN }), events, []);
+    assert.deepEqual(faults.map((each) => each.member).toSorted(), ['n2', 'n3']);
+  });
+
+  it('takes in a member whose host has started the installed version by itself', () => {
+    assert.deepEqual(withLateStarters(back, list).only, ['n2', 'n3']);
+    assert.deepEqual(withLateStarters(back, cluster({ n1: { version: NEW } })).only, ['n2', 'n3', 'n1']);
+  });
+
+  it('is refused once the new version leads or has led, and doubted after an election', async () => {
+    const led = cluster({ n1: { isLeader: false }, n2: { version: NEW, isLeader: true } });
+    await assert.rejects(forecastRollBack(new FakeCluster(led), back, led, []), /no-way-back: n2 leads in 1\.21\.4/);
+    const handedOver = [...events, ...stamped({ event: 'hand-over', member: 'n2' })];
+    assert.throws(() => judgeLeaders(back, list, handedOver), /n2 has led/);
+    assert.equal(judgeLeaders(back, list, events), null);
+    assert.match(
+      judgeLeaders(back, { ...list, term: (list.term ?? 0) + 1 }, events) ?? '',
+      /may have been an election/,
+    );
+  });
+
+  it('names an untouched member that is down as an obstacle', async () => {
+    const now = cluster({ n2: { version: NEW }, n3: DOWN });
+    const one = planRollBack(upgrade(), now, stamped(...upgraded('n2')), true);
+    const { obstacles = [] } = await forecastRollBack(new FakeCluster(now), one, now, []);
+    assert.match(obstacles[0]?.message ?? '', /^member-down: the rollback needs n3/);
+  });
+});
+
+describe('the conditions of a release line', () => {
+  const check = (from: string, to: string, settings: Record<string, string>) =>
+    checkSettings({ kind: 'vault', from, to }, new Map([['vault-1', new Map(Object.entries(settings))]]));
+
+  it('apply only to an upgrade that enters the line', () => {
+    const RAFT = { storage: 'raft' };
+    assert.deepEqual(check(OLD, NEW, { ...RAFT, 'disable-mlock': 'false' }).obstacles, []);
+    assert.match(check(OLD, NEW, RAFT).obstacles[0]?.message ?? '', /disable_mlock.*vault-1/);
+    assert.deepEqual(check('1.20.1', NEW, RAFT).obstacles, []);
+    assert.deepEqual(check(OLD, '1.19.5', RAFT).obstacles, []);
+  });
+});
+
+describe('the client addresses that a restarted member has to serve', () => {
+  it('are those from before, unless it advertises others or has moved', () => {
+    assert.deepEqual(listExpected(['a:1'], ['a:1', 'a:2'], true), ['a:1']);
+    assert.deepEqual(listExpected(['a:1'], ['a:2'], true), ['a:2']);
+    assert.deepEqual(listExpected(['a:1'], ['a:2'], false), ['a:1']);
+    assert.deepEqual(listExpected(['a:1'], ['b:1'], false), ['b:1']);
+    assert.deepEqual(listExpected(['a:1'], [], true), ['a:1']);
+  });
+});
+
+describe('whether a member may stop', () => {
+  const ask = (changes: Parameters<typeof cluster>[0], hooked?: string) => {
+    const list = cluster(changes);
+    const hooks =
+      hooked === undefined
+        ? []
+        : [{ memberId: hooked, name: hooked, file: '', origin: '', until: '2030-01-01T00:00:00Z' }];
+    return findReasonToStay(list, list.members[1]!, 5, hooks);
+  };
+
+  it('depends on a majority of others that work, have caught up, and are not about to be restarted', () => {
+    assert.equal(ask({ n3: { matchIndex: 5 } }), null);
+    assert.equal(ask({ n2: DOWN, n3: { matchIndex: 5 } }), null);
+    assert.match(ask({ n3: DOWN }) ?? '', /n3 is down/);
+    assert.match(ask({ n3: { matchIndex: 4 } }) ?? '', /n3 has not caught up/);
+    assert.match(ask({ n3: { matchIndex: 5 } }, 'n3') ?? '', /restarts n3 may still be running/);
+    assert.equal(ask({ n1: DOWN, n2: DOWN, n3: DOWN }), 'there is no leader');
+  });
+});
