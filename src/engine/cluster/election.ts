@@ -1,4 +1,4 @@
-import { UnreachableError } from '../errors.ts';
+import { RefusedError, UnreachableError } from '../errors.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../system/wait.ts';
 import type { CallOptions, LiveCluster } from '../live/cluster.ts';
 import { waitForReports } from '../live/confirm-voters.ts';
@@ -23,6 +23,15 @@ export function possibleVoters({ members }: MemberList): LiveMember[] {
  */
 export function hasStaleLeader(list: MemberList): boolean {
   return list.leader !== null && !hasLiveLeader(list);
+}
+
+/** A leader whose autopilot is stuck waits for it when it steps down, and then answers nothing. Only a restart ends that. */
+export function refuseStuckLeader(host: string): RefusedError {
+  return new RefusedError(
+    'start-cannot-help',
+    `the server on ${host} leads with reports that are out of date, and does not step down`,
+    'Restart that server, unseal it if it is sealed then, and run this again',
+  );
 }
 
 /**

@@ -106,6 +106,14 @@ async function takeStep(stage: Stage, operation: Operation, line: string): Promi
     operation.executed.push(data);
     return execution;
   }
+  const [, stuck] = /the server on \w+-(\d) leads .* does not step down/.exec(refusal?.message ?? '') ?? [];
+  if (stuck !== undefined) {
+    operation.questions.push('start-cannot-help');
+    operation.trail.push('restart');
+    await stage.bed.restart(Number(stuck));
+    await waitForService(stage);
+    return null;
+  }
   if (!refusal?.rule) return null;
   if (refusal.rule === 'peers-unreachable' && stage.cut.size > 0) {
     await reconnect(stage, operation);

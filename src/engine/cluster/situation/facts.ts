@@ -56,6 +56,7 @@ export interface HostHistory {
   readonly isGivenUp: boolean;
   /** Why its last start failed, unless the run has done something else there since. */
   readonly failedStart: string | null;
+  readonly hasFailedStepDown?: true;
 }
 
 /** What the journal says about the incident. */

@@ -4,7 +4,7 @@ import { commandText, placeholder } from '../../model/command.ts';
 import { counted, showList } from '../../model/measure-words.ts';
 import { observed, unknown } from '../fact.ts';
 import { findExpectedMember } from '../identify.ts';
-import { hasStaleLeader } from '../election.ts';
+import { hasStaleLeader, refuseStuckLeader } from '../election.ts';
 import { isNeededForMajority } from '../may-stop.ts';
 import { mayServe } from '../unsettled.ts';
 import { type Health, judgeHealth } from '../verdicts.ts';
@@ -173,6 +173,9 @@ function refuseRepeatedStart(
  */
 function refuseIdleStart(notes: Deliberation, cluster: ServingCluster, hosts: readonly HostDecision[]): Draft | null {
   if (hasStaleLeader(cluster.list)) {
+    const leader = cluster.hosts.find((host) => findMember(cluster.list, host)?.isLeader === true);
+    if (leader !== undefined && notes.historyOf(leader).hasFailedStepDown === true)
+      return notes.conflict(refuseStuckLeader(leader.name));
     notes.risks.push(
       'The leader calls itself unhealthy, so its reports are out of date. If that lasts, the run asks it to step down.',
     );

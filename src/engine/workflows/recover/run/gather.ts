@@ -60,6 +60,7 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
     isRenewed: rebuild?.host === host || joined.includes(host),
     isGivenUp: givenUp.some((each) => each.host === host && !each.isKept && each.entries?.isCommitted === true),
     failedStart: journal.failedStart(host),
+    ...(journal.hasFailedStepDown(host) && { hasFailedStepDown: true }),
   });
   return {
     caseDir: journal.caseDir,

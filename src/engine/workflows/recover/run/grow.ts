@@ -1,5 +1,5 @@
 import { findStateDifference } from '../../../cluster/compare-states.ts';
-import { hasStaleLeader } from '../../../cluster/election.ts';
+import { hasStaleLeader, refuseStuckLeader } from '../../../cluster/election.ts';
 import { provenMember } from '../../../cluster/identify.ts';
 import { findSilentOn } from '../../../cluster/observe.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
@@ -88,8 +88,13 @@ async function replaceStaleLeader(steps: Steps, members: readonly SurveyedHost[]
       .map((host) => findMember(list, host))
       .find((member) => member?.isLeader === false && member.role === 'voter');
     if (successor === undefined) return;
-    await steps.take('step-down', null, async () => {
-      const { leader } = await cluster.transferLeadership(successor.id, { timeoutMs: SETTLE_MS });
+    const own = serving.find((host) => findMember(list, host)?.isLeader === true) ?? null;
+    await steps.take('step-down', own, async () => {
+      const { leader } = await cluster
+        .transferLeadership(successor.id, { timeoutMs: SETTLE_MS })
+        .catch((error: unknown) => {
+          throw own !== null && isTransient(error) ? refuseStuckLeader(own.name) : error;
+        });
       return `${nameOf(list, leader)} leads`;
     });
   });

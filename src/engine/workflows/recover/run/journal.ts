@@ -182,6 +182,12 @@ export class RunJournal {
     return last?.step === 'start' && last.status === 'failed' ? last.detail : null;
   }
 
+  /** Whether the last step on a host was a request to give up the leadership, and has failed. */
+  hasFailedStepDown(host: string): boolean {
+    const last = this.sinceRebuild('step-ended').findLast((line) => line.host === host);
+    return last?.step === 'step-down' && last.status === 'failed';
+  }
+
   /** Whether this host has not been added since the rebuild, so that it may hold the data of the old cluster. */
   mayHoldOldData(host: string): boolean {
     const { rebuild } = this;
