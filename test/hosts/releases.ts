@@ -27,7 +27,7 @@ export const REASONS: Readonly<Record<Flaw, RegExp>> = {
   'crashes later': /ended or restarted by itself/,
   'listens in the wrong place': /no longer takes clients|nothing listens at|only on loopback/,
   'fails the check': /smoke-test\.sh/,
-  hangs: /within|in time|did not/,
+  hangs: /within|in time|did not|does not serve/,
 };
 
 const VAULT_SETTINGS = '/etc/vault.d/vault.hcl';
