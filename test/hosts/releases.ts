@@ -92,7 +92,10 @@ export async function planFlaw(bed: Bed, flaw: Flaw | null): Promise<void> {
   const wrap = (line: string): string =>
     `rm /usr/bin/${product}; cat >/usr/bin/${product} <<'END'\n#!/bin/sh\n[ -z "$INVOCATION_ID" ] || { ${line}\n}\n` +
     `exec /opt/new/${product} "$@"\nEND\nchmod +x /usr/bin/${product}`;
-  const loopback = String.raw`cp ${VAULT_SETTINGS} /etc/good.hcl; sed 's/address = "0.0.0.0:8200"/address = "127.0.0.1:8200"\ncluster_address = "0.0.0.0:8201"/' /etc/good.hcl >${VAULT_SETTINGS}`;
+  const loopback = `cp ${VAULT_SETTINGS} /etc/good.hcl; cat /etc/loopback.hcl >${VAULT_SETTINGS}`;
+  const edit = 's/ address = "0.0.0.0:8200"/ address = "127.0.0.1:8200"\\ncluster_address = "0.0.0.0:8201"/';
+  for (const n of product === 'vault' ? bed.members : [])
+    await bed.root(n, `sed "$1" ${VAULT_SETTINGS} >/etc/loopback.hcl`, edit);
   const scripts: Record<Flaw, string> = {
     'does not start': wrap('echo "panic: the release is broken" >&2; exit 2'),
     'crashes later': wrap('(sleep 12; kill -9 $$) &'),

@@ -1,9 +1,11 @@
 import { Flags, type Interfaces } from '@oclif/core';
 import { whileLocked } from '../../cli/cluster/changes.ts';
 import { liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
+import { hiddenCommand } from '../../cli/flags/join.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { changeFlags, executeFlags } from '../../cli/frame/change-command.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
+import { showWarning } from '../../cli/frame/output-options.ts';
 import { upgradeReportLines } from '../../cli/render/upgrade.ts';
 import {
   type FoundUpgrade,
@@ -28,7 +30,6 @@ import {
   judgeLeaders,
   NoWayBackError,
   planRollBack,
-  rollBackId,
   withLateStarters,
 } from '../../engine/workflows/upgrade/roll-back.ts';
 import { UpgradeJournal } from '../../engine/workflows/upgrade/upgrade-journal.ts';
@@ -115,6 +116,8 @@ prints the restore.`;
         'the upgrade was begun with --hook-restart',
         'Its command is not recorded with the cluster. Give it again, or name a copy of the plan',
       );
+    if (listLackedCommands(back).includes('hook-prepare'))
+      showWarning('The upgrade was begun with --hook-prepare. Give it again, or take its changes back yourself first.');
     if (plan.rollBack?.rebuilds === true && opened.hosts === null)
       throw new UsageError('this rollback rebuilds members on their hosts', 'Name those with --host');
     const events = readEvents(back, records);
@@ -127,7 +130,10 @@ prints the restore.`;
       ]);
     } catch (error) {
       if (!(error instanceof NoWayBackError)) throw error;
-      throw withPartialResult(error, { data: upgradeReport(found.plan, list, earlier), next: restoreOf(plan, opened) });
+      throw withPartialResult(error, {
+        data: upgradeReport(found.plan, list, earlier),
+        next: restoreOf(plan, opened, flags),
+      });
     }
     return this.carryOut({
       ...back,
@@ -156,10 +162,11 @@ prints the restore.`;
 /** The rollback of this upgrade, if somebody has begun it. */
 async function findRollBack(found: FoundUpgrade, { found: { upgrade } }: Records): Promise<FoundUpgrade | null> {
   if (found.plan.rollBack !== undefined) return found;
-  return upgrade?.id === rollBackId(found.plan.planId) ? fromRecord(upgrade) : null;
+  const recorded = await fromRecord(upgrade);
+  return recorded?.plan.rollBack?.planId === found.plan.planId ? recorded : null;
 }
 
-function restoreOf({ snapshot }: UpgradePlan, { hosts, connection }: OpenedCluster): Command[] {
+function restoreOf({ snapshot }: UpgradePlan, { hosts, connection }: OpenedCluster, flags: AbortFlags): Command[] {
   if (snapshot === null) return [];
   if (hosts === null)
     return [
@@ -171,7 +178,8 @@ function restoreOf({ snapshot }: UpgradePlan, { hosts, connection }: OpenedClust
     ];
   const { lab: _lab, endpoint: _endpoint, ...withoutEndpoints } = connection;
   const replace = hosts.hosts.map(({ name }) => name).join();
-  return [command('recover run', [], { snapshot: snapshot.file, replace, ...withoutEndpoints })];
+  const unseal = { 'unseal-command': hiddenCommand(flags['unseal-command']) };
+  return [command('recover run', [], { snapshot: snapshot.file, replace, ...withoutEndpoints, ...unseal })];
 }
 
 /** Returns whether the upgrade had not been aborted before. */

@@ -40,12 +40,19 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { findFault, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { findEarlierFaults, recordedEvents, withoutCommands } from '../../engine/workflows/upgrade/upgrade-record.ts';
+import {
+  findEarlierFaults,
+  findEarlierHistory,
+  recordedEvents,
+  withoutCommands,
+} from '../../engine/workflows/upgrade/upgrade-record.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { checkFinished } from '../../engine/workflows/upgrade/verify-member.ts';
 import { asPlanned } from '../../engine/workflows/upgrade/version-rules.ts';
 import { readMembersAtStart } from '../../engine/workflows/upgrade/waits.ts';
 
 const PLAN_MS = 10_000;
+const CHECK_MS = 600_000;
 
 const FLAGS = {
   to: Flags.string(toFlag),
@@ -127,20 +134,25 @@ fewer than three voters, every restart is an outage, so you must confirm with th
     const recorded = record !== undefined && isAboutCluster(record, list) ? await fromRecord(record) : null;
     // An unfinished rolling restart is another change, because it restarts the members that have this version.
     const isSame = recorded?.plan.to === to && (recorded.plan.from !== to || recorded.plan.only !== undefined);
-    if (isSame && record?.isOpen === true) {
+    // A member may have been replaced since, which takes a new plan.
+    const hasSameMembers = list.members.every(({ id }) => recorded?.plan.members.some((each) => each.id === id));
+    if (isSame && record?.isOpen === true && (hasSameMembers || recorded.plan.rollBack?.rebuilds === true)) {
       // The command line alone says which commands are run.
       const plan = withTurnFlags(withoutCommands(recorded.plan), flags, overrides);
       return this.follow(placed({ ...recorded, plan }), seen, flags);
     }
     const { kind } = opened.cluster;
-    const due = list.members.filter(({ version }) => version === null || asPlanned(kind, version, to) !== to);
-    if (due.length === 0)
-      return alreadyAnswer(
-        to,
-        seen,
-        flags.execute,
-        isSame ? upgradeReport(recorded.plan, list, readEvents(recorded, records)) : null,
-      );
+    const faulty = findEarlierFaults(records, list, []).map(({ member }) => member);
+    const due = list.members.filter(
+      ({ id, version }) => version === null || asPlanned(kind, version, to) !== to || faulty.includes(id),
+    );
+    if (due.length === 0) {
+      const last = isSame ? upgradeReport(recorded.plan, list, readEvents(recorded, records)) : null;
+      // Without hosts, the record of a run that has failed on its last member may be on another machine.
+      if (last === null && opened.hosts === null && flags.execute)
+        await checkFinished(flags.check ?? [], list, to, flags['restart-timeout'] ?? CHECK_MS);
+      return alreadyAnswer(to, seen, flags.execute, last);
+    }
     const timeoutMs = this.globals.timeout ?? PLAN_MS;
     const { plan, findings } = await makePlan(opened, list, {
       to,
@@ -172,7 +184,7 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       throw new RefusedError(
         'aborted',
         'this upgrade was aborted',
-        `Plan again: ${commandText('upgrade plan', [], { to: plan.to, 'hook-restart': plan.hookRestart, ...opened.connection })}`,
+        `Plan again: ${commandText('upgrade plan', [], { to: plan.to, 'hook-prepare': plan.hookPrepare, 'hook-restart': plan.hookRestart, ...repeatChecks({ check: plan.checkCommands, soak: plan.soakMs }), ...opened.connection })}`,
       );
     if (state !== 'done') checkCommands(found, events, flags.to !== undefined);
     const file = isNamed ? found.file : undefined;
@@ -183,7 +195,9 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       events,
       mayBeginAgain: isNamed,
       inherit: (now, own) =>
-        now.found.upgrade?.id === plan.planId && own.length > 0 ? [] : findEarlierFaults(now, list, own),
+        now.found.upgrade?.id === plan.planId && own.length > 0
+          ? []
+          : [...findEarlierHistory(now, list, plan, own), ...findEarlierFaults(now, list, own)],
       flags,
       extent: { oneStep: flags.step === true, mostMembers: flags.members, skipsRehearsal: flags['skip-rehearsal'] },
       describe: (needsConfirmation) => {

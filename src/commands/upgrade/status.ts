@@ -2,10 +2,10 @@ import { findChanges, withChanges } from '../../cli/cluster/changes.ts';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { isOver, upgradeAnswer } from '../../cli/upgrade/answer.ts';
-import { readEvents, withUpgrade } from '../../cli/upgrade/find-upgrade.ts';
+import { listLackedCommands, readEvents, withUpgrade } from '../../cli/upgrade/find-upgrade.ts';
 import { upgradePlanArg } from '../../cli/upgrade/flags.ts';
 import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
-import { command } from '../../engine/model/command.ts';
+import { command, placeholder } from '../../engine/model/command.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -29,7 +29,12 @@ be verified.`;
       refuseOtherCluster(plan, list, cluster);
       const report = upgradeReport(plan, list, readEvents(found, records, found.isNamed));
       const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
-      const run = command('upgrade run', [args.plan], { execute: true, ...typedConnection(flags) });
+      const lacked = Object.fromEntries(listLackedCommands(found).map((flag) => [flag, placeholder('command')]));
+      const run = command('upgrade run', [args.plan], {
+        execute: true,
+        ...typedConnection(flags),
+        ...(lacked as object),
+      });
       const next = isOver(report) || report.state === 'aborted' || others.isRunning ? [] : [run];
       return withChanges(upgradeAnswer(report, plan, list, next, { hasHosts: hosts !== null }), others);
     });

@@ -28,7 +28,8 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
     async function upgradeLine(more = ''): Promise<string> {
       const to = await versionIn(bed(), 'new');
       const turn = `--to ${to} --hook-prepare ./install.sh --check ./smoke-test.sh ${more}`;
-      const run = '--restart-timeout 40s --execute';
+      // Nomad may take in a server that has returned at once only at its next reconciliation, which comes every minute.
+      const run = `--restart-timeout ${product === 'nomad' ? 90 : 40}s --execute`;
       if (product !== 'consul') return `raft-inspector upgrade run ${turn} ${typedFlags(bed())} ${run}`;
       const file = `restart-${(plans += 1)}.yaml`;
       const planned = await type(bed(), `raft-inspector upgrade plan ${turn} ${typedFlags(bed())} -o ${file}`);

@@ -82,10 +82,7 @@ describe('hosts: routine work around upgrades of etcd', function () {
     const odd = ((await findLeader()) % 3) + 1;
     await bed().readAll(odd);
     await bed().stopService(odd);
-    await bed().root(
-      odd,
-      `perl -0777 -pi -e 's/crimson-red/emerald-red/g' /var/lib/etcd/member/snap/db; chown etcd /var/lib/etcd/member/snap/db`,
-    );
+    await bed().root(odd, 'cd /var/lib/etcd/member/snap; sed s/crimson-red/emerald-red/g db >/tmp/db; cat /tmp/db >db');
     await bed().startService(odd);
     await bed().waitHealthy();
     assert.equal((await bed().readAll(odd))['colour'], 'emerald-red');

@@ -94,7 +94,10 @@ async function forecastCluster(
 
 /** Whether the run takes a snapshot. Until the first member is stopped, each run takes a new one. */
 export function needsSnapshot({ from, to, snapshot, rollBack }: UpgradePlan, events: readonly UpgradeEvent[]): boolean {
-  return from !== to && snapshot === null && rollBack === undefined && !events.some(({ event }) => event === 'restart');
+  const isTooLate = events.some(
+    ({ event, cause }) => event === 'restart' || (event === 'snapshot' && cause !== undefined),
+  );
+  return from !== to && snapshot === null && rollBack === undefined && !isTooLate;
 }
 
 function warnOfUntried(plan: UpgradePlan, { hosts, services, journal }: ForecastRequest): Partial<Forecast> {

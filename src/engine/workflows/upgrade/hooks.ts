@@ -3,6 +3,7 @@ import path from 'node:path';
 import type { LiveMember } from '../../live/member-list.ts';
 import type { HookToRun } from '../../operations/change/gate.ts';
 import { type HookCommands, hookEnvironment, HookService } from '../../operations/restart/hook-service.ts';
+import type { MemberHosts } from './member-hosts.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 
@@ -15,22 +16,24 @@ export function hookCommands({ hookRestart, hookPrepare }: UpgradePlan): HookCom
   };
 }
 
-export function hookVariables({ plan, run }: Upgrade, member: Hooked): Record<string, string> {
-  const { from, to, rollBack } = plan;
+export function hookVariables(
+  { from, to, rollBack }: Pick<UpgradePlan, 'from' | 'to' | 'rollBack'>,
+  member: Hooked,
+  hosts?: MemberHosts,
+): Record<string, string> {
   return hookEnvironment(member, {
-    RAFT_INSPECTOR_HOST: run.hosts?.find(member.id)?.host.target ?? '',
+    RAFT_INSPECTOR_HOST: hosts?.find(member.id)?.host.target ?? '',
     RAFT_INSPECTOR_FROM_VERSION: member.version ?? from,
     RAFT_INSPECTOR_TO_VERSION: to,
     RAFT_INSPECTOR_ROLL_BACK: rollBack === undefined ? '' : '1',
   });
 }
 
-export function hooksOf(upgrade: Upgrade, member: Hooked): HookService {
-  const { cluster, plan, run } = upgrade;
+export function hooksOf({ cluster, plan, run }: Upgrade, member: Hooked): HookService {
   return new HookService({
     member,
     commands: hookCommands(plan),
-    env: hookVariables(upgrade, member),
+    env: hookVariables(plan, member, run.hosts),
     stateFile: (verb) => run.journal.hookFile(verb, member.id),
     timeoutMs: run.restartMs,
     cluster,

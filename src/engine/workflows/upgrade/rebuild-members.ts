@@ -12,7 +12,7 @@ import { checkProgram } from './forecast-program.ts';
 import { hookOf, hooksOf } from './hooks.ts';
 import type { Preparation } from './preparation.ts';
 import { forecastRollBack } from './roll-back.ts';
-import { listRemaining } from './upgrade-journal.ts';
+import { attemptOf, listRemaining } from './upgrade-journal.ts';
 import { asPlannedMembers } from './upgrade-plan.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { isTargetVersion } from './version-rules.ts';
@@ -56,14 +56,16 @@ async function rebuild(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   const { journal, hosts, services, gate } = run;
   if (hosts === undefined || services === undefined) throw new Error('a member can be rebuilt only on its host');
   const { id, name } = member;
-  const isSetAside = journal.events.some(({ event, member: own }) => event === 'set-aside' && own === id);
+  const isSetAside = attemptOf(id, journal.events).some(({ event }) => event === 'set-aside');
+  const earlier =
+    journal.events.filter(({ event, member: own }) => event === 'set-aside' && own === id).length - Number(isSetAside);
   // The member is unfinished from here on, and may be missing from the list.
   if (!isSetAside) journal.add({ event: 'fault', member: id, cause: 'earlier-upgrade' });
   if (!isSetAside && plan.hookRestart !== null) await installByRestart(upgrade, member);
   const found = hosts.serverOf(id);
   const server = { ...found, service: startingAnew(found.service) };
   const members = list.members.flatMap((each) => (each.healthy && each.id !== id ? (hosts.find(each.id) ?? []) : []));
-  const changeId = `member-${BigInt(`0x${plan.planId.replaceAll('-', '').slice(0, 12)}`)}`;
+  const changeId = `member-${BigInt(`0x${plan.planId.replaceAll('-', '').slice(0, 12)}`) + BigInt(earlier)}`;
   const joiner = { server, address: member.addresses[0] ?? null };
   const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'running', {
     ...services.startOptions,
@@ -77,10 +79,11 @@ async function rebuild(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   const newId = await rejoin.join();
   const version = memberOf(await cluster.memberList({ timeoutMs: ASK_MS }), newId)?.version ?? null;
   if (version !== null && !isTargetVersion(version, plan)) {
-    // Its new data is that of the wrong version too.
+    // Its new data is that of the wrong version too, so it has to be rebuilt again.
+    journal.addFailure({ event: 'fault', member: id, cause: 'earlier-upgrade' });
     throw new CheckFailedError(
       `${name} runs ${version} after it was rebuilt, not ${plan.to}`,
-      `Make its service start ${plan.to}`,
+      `Make its service start ${plan.to}, then run the same command again`,
     );
   }
   journal.add({ event: 'upgraded', member: id, isObserved: true });

@@ -23,9 +23,10 @@ import { isTargetVersion, upgradeRules } from './version-rules.ts';
 
 const ASK_MS = 5000;
 
-/** Every operator gets the same id, and so continues the same rollback. */
-export function rollBackId(planId: string): string {
-  const hex = crypto.hash('sha256', `roll back ${planId}`);
+/** Every operator gets the same id. A plan file may be run more than once, so it depends on the beginning of this run. */
+function rollBackId(planId: string, events: readonly UpgradeEvent[]): string {
+  const [first = ''] = events.map(({ at }) => at).toSorted();
+  const hex = crypto.hash('sha256', `roll back ${planId} ${first}`);
   return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5');
 }
 
@@ -42,16 +43,22 @@ export function planRollBack(
   const { kind, from, to, planId } = plan;
   const has = (id: string, ...kinds: UpgradeEvent['event'][]): boolean =>
     events.some(({ event, member }) => member === id && kinds.includes(event));
-  const runsNew = (id: string): boolean => from !== to && isTargetVersion(memberOf(list, id)?.version ?? from, plan);
-  const ids = plan.members.map(({ id }) => id);
+  const runsNew = (id: string): boolean =>
+    from !== to && !isTargetVersion(memberOf(list, id)?.version ?? from, { kind, from: to, to: from });
+  // A member that has been replaced since is followed to its address.
+  const members = plan.members.map((planned) => {
+    const now = memberOf(list, planned.id) ?? list.members.find(({ addresses }) => addresses.includes(planned.address));
+    return { ...planned, id: now?.id ?? planned.id, version: now?.version ?? null };
+  });
+  const ids = members.map(({ id }) => id);
   const only = ids.filter((id) => has(id, 'restart', 'upgraded', 'fault') || runsNew(id));
   const rebuilds = hasHosts && from !== to && upgradeRules(kind).wayToReturn(plan, from).by === 'rebuild';
   return {
     ...plan,
-    planId: rollBackId(planId),
+    planId: rollBackId(planId, events),
     from: to,
     to: from,
-    members: plan.members.map((member) => ({ ...member, version: memberOf(list, member.id)?.version ?? null })),
+    members,
     only,
     rollBack: { planId, rebuilds, prepared: ids.filter((id) => has(id, 'prepare') && !only.includes(id)) },
     wayBack: from === to ? plan.wayBack : `open: upgrade to ${to} again, at any time`,
@@ -82,7 +89,8 @@ export function findFaults(
   own: readonly UpgradeEvent[],
 ): NewEvent[] {
   const list = asPlannedMembers(back, listed);
-  const inherited = own.some(({ event }) => event === 'fault') ? [] : inheritFaults(earlier);
+  const isListed = ({ member }: NewEvent): boolean => back.members.some(({ id }) => id === member);
+  const inherited = own.some(({ event }) => event === 'fault') ? [] : inheritFaults(earlier).filter(isListed);
   const isNew = (id: string): boolean => ![...inherited, ...own].some(({ member }) => member === id);
   const down = (back.only ?? []).filter((id) => isNew(id) && memberOf(list, id)?.healthy !== true);
   return [...inherited, ...down.map((member) => ({ event: 'fault', member, cause: 'earlier-upgrade' }) as const)];
@@ -119,7 +127,7 @@ export function judgeLeaders(back: UpgradePlan, list: MemberList, events: readon
   const successor = events.find(({ event }) => event === 'hand-over')?.member;
   if (successor !== undefined)
     throw new NoWayBackError(back, `${nameOf(list, successor)} has led in ${back.from}`, FORWARD);
-  const term = events.find(({ event }) => event === 'restart')?.term;
+  const term = events.find((each) => each.term !== undefined)?.term;
   return term === list.term ? null : `there may have been an election, so a member may have led in ${back.from}`;
 }
 
@@ -153,8 +161,9 @@ export async function forecastRollBack(
 /** Without a leader, a rollback that restarts members begins with the failed ones. One that rebuilds them needs a leader. */
 function findOthersDown(back: UpgradePlan, list: MemberList, left: readonly LiveMember[]): RefusedError[] {
   const advice = 'Start the members that are down, then run the same command again';
+  const orInstall = `${advice}. If they do not run in ${back.from}, install ${back.to} on their hosts first`;
   if (list.leader === null)
-    return back.rollBack?.rebuilds === true ? [new RefusedError('no-leader', 'there is no leader', advice)] : [];
+    return back.rollBack?.rebuilds === true ? [new RefusedError('no-leader', 'there is no leader', orInstall)] : [];
   const down = list.members.filter(({ id, healthy }) => !healthy && !left.some((each) => each.id === id));
   const names = showList(down.map(({ id }) => nameOf(list, id)));
   return down.length === 0

@@ -85,7 +85,7 @@ class Rollout {
       const watchMs = await upgraded.resume(list);
       if (watchMs > 0) return this.waitUntilStable({ watchMs }).then(() => true);
     }
-    const begun = list.members.find((member) => isNew(plan, member, events) && isUnfinished(member, events));
+    const begun = list.members.find((member) => isNew(plan, member, events) && isUnproven(plan, member, events));
     if (begun !== undefined) {
       await awaitRestartCommand(upgrade, begun.id, nameOf(list, begun.id));
       await verifyMember(upgrade, upgraded, { member: begun, list }, {});
@@ -180,6 +180,13 @@ function isNew(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEv
   if (listFaulty(plan, events).includes(member.id)) return false;
   const wasStopped = attemptOf(member.id, events).some(({ event }) => event === 'stopped');
   return isUpgraded(plan, member, events) || (plan.from === plan.to && wasStopped);
+}
+
+/** A member that has the new version from an unknown run has to pass the checks too, because that run may have failed. */
+function isUnproven(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
+  const isChecked = plan.checkCommands !== undefined || plan.soakMs !== undefined;
+  const isRecorded = events.some(({ event, member: id }) => event === 'upgraded' && id === member.id);
+  return isUnfinished(member, events) || (isChecked && plan.only === undefined && !isRecorded);
 }
 
 /** Moves the leadership to a member in the new version, once, where the product allows it. */

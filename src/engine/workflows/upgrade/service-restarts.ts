@@ -30,7 +30,8 @@ export function serviceRestarts(
       async () => (isInstalled ? (program ?? forecastProgram(server, plan)) : undefined),
       () =>
         forecastServer(server, 'restart', { ...options, purpose: 'upgrade', isOnlyMember: plan.members.length === 1 }),
-      async () => (member.healthy ? checkAnswers(server, options) : undefined),
+      // A member that has just failed in the new version may still be called healthy.
+      async () => (member.healthy && plan.rollBack === undefined ? checkAnswers(server, options) : undefined),
     ]);
   };
   return {

@@ -62,7 +62,10 @@ export function isUpgraded(
   events: readonly UpgradeEvent[],
 ): boolean {
   if (findFault(member.id, events) !== undefined) return false;
-  if (plan.only?.includes(member.id) === false) return true;
+  // A host that has the new program installed may start it at any time, also during a rollback.
+  const mayHaveStrayed = plan.rollBack !== undefined && plan.from !== plan.to;
+  if (plan.only?.includes(member.id) === false)
+    return !mayHaveStrayed || member.version === null || isTargetVersion(member.version, plan);
   const isRecorded = restartRecord(plan, member.id, events) !== undefined;
   if (plan.from === plan.to || member.version === null) return isRecorded;
   return isTargetVersion(member.version, plan) && (isRecorded || plan.rollBack === undefined);

@@ -6,7 +6,7 @@ import type { ChangeRecord } from '../../model/change-record.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import type { Intent } from '../../operations/change/change.ts';
 import type { Records } from '../../operations/change/records.ts';
-import { inheritFaults, type NewEvent, UPGRADE_EVENT, type UpgradeEvent } from './upgrade-journal.ts';
+import { inheritFaults, type NewEvent, snapshotOf, UPGRADE_EVENT, type UpgradeEvent } from './upgrade-journal.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from './upgrade-plan.ts';
 
 const COMMAND_FLAGS = ['hook-restart', 'hook-prepare', 'check'] as const;
@@ -63,6 +63,36 @@ export function findEarlierFaults({ found }: Records, list: MemberList, own: rea
   const record = found.upgrade;
   const isBegun = own.some(({ event }) => event === 'restart' || event === 'fault');
   return record === undefined || isBegun || !isAboutCluster(record, list) ? [] : inheritFaults(recordedEvents(record));
+}
+
+/**
+ * What a new plan takes over from an upgrade that has left the cluster between two versions, as when a corrected release
+ * follows a bad one. A snapshot of that cluster would not lead back, and a rollback has to know who has led.
+ */
+export function findEarlierHistory(
+  { found }: Records,
+  list: MemberList,
+  plan: UpgradePlan,
+  own: readonly UpgradeEvent[],
+): NewEvent[] {
+  const record = found.upgrade;
+  const earlier =
+    record && isAboutCluster(record, list) && record.id !== plan.planId ? recordedPlan(record)?.plan : undefined;
+  if (record === undefined || earlier === undefined || plan.from === plan.to || own.length > 0) return [];
+  const isMixed = list.members.some(({ healthy, version }) => !healthy || version !== plan.from);
+  if (!isMixed || (earlier.rollBack === undefined ? earlier.from : earlier.to) !== plan.from) return [];
+  const events = recordedEvents(record);
+  const [snapshot, term] = [snapshotOf(earlier, events), events.find((each) => each.term !== undefined)?.term];
+  const membersWith = (kind: UpgradeEvent['event']) => [
+    ...new Set(events.flatMap(({ event, member }) => (event === kind ? (member ?? []) : []))),
+  ];
+  const prepared = membersWith('prepare').filter((id) => !membersWith('restart').includes(id));
+  return [
+    ...(snapshot === null ? [] : [{ event: 'snapshot', snapshot, cause: 'earlier-upgrade' } as const]),
+    ...(term === undefined ? [] : [{ event: 'run', term } as const]),
+    ...membersWith('hand-over').map((member) => ({ event: 'hand-over', member }) as const),
+    ...prepared.map((member) => ({ event: 'prepare', member }) as const),
+  ];
 }
 
 /** The plan without its commands, and the flags that gave those. Null if it is missing or damaged. */

@@ -52,7 +52,9 @@ export class UpgradedMembers {
     const { events } = run.journal;
     const resumeOne = async (member: LiveMember): Promise<number> => {
       const done = restartRecord(plan, member.id, events);
-      if (done === undefined || this.watched.has(member.id)) return 0;
+      if (this.watched.has(member.id)) return 0;
+      // Somebody else has upgraded it, or a run whose record is out of reach.
+      if (done === undefined) return plan.only === undefined ? this.watch(member, list).then(() => 0) : 0;
       const agoMs = Math.max(0, Date.now() - Date.parse(done.at));
       const presence = await run.watchUpgraded?.(member, list, { agoMs, uptimeMs: 0, process: done.process });
       if (presence === undefined) return 0;

@@ -1,4 +1,5 @@
 // What a member has to show after its restart, before the next one may follow.
+import { CheckFailedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { showList } from '../../model/measure-words.ts';
@@ -42,7 +43,7 @@ export async function verifyMember(
   if (watchMs > 0 || checkCommands.length > 0) await waitUntilStable(upgrade, { upgraded, watchMs, subject: id });
   for (const command of checkCommands) {
     run.progress(`checking ${name}`);
-    const env = hookVariables(upgrade, { id, name, version: plan.from });
+    const env = hookVariables(plan, { id, name, version: plan.from }, run.hosts);
     const { ok, detail } = await operatorCheck(command, { timeoutMs: run.restartMs, env, keepsProfile: true });
     if (ok === true) continue;
     await upgraded.check();
@@ -56,6 +57,23 @@ export async function verifyMember(
     ...(process && { process }),
   });
   run.onDone(name, gapMs ?? null, isObserved);
+}
+
+/** Runs the operator's checks on a cluster that has the version already. @throws {CheckFailedError} */
+export async function checkFinished(
+  commands: readonly string[],
+  list: MemberList,
+  to: string,
+  timeoutMs: number,
+): Promise<void> {
+  for (const member of list.members)
+    for (const command of commands) {
+      const name = nameOf(list, member.id);
+      const env = hookVariables({ from: to, to }, { ...member, name });
+      const { ok, detail } = await operatorCheck(command, { timeoutMs, env, keepsProfile: true });
+      if (ok !== true)
+        throw new CheckFailedError(`all members run ${to}, and for ${name}, ${detail}`, 'Remove the cause');
+    }
 }
 
 /** The addresses that still have to take clients. A member may advertise new ones, and a container may get another address. */

@@ -150,7 +150,7 @@ export function findMissingMember(
   throw new RefusedError(
     'membership-moved',
     'the members have changed since the plan was made',
-    `Compare ${commandText('member list', [], connection)} with the plan, and find out who changed them. Then plan again`,
+    `Compare ${commandText('member list', [], connection)} with the plan, and find out who changed them. Then end it with upgrade abort, and plan again`,
   );
 }
 
