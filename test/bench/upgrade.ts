@@ -1,8 +1,11 @@
-// A rolling restart against a plain loop, on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:upgrade -- [--only etcd,vault] [--rounds 3] [--earlier <built checkout>]
+// A rolling restart against a plain loop and release 0.4.0, on the test bed. See docs/benchmark.md for the method.
+// Usage: npm run bench:upgrade -- [--only etcd,vault] [--rounds 3]
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import os from 'node:os';
+import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { releasedBuild, SALVAGE_RELEASE } from '../helpers/released-build.ts';
 import { type Bed, LAPTOP, startBed, waitFor } from '../hosts/bed/bed.ts';
 import { type, typedFlags, type Upgradable, whileWriting } from '../hosts/releases.ts';
 
@@ -10,7 +13,6 @@ const { values: options } = parseArgs({
   options: {
     only: { type: 'string', default: 'etcd,consul,nomad,vault' },
     rounds: { type: 'string', default: '3' },
-    earlier: { type: 'string' },
   },
 });
 
@@ -42,11 +44,14 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]!;
 }
 
-const { earlier } = options;
+const built = releasedBuild(SALVAGE_RELEASE);
+if ('missing' in built) throw new Error(built.missing);
+const earlier = path.resolve(built.bin, '../..');
+fs.chmodSync(earlier, 0o755);
 const WAYS: Record<string, (bed: Bed) => Promise<() => Promise<void>>> = {
   'plain loop': plainLoop,
   'upgrade run': (bed) => withTool(bed, 'raft-inspector'),
-  ...(earlier !== undefined && { earlier: (bed: Bed) => withTool(bed, 'node /opt/earlier/bin/run.js') }),
+  'release 0.4.0': (bed) => withTool(bed, `node /opt/earlier/${path.relative(earlier, built.bin)}`),
 };
 
 console.log(
@@ -56,7 +61,7 @@ console.log('| product | way | time | longest pause | failed writes | lost write
 for (const product of options.only.split(',') as Upgradable[]) {
   const bed = await startBed({
     product,
-    customize: (disk, n) => (n === LAPTOP && earlier !== undefined ? disk.share(earlier, '/opt/earlier') : undefined),
+    customize: (disk, n) => (n === LAPTOP ? disk.share(earlier, '/opt/earlier') : undefined),
   });
   const rows: { way: string; seconds: number; longestPauseMs: number; failed: number; lost: number }[] = [];
   for (let round = 0; round < Number(options.rounds); round++)

@@ -136,7 +136,7 @@ describe('live: a rolling upgrade of etcd', function () {
     assert.match(half.data.wayBack, /^open/);
     const aborted = await upgrade('abort', 'up.yaml', '--execute');
     assert.equal(aborted.data.state, 'aborted');
-    assert.match(aborted.next[0] ?? '', /^raft-inspector upgrade plan --to 3\.4\.23 --hook-restart /);
+    assert.match(aborted.next[0] ?? '', /^raft-inspector upgrade abort up\.yaml --roll-back/);
     assert.match(messageOf(await upgrade('run', 'up.yaml', '--execute')), /^aborted/);
 
     assert.equal((await plan(OLD, '3.4', 'back.yaml')).exit.code, 0);

@@ -39,7 +39,7 @@ import type { Records } from '../../engine/operations/change/records.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { findFault, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { type UpgradePlan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import {
   findEarlierFaults,
   findEarlierHistory,
@@ -123,20 +123,14 @@ fewer than three voters, every restart is an outage, so you must confirm with th
 
   /** Continues the unfinished upgrade to this version, or plans a new one. */
   private async reach(asked: string, opened: OpenedCluster, flags: RunFlags, overrides: readonly string[]) {
-    const onHosts = opened.hosts && (await recordsOf(opened, null));
-    const last = onHosts?.found.upgrade;
-    const list = await readMembers(opened, last?.isOpen === true ? recordedEvents(last) : [], flags);
-    const records = onHosts ?? (await recordsOf(opened, list));
+    const { list, records } = await readStanding(opened, flags);
     const record = records.found.upgrade;
     const to = wantedVersion(list, asked);
     const seen = { opened, list, records };
     const placed = (found: FoundUpgrade): FoundUpgrade => ({ ...found, file: flags.output ?? found.file });
     const recorded = record !== undefined && isAboutCluster(record, list) ? await fromRecord(record) : null;
-    // An unfinished rolling restart is another change, because it restarts the members that have this version.
-    const isSame = recorded?.plan.to === to && (recorded.plan.from !== to || recorded.plan.only !== undefined);
-    // A member may have been replaced since, which takes a new plan.
-    const hasSameMembers = list.members.every(({ id }) => recorded?.plan.members.some((each) => each.id === id));
-    if (isSame && record?.isOpen === true && (hasSameMembers || recorded.plan.rollBack?.rebuilds === true)) {
+    const isSame = recorded !== null && leadsTo(recorded.plan, to);
+    if (isSame && record?.isOpen === true && hasMembersOf(recorded.plan, list)) {
       // The command line alone says which commands are run.
       const plan = withTurnFlags(withoutCommands(recorded.plan), flags, overrides);
       return this.follow(placed({ ...recorded, plan }), seen, flags);
@@ -219,6 +213,24 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       }),
     });
   }
+}
+
+/** A rolling restart is another change, because it restarts the members that have this version. */
+function leadsTo({ from, to, only }: UpgradePlan, version: string): boolean {
+  return to === version && (from !== version || only !== undefined);
+}
+
+/** A member that has been replaced since takes a new plan, unless this one has rebuilt it. */
+function hasMembersOf({ members, rollBack }: UpgradePlan, list: MemberList): boolean {
+  return rollBack?.rebuilds === true || list.members.every(({ id }) => members.some((each) => each.id === id));
+}
+
+/** The hosts show first whether a restart is under way, during which the members may not answer. */
+async function readStanding(opened: OpenedCluster, flags: RunFlags): Promise<{ list: MemberList; records: Records }> {
+  const onHosts = opened.hosts && (await recordsOf(opened, null));
+  const last = onHosts?.found.upgrade;
+  const list = await readMembers(opened, last?.isOpen === true ? recordedEvents(last) : [], flags);
+  return { list, records: onHosts ?? (await recordsOf(opened, list)) };
 }
 
 async function readMembers({ cluster }: OpenedCluster, events: readonly UpgradeEvent[], { execute }: RunFlags) {

@@ -10,12 +10,16 @@ import {
   planRollBack,
   withLateStarters,
 } from '../../../../src/engine/workflows/upgrade/roll-back.ts';
-import { listRemaining, type NewEvent } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
+import { listRemaining, type NewEvent, snapshotOf } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import { planUpgrade } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { describeUpgrade, findEarlierHistory } from '../../../../src/engine/workflows/upgrade/upgrade-record.ts';
+import { needsSnapshot } from '../../../../src/engine/workflows/upgrade/forecast-upgrade.ts';
+import type { Records } from '../../../../src/engine/operations/change/records.ts';
 import { listExpected } from '../../../../src/engine/workflows/upgrade/verify-member.ts';
 import { FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 
 const [OLD, NEW] = ['1.19.0', '1.21.4'];
+const PLAN_ID = '5f0c1c7e-3b8a-4c55-9d52-0d6f3a1b2c4d';
 const DOWN = { healthy: false, version: null };
 
 /** n1 leads, unless another member is said to. */
@@ -25,10 +29,11 @@ function cluster(changes: Record<string, Partial<LiveMember>> = {}) {
 
 function upgrade(kind: ClusterKind = 'vault') {
   const facts = { createdAt: '', tool: '', snapshot: null, overrides: [], connection: {}, hookRestart: null };
-  return planUpgrade(cluster(), { ...facts, kind, planId: 'plan', to: NEW });
+  return planUpgrade(cluster(), { ...facts, kind, planId: PLAN_ID, to: NEW });
 }
 
-const stamped = (...events: NewEvent[]) => events.map((each) => ({ ...each, planId: 'plan', at: '' }));
+const stamped = (...events: NewEvent[]) =>
+  events.map((each) => ({ ...each, planId: 'plan', at: '2027-01-01T00:00:00Z' }));
 const upgraded = (id: string): NewEvent[] => [
   { event: 'restart', member: id, term: cluster().term },
   { event: 'upgraded', member: id },
@@ -45,7 +50,7 @@ describe('the rollback of an upgrade', () => {
       listRemaining(back, list, faults).map(({ id }) => id),
       ['n3', 'n2'],
     );
-    assert.deepEqual([back.to, back.rollBack], [OLD, { planId: 'plan', rebuilds: true, prepared: ['n1'] }]);
+    assert.deepEqual([back.to, back.rollBack], [OLD, { planId: PLAN_ID, rebuilds: true, prepared: ['n1'] }]);
   });
 
   it('does not wait for an upgraded member that has crashed since', () => {
@@ -56,6 +61,24 @@ describe('the rollback of an upgrade', () => {
   it('takes in a member whose host has started the installed version by itself', () => {
     assert.deepEqual(withLateStarters(back, list).only, ['n2', 'n3']);
     assert.deepEqual(withLateStarters(back, cluster({ n1: { version: NEW } })).only, ['n2', 'n3', 'n1']);
+  });
+
+  it('is not over while a member runs any other version', () => {
+    const done = stamped(...upgraded('n2'), ...upgraded('n3'));
+    assert.deepEqual(listRemaining(back, cluster(), done), []);
+    assert.equal(listRemaining(back, cluster({ n1: { version: '1.20.0' } }), done)[0]?.id, 'n1');
+  });
+
+  it('keeps its snapshot and its knowledge of leaders when a corrected release follows a bad one', () => {
+    const snapshot = { file: 'n1:/snapshot', bytes: 1, sha256: '', takenAt: null };
+    const journal = stamped({ event: 'snapshot', snapshot }, ...upgraded('n2'), { event: 'hand-over', member: 'n2' });
+    const { update, ...intent } = describeUpgrade(upgrade(), journal);
+    const records = { found: { upgrade: { ...intent, ...update?.() } } } as unknown as Records;
+    const next = { ...upgrade(), planId: 'second', to: '1.21.5' };
+    const inherited = stamped(...findEarlierHistory(records, list, next, []));
+    assert.deepEqual([snapshotOf(next, inherited), needsSnapshot(next, inherited)], [snapshot, false]);
+    assert.throws(() => judgeLeaders(planRollBack(next, list, inherited, true), list, inherited), /n2 has led/);
+    assert.deepEqual(findEarlierHistory(records, cluster(), next, []), []);
   });
 
   it('is refused once the new version leads or has led, and doubted after an election', async () => {
