@@ -49,7 +49,7 @@ describe('live: a rolling upgrade between versions', function () {
       if (product === 'vault') {
         await cli('upgrade', 'run', file, '--execute', '--step', '--json');
         const back = await run('upgrade', 'plan', '--to', from, ...words, '-o', path.join(root, 'back.json'));
-        assert.match(JSON.stringify(back), /the way back from \S+ is closed once an upgraded node was active/);
+        assert.match(JSON.stringify(back), /may not work on the data of .* upgrade abort --roll-back/);
       }
       const { state, members, wayBack, longestGapMs } = await run<UpgradeReport>('upgrade', 'run', file, '--execute');
       assert.equal(state, 'done');

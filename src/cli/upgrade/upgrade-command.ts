@@ -1,6 +1,7 @@
 // The base of the commands that restart members by a plan: `upgrade run`, and `upgrade abort --roll-back`.
 import { createInterface, type Interface } from 'node:readline';
 import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
+import { findTrouble } from '../../engine/live/cluster-checks.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { type Command, command } from '../../engine/model/command.ts';
@@ -78,7 +79,8 @@ export interface UpgradeRequest extends FoundUpgrade {
 }
 
 type Means = Pick<UpgradeRun, 'hosts' | 'services' | 'refuseStops' | 'restartMs' | 'connection'>;
-type Prepared = UpgradeRequest & ReturnType<UpgradeRequest['describe']> & { means: Means; shown: UpgradeReport };
+type Prepared = UpgradeRequest &
+  ReturnType<UpgradeRequest['describe']> & { means: Means; shown: UpgradeReport; healthyAtMs: number | undefined };
 
 export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
   protected override readonly stepwiseFlag: string = 'execute';
@@ -87,6 +89,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
   protected async carryOut(request: UpgradeRequest): Promise<Answer<UpgradeReport>> {
     const { plan, opened, list, records, flags } = request;
     const { isLab, hosts } = opened;
+    const healthyAtMs = findTrouble(list) === null ? REAL_CLOCK.nowMs() : undefined;
     const inherited = request
       .inherit(records, request.events)
       .map((each) => ({ ...each, planId: plan.planId, at: '' }));
@@ -97,7 +100,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
     const outage = voters < 3 ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
     const severe = isOver(shown) ? null : (outage ?? request.doubt ?? null);
     const means = await this.openMeans(request);
-    const prepared = { ...request, ...request.describe(severe !== null && !isLab), events, means, shown };
+    const prepared = { ...request, ...request.describe(severe !== null && !isLab), events, means, shown, healthyAtMs };
     const preview = (style: Style) => upgradeReportLines(shown, plan, style, { hasHosts: hosts !== null });
     const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
     if (consent === 'preview') {
@@ -178,7 +181,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
   }
 
   private async restartMembers(
-    { plan, opened, means, extent }: Prepared,
+    { plan, opened, means, extent, healthyAtMs }: Prepared,
     { journal, gate, share }: Required<Pick<UpgradeRun, 'journal' | 'gate' | 'share'>>,
     onForecast: (forecast: Forecast) => void,
   ): Promise<void> {
@@ -195,6 +198,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
         journal,
         gate,
         share,
+        healthyAtMs,
         settleMs: this.globals.timeout ?? SETTLE_MS,
         onForecast: (forecast) => {
           onForecast(forecast);

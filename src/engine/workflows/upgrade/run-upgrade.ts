@@ -49,10 +49,12 @@ class Rollout {
   private hasPassedNoReturn = false;
   /** Set after the gate has found a member that only seemed healthy. */
   private isWary = false;
+  private healthyAtMs: number | undefined;
 
   constructor(private readonly upgrade: Upgrade) {
     this.preparation = new Preparation(upgrade);
     this.upgraded = new UpgradedMembers(upgrade);
+    this.healthyAtMs = upgrade.run.healthyAtMs;
   }
 
   async restartMembers(): Promise<void> {
@@ -153,6 +155,7 @@ class Rollout {
       return null;
     });
     this.isWary = outcome === null;
+    if (outcome !== null) this.healthyAtMs = upgrade.run.nowMs();
     if (outcome !== null) await verifyMember(upgrade, upgraded, { member, list }, outcome);
     return outcome !== null;
   }
@@ -171,7 +174,9 @@ class Rollout {
       const movesLeader = next?.isLeader === true && cluster.choosesLeader !== false;
       return this.isWary || next === undefined || movesLeader;
     };
-    return waitUntilStable(this.upgrade, { upgraded: this.upgraded, confirms, ...options });
+    const { upgraded, healthyAtMs } = this;
+    this.healthyAtMs = undefined;
+    return waitUntilStable(this.upgrade, { upgraded, confirms, healthyAtMs, ...options });
   }
 }
 

@@ -22,6 +22,8 @@ import { confirmOtherVoters } from '../../live/confirm-voters.ts';
 const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
+/** A look at a slow cluster takes as long as this, too. */
+const UNWATCHED_MS = 2000;
 
 export interface StableOptions {
   /** The last thing that the upgrade did. */
@@ -30,6 +32,8 @@ export interface StableOptions {
   readonly repair?: (list: MemberList | null) => Promise<boolean>;
   /** The members whose unasked restart ends the wait. */
   readonly upgraded?: UpgradedMembers;
+  /** When all members were last seen healthy. A short time since then counts towards the wait. */
+  readonly healthyAtMs?: number | undefined;
   /** How long the cluster is watched at least. */
   readonly watchMs?: number;
   /** A faulty member that has been restarted, and has to be healthy like the others. */
@@ -49,8 +53,8 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
   const excused = listFaulty(plan, run.journal.events).filter((id) => id !== subject);
   const others = { ...plan, members: plan.members.filter(({ id }) => !excused.includes(id)) };
-  let since = run.nowMs();
-  const watchedUntil = since + watchMs;
+  const watchedUntil = run.nowMs() + watchMs;
+  let since = Math.max(options.healthyAtMs ?? run.nowMs(), run.nowMs() - UNWATCHED_MS);
   let term: number | null = null;
   let trouble: string | null = null;
   let unconfirmed: string | null = null;
@@ -80,7 +84,7 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
     return null;
   };
   const list = await waitUntil(readIfStable, { timeoutMs: watchMs + run.settleMs, clock: run });
-  if (list === 'repaired') return waitUntilStable(upgrade, options);
+  if (list === 'repaired') return waitUntilStable(upgrade, { ...options, healthyAtMs: undefined });
   if (list !== null) return list;
   throw refuseUnsettled(trouble ?? unconfirmed ?? 'the leader keeps changing');
 }

@@ -34,6 +34,13 @@ export function followRecord(records: Records, local: RunJournal, options: RunOp
   const run = readRecordedRun(records);
   if (run === null) return NOTHING;
   if ('doubt' in run) return local.isOpen ? NOTHING : unknownRun(run.doubt);
+  // To continue one of two runs that know nothing of each other would make the other one's cluster the old one.
+  const { recovery: rival } = records.doubts;
+  if (rival !== undefined) {
+    const notice =
+      'Two recoveries are unfinished. This continues yours. To choose between them, add --case <new directory>.';
+    return { ...unknownRun(rival), notices: local.isOpen ? [notice] : [] };
+  }
   const localId = runIdOf(local.recorded);
   const isOther = local.isUnfinished && localId !== run.runId;
   const isOvertaken = isOther && run.replaces.includes(localId ?? '');
@@ -41,9 +48,7 @@ export function followRecord(records: Records, local: RunJournal, options: RunOp
   const isLater = (local.lines[0]?.at ?? '') > (run.lines[0]?.at ?? '');
   if (isOther && !isOvertaken && (isLater || !run.isUnfinished)) return NOTHING;
 
-  const found = followRun(run, records, local, options);
-  const { recovery: rival } = records.doubts;
-  const followed = rival === undefined ? found : { ...found, earlierLoss: unknownRun(rival).earlierLoss };
+  const followed = followRun(run, records, local, options);
   if (!isOvertaken) return followed;
   const closed = `The unfinished run in ${local.caseDir} is closed, because ${operatorsOf(run)} has made another one since.`;
   const elsewhere =
