@@ -22,6 +22,7 @@ import { confirmOtherVoters } from '../../live/confirm-voters.ts';
 const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
+const LOOK_EVERY_MS = 300;
 /** A look at a slow cluster takes as long as this, too. */
 const UNWATCHED_MS = 2000;
 
@@ -67,7 +68,10 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
       term = list.term;
       const counted = withoutMembers(list, excused);
       trouble = findMissingMember(counted, others, run.connection) ?? findTrouble(counted);
-      if (trouble === null && run.nowMs() >= Math.max(since + stableMs, watchedUntil)) {
+      const leftMs = Math.max(since + stableMs, watchedUntil) - run.nowMs();
+      if (trouble === null && leftMs < LOOK_EVERY_MS) {
+        // The next look would come later than the end of the wait.
+        if (leftMs > 0) await run.pause(leftMs);
         if (confirms?.(list) === false) return list;
         list = await confirmOtherVoters(cluster, list, list.leader, { timeoutMs: LIST_MS, mayWrite: true });
         trouble = unconfirmed = findTrouble(withoutMembers(list, excused));
@@ -83,7 +87,11 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
     if (run.nowMs() < watchedUntil + run.settleMs) run.progress(trouble ?? describeWatch(watchedUntil - run.nowMs()));
     return null;
   };
-  const list = await waitUntil(readIfStable, { timeoutMs: watchMs + run.settleMs, clock: run });
+  const list = await waitUntil(readIfStable, {
+    timeoutMs: watchMs + run.settleMs,
+    intervalMs: LOOK_EVERY_MS,
+    clock: run,
+  });
   if (list === 'repaired') return waitUntilStable(upgrade, { ...options, healthyAtMs: undefined });
   if (list !== null) return list;
   throw refuseUnsettled(trouble ?? unconfirmed ?? 'the leader keeps changing');
