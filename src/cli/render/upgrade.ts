@@ -127,6 +127,11 @@ function describeStanding(
   const done = members.filter(({ isDone }) => isDone).length;
   const count = `${done < members.length ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
   if (isAborting) return ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`];
+  if (report.state === 'preview' && plan.rollBack !== undefined)
+    return [
+      'PREVIEW',
+      `${describeVersionChange(plan)} for ${counted(members.length - done, 'member')}, nothing changed`,
+    ];
   const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
   const hasStopped = findings.some(({ rule }) => rule === 'upgrade-stopped');
   return [hasStopped ? 'STOPPED' : showState(report), `${describeVersionChange(plan)}: ${count}${gap}`];

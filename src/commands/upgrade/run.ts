@@ -32,7 +32,7 @@ import { UpgradeCommand } from '../../cli/upgrade/upgrade-command.ts';
 import { isAboutCluster } from '../../engine/cluster/changes.ts';
 import { RefusedError, UsageError } from '../../engine/errors.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
-import type { MemberList } from '../../engine/live/member-list.ts';
+import type { LiveMember, MemberList } from '../../engine/live/member-list.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { showList } from '../../engine/model/measure-words.ts';
 import type { Records } from '../../engine/operations/change/records.ts';
@@ -157,11 +157,7 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       timeoutMs,
     });
     for (const { message } of findings) showWarning(message);
-    return this.follow(
-      placed(withoutFile(plan.from === to ? { ...plan, only: due.map(({ id }) => id) } : plan)),
-      seen,
-      flags,
-    );
+    return this.follow(placed(withoutFile(withScope(plan, due, isSame ? recorded.plan : null))), seen, flags);
   }
 
   private follow(
@@ -218,6 +214,17 @@ fewer than three voters, every restart is an outage, so you must confirm with th
 /** A rolling restart is another change, because it restarts the members that have this version. */
 function leadsTo({ from, to, only }: UpgradePlan, version: string): boolean {
   return to === version && (from !== version || only !== undefined);
+}
+
+/**
+ * Every member may have the version although one has failed in it. The new plan then keeps the way back of the last one.
+ * @param last The recorded plan, if it leads to the same version.
+ */
+function withScope(plan: UpgradePlan, due: readonly LiveMember[], last: UpgradePlan | null): UpgradePlan {
+  if (plan.from !== plan.to) return plan;
+  if (last !== null && last.from !== last.to && last.rollBack === undefined)
+    return { ...plan, from: last.from, wayBack: last.wayBack };
+  return { ...plan, only: due.map(({ id }) => id) };
 }
 
 /** A member that has been replaced since takes a new plan, unless this one has rebuilt it. */

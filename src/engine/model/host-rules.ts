@@ -123,7 +123,7 @@ export interface SettingsTrial {
     settings: ReadonlyMap<string, string>,
   ): { readonly args: readonly string[]; readonly environment?: Readonly<Record<string, string | null>> } | null;
   /** What it prints once it has accepted them, and if it rejects them. Any other end says nothing about the settings. */
-  readonly accepted: string;
+  readonly accepted: readonly string[];
   readonly rejected: readonly string[];
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { ROOT } from '../../helpers/cli.ts';
+import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { useBed, waitFor } from '../bed/bed.ts';
 import { bedWithReleases, listPids, planFlaw, previewAndExecute, type, typedFlags, versionIn } from '../releases.ts';
@@ -113,6 +114,35 @@ describe('hosts: routine work around upgrades of etcd', function () {
     assert.deepEqual(await listPids(bed()), pids);
     assert.match(await play('ansible-serial.yml'), /(?:ok=2 +changed=1 +unreachable=0 +failed=0.*){3}/s);
     await bed().waitHealthy();
+  });
+});
+
+describe('hosts: a patch of etcd whose check fails on the last member', function () {
+  this.timeout(600_000);
+  const bed = useBed({
+    product: 'etcd',
+    electionMs: 500,
+    customize: (disk) => disk.share(etcdBinaries('sid'), '/opt/new'),
+  });
+
+  it('is not called done after an abort, and can still be rolled back', async () => {
+    const [from, to] = [/\d+\.\d+\.\d+/.exec(await bed().root(1, 'etcd --version'))![0], await versionIn(bed(), 'new')];
+    const old = (await bed().root(1, 'readlink /usr/bin/etcd')).trim();
+    const hook = `--hook-prepare 'ssh $RAFT_INSPECTOR_HOST sudo ln -sfn $([ $RAFT_INSPECTOR_ROLL_BACK ] && echo ${old} || echo /opt/new/etcd) /usr/bin/etcd'`;
+    const run = `raft-inspector upgrade run --to ${to} ${typedFlags(bed())} ${hook} --check 'echo >>calls; [ $(wc -l <calls) -lt 3 ]' --execute`;
+    const first = await type(bed(), run);
+    assert.deepEqual([first.code, first.data.members.map(({ version }) => version)], [8, [to, to, to]], first.said);
+    assert.equal((await type(bed(), `raft-inspector upgrade abort ${typedFlags(bed())} --execute`)).code, 0);
+    const again = await type(bed(), run);
+    assert.deepEqual([again.code, again.data.snapshot], [8, first.data.snapshot], again.said);
+    const back = await previewAndExecute(
+      bed(),
+      again.next.find((each) => each.includes('--roll-back')),
+    );
+    assert.deepEqual(
+      back.data.members.map(({ version }) => version),
+      [from, from, from],
+    );
   });
 });
 

@@ -50,7 +50,7 @@ export async function trySettings(server: HostServer): Promise<Verdict> {
     printable(hideSecrets(shown.join(' ').replaceAll(/\s+/g, ' ').trim()).slice(0, SHOWN_CHARS));
   // A list of errors follows the line that announces it.
   if (at !== -1) return failed(quote(lines.slice(at, lines[at]?.endsWith(':') === true ? at + 3 : at + 1)));
-  if (result.stdout.includes(trial.accepted)) return passed('');
+  if (trial.accepted.some((mark) => result.stdout.includes(mark))) return passed('');
   if (result.stdout.startsWith('skipped\t')) return unproven(reasonIn(result, host.name));
   return unproven(`its check on ${host.name} gave no verdict (${quote(lines.slice(-1)) || 'it printed nothing'})`);
 }

@@ -97,7 +97,7 @@ const server: ServerProfile = {
           environment: { ETCD_DATA_DIR: null, ETCD_LOG_OUTPUTS: null, ETCD_ENABLE_LOG_ROTATION: null },
         };
       },
-      accepted: 'not a directory',
+      accepted: ['not a directory', 'error listing data dir'],
       rejected: ['flag provided but not defined', 'failed to verify flags', 'error verifying flags', 'invalid value'],
     },
     inFile(name, value) {

@@ -63,7 +63,7 @@ const consul: ServerProfile = {
     settingsTrial: {
       variables: /^CONSUL_/,
       start: (_flags, files) => ({ args: ['validate', ...files] }),
-      accepted: 'Configuration is valid',
+      accepted: ['Configuration is valid'],
       rejected: ['failed to parse', 'invalid config key', 'Error parsing'],
     },
   },
@@ -99,7 +99,7 @@ const nomad: ServerProfile = {
     settingsTrial: {
       variables: /^NOMAD_/,
       start: (_flags, files) => ({ args: ['config', 'validate', ...files] }),
-      accepted: 'Configuration is valid',
+      accepted: ['Configuration is valid'],
       rejected: ['rror loading'],
     },
   },
@@ -155,7 +155,7 @@ const vault: ServerProfile = {
               environment: { VAULT_RAFT_PATH: NO_DIRECTORY, BAO_RAFT_PATH: NO_DIRECTORY },
             }
           : null,
-      accepted: 'Error initializing storage',
+      accepted: ['Error initializing storage'],
       rejected: ['rror loading configuration', 'disable_mlock must be configured'],
     },
   },

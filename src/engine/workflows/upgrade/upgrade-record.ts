@@ -1,14 +1,15 @@
 // The plan and the journal of an upgrade are also in its record, so that it can be continued from another directory.
 import { z } from 'zod';
 import { isAboutCluster } from '../../cluster/changes.ts';
-import type { MemberList } from '../../live/member-list.ts';
+import { type MemberList, memberOf } from '../../live/member-list.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import type { Intent } from '../../operations/change/change.ts';
 import type { Records } from '../../operations/change/records.ts';
 import { inheritFaults, type NewEvent, snapshotOf, UPGRADE_EVENT, type UpgradeEvent } from './upgrade-journal.ts';
-import { UPGRADE_PLAN, type UpgradePlan } from './upgrade-plan.ts';
+import { UPGRADE_PLAN, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
 
+const RENEW_SNAPSHOT_MS = 3_600_000;
 const COMMAND_FLAGS = ['hook-restart', 'hook-prepare', 'check'] as const;
 export type CommandFlag = (typeof COMMAND_FLAGS)[number];
 
@@ -87,12 +88,19 @@ export function findEarlierHistory(
     ...new Set(events.flatMap(({ event, member }) => (event === kind ? (member ?? []) : []))),
   ];
   const prepared = membersWith('prepare').filter((id) => !membersWith('restart').includes(id));
+  const isRenewed = membersWith('hand-over').length === 0 && isWorthRenewing(snapshot, list, plan.from);
   return [
-    ...(snapshot === null ? [] : [{ event: 'snapshot', snapshot, cause: 'earlier-upgrade' } as const]),
+    ...(snapshot === null || isRenewed ? [] : [{ event: 'snapshot', snapshot, cause: 'earlier-upgrade' } as const]),
     ...(term === undefined ? [] : [{ event: 'run', term } as const]),
     ...membersWith('hand-over').map((member) => ({ event: 'hand-over', member }) as const),
     ...prepared.map((member) => ({ event: 'prepare', member }) as const),
   ];
+}
+
+/** A leader of the old version can still give a snapshot that leads back, and that loses less. */
+function isWorthRenewing(snapshot: UpgradeSnapshot | null, list: MemberList, from: string): boolean {
+  const ageMs = Date.now() - Date.parse(snapshot?.takenAt ?? '');
+  return ageMs > RENEW_SNAPSHOT_MS && memberOf(list, list.leader ?? '')?.version === from;
 }
 
 /** The plan without its commands, and the flags that gave those. Null if it is missing or damaged. */

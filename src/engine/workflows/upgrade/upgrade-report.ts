@@ -103,15 +103,11 @@ export function upgradeReport(
     ...(finishedAt !== undefined && { finishedAt }),
     ...(snapshot !== null && { snapshot }),
     wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
-    ...judgeStopping(list, plan, done),
+    ...judgeStopping(list, plan),
   };
 }
 
-function judgeStopping(
-  list: MemberList,
-  { from, to, members }: UpgradePlan,
-  done: number,
-): Pick<UpgradeReport, 'safeToStop' | 'isSafeToStop'> {
+function judgeStopping(list: MemberList, { members }: UpgradePlan): Pick<UpgradeReport, 'safeToStop' | 'isSafeToStop'> {
   const unsafe = (why: string) => ({ safeToStop: `no: ${why}`, isSafeToStop: false });
   const gone = members.find(({ id }) => memberOf(list, id) === undefined);
   if (gone !== undefined) return unsafe(`${gone.name} is not a member now`);
@@ -120,7 +116,7 @@ function judgeStopping(
   const { failuresTolerated } = toleranceOf(list.members);
   const margin = failuresTolerated === 0 ? 'no member may fail' : `${failuresTolerated} may fail`;
   const safeToStop =
-    done === 0 || done === members.length || from === to
+    new Set(list.members.flatMap(({ version }) => version ?? [])).size < 2
       ? `safe, ${margin}`
       : `safe for some hours, ${margin}; mixed versions are only meant for the duration of an upgrade`;
   return { safeToStop, isSafeToStop: true };
