@@ -281,7 +281,8 @@ async function answerFailure(
   found: Pick<UpgradeReport, 'forecast' | 'changed'>,
 ): Promise<Answer<UpgradeReport>> {
   const has = (kind: UpgradeEvent['event']): boolean => journal.events.some(({ event }) => event === kind);
-  const isTouched = has('restart') || (has('prepare') && !(error instanceof RefusedError));
+  const hasFault = journal.events.some(({ event, cause }) => event === 'fault' && cause !== 'earlier-upgrade');
+  const isTouched = has('restart') || hasFault || (has('prepare') && !(error instanceof RefusedError));
   const ways = [again, ...(back === undefined ? [] : [back])];
   if (!isTouched || (isLockRefusal(error) && found.changed !== true)) {
     const next = has('prepare') && !isLockRefusal(error) ? [...error.next, ...ways] : error.next;

@@ -29,12 +29,16 @@ be verified.`;
       refuseOtherCluster(plan, list, cluster);
       const report = upgradeReport(plan, list, readEvents(found, records, found.isNamed));
       const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
-      const lacked = Object.fromEntries(listLackedCommands(found).map((flag) => [flag, placeholder('command')]));
-      const run = command('upgrade run', [args.plan], {
-        execute: true,
-        ...typedConnection(flags),
-        ...(lacked as object),
-      });
+      const lacked = Object.fromEntries(
+        listLackedCommands(found)
+          .filter((flag) => flag !== 'check' || plan.rollBack === undefined)
+          .map((flag) => [flag, placeholder('command')]),
+      );
+      const again = { execute: true, ...typedConnection(flags), ...(lacked as object) } as const;
+      const run =
+        plan.rollBack === undefined
+          ? command('upgrade run', [args.plan], again)
+          : command('upgrade abort', [], { 'roll-back': true, ...again });
       const next = isOver(report) || report.state === 'aborted' || others.isRunning ? [] : [run];
       return withChanges(upgradeAnswer(report, plan, list, next, { hasHosts: hosts !== null }), others);
     });

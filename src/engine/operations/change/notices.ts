@@ -104,6 +104,7 @@ function describeUnfinished(record: ChangeRecord, onward: Command | null): Findi
 /** The hosts are those that this operator has named. A record never chooses them, or any flag. */
 function continuation(record: ChangeRecord, { places }: Records, connection: ConnectionFlags): Command | null {
   const [first, second, third] = record.args;
+  if (record.command === 'upgrade abort') return command('upgrade abort', [], { 'roll-back': true, ...connection });
   if (record.kind === 'upgrade') return 'plan' in record.files ? command('upgrade run', [], connection) : null;
   if (record.kind !== 'member') {
     const { lab: _lab, ...hosts } = connection;

@@ -5,6 +5,7 @@ import { CheckFailedError, RefusedError } from '../../errors.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { isTransient, resultOrError } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberOf } from '../../live/member-list.ts';
+import { mergeForecasts } from '../../model/forecast.ts';
 import { Rejoin } from '../../operations/rejoin/rejoin.ts';
 import { startingAnew } from '../../sites/services/service.ts';
 import { retry } from '../../system/wait.ts';
@@ -76,6 +77,11 @@ async function rebuild(upgrade: Upgrade, member: LiveMember, list: MemberList): 
   journal.add({ event: 'restart', member: id });
   await rejoin.setAside();
   if (!isSetAside) journal.add({ event: 'set-aside', member: id });
+  const { keptIn } = rejoin.outcome;
+  if (keptIn !== null)
+    run.onForecast?.(
+      mergeForecasts([{ warnings: [`The earlier data of ${name} is kept in ${server.host.name}:${keptIn}.`] }]),
+    );
   const newId = await rejoin.join();
   const version = memberOf(await cluster.memberList({ timeoutMs: ASK_MS }), newId)?.version ?? null;
   if (version !== null && !isTargetVersion(version, plan)) {
