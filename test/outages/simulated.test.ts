@@ -14,6 +14,7 @@ const REGRESSIONS = [
   [4469, 'a replacement is repeated after the new member has got its vote'],
   [6950, 'an old voter of Vault wins the node that joins the rebuilt cluster'],
   [8430, 'a majority returns beside a disk that is half swapped'],
+  [14549, 'a forced server is started by hand before its turn to be added'],
   [16462, 'a follower stays unhealthy while another host has to be added'],
 ] as const;
 

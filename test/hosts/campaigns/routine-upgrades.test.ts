@@ -166,6 +166,21 @@ describe('hosts: routine work around upgrades of Vault', function () {
     await Promise.all(bed().members.map((n) => bed().root(n, 'echo "disable_mlock = true" >>/etc/vault.d/vault.hcl')));
   });
 
+  it('rebuilds no member whose restart command has failed before it did anything', async () => {
+    const before = await listPids(bed());
+    const flags = `${bed().hostFlags().join(' ')} --hook-restart false`;
+    const failed = await type(
+      bed(),
+      `raft-inspector upgrade run --to ${await versionIn(bed(), 'new')} ${flags} --execute`,
+    );
+    assert.equal(failed.code, 8, failed.said);
+    await previewAndExecute(
+      bed(),
+      failed.next.find((each) => each.includes('--roll-back')),
+    );
+    assert.deepEqual(await listPids(bed()), before);
+  });
+
   it('renders a runbook that unseals each server', async () => {
     const { stdout, stderr } = await bed().laptop(
       `set -e; raft-inspector upgrade plan --to ${await versionIn(bed(), 'old')} ${bed().hostFlags().join(' ')} -o plan.yaml

@@ -2,6 +2,7 @@ import { type Fact, observed } from '../../cluster/fact.ts';
 import { isAtAddress } from '../../cluster/identify.ts';
 import { findHostToStop } from '../../cluster/may-stop.ts';
 import { RefusedError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
 import { identifyServers, type SeenHost } from '../../operations/observe/probes.ts';
 import { findServer } from '../../sites/platforms.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
@@ -62,6 +63,11 @@ export class MemberHosts {
         'Give the commands that stop and start it with --service-stop and --service-start',
       );
     return this.latest(server);
+  }
+
+  /** Names the process of a member. Null if it has none, or if that cannot be found out. */
+  identifyProcess(id: string): Promise<string | null> {
+    return unlessFailed(this.find(id)?.service.identify?.() ?? Promise.resolve(null));
   }
 
   /** Reads the program and the settings of a member again, after a hook may have changed them. */

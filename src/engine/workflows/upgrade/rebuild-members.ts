@@ -13,7 +13,7 @@ import { checkProgram } from './forecast-program.ts';
 import { hookOf, hooksOf } from './hooks.ts';
 import type { Preparation } from './preparation.ts';
 import { forecastRollBack } from './roll-back.ts';
-import { attemptOf, listRemaining } from './upgrade-journal.ts';
+import { attemptOf, findFault, listRemaining } from './upgrade-journal.ts';
 import { asPlannedMembers } from './upgrade-plan.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { isTargetVersion } from './version-rules.ts';
@@ -30,11 +30,24 @@ export async function rebuildMembers(upgrade: Upgrade, preparation: Preparation)
     if (next === undefined) break;
     await preparation.judge(list);
     await preparation.install(next);
+    if (await isUntouched(upgrade, next)) {
+      journal.add({ event: 'upgraded', member: next.id, isObserved: true });
+      continue;
+    }
     // The hook has taken time, in which an upgraded member may have become the leader.
     await forecastRollBack(cluster, plan, await awaitOthers(upgrade), journal.events);
     await rebuild(upgrade, next, list);
   }
   if (!journal.events.some(({ event }) => event === 'done')) journal.add({ event: 'done' });
+}
+
+/** Whether a member still runs in its process from before the upgrade, and has the old program installed. */
+async function isUntouched({ plan, run }: Upgrade, { id, healthy, version }: LiveMember): Promise<boolean> {
+  const { process } = findFault(id, run.journal.events) ?? {};
+  const server = run.hosts?.find(id);
+  if (process === undefined || server == null || !healthy || !isTargetVersion(version ?? plan.from, plan)) return false;
+  if ((await run.hosts?.identifyProcess(id)) !== process) return false;
+  return !((await resultOrError(checkProgram(server, { from: plan.to, to: plan.to }))) instanceof Error);
 }
 
 /** Waits for a leader, and for the members that are not to be rebuilt. @throws {RefusedError} `not-settled`. */

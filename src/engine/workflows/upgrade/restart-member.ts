@@ -160,10 +160,12 @@ export async function restartMember(
   const name = nameOf(list, id);
   const service = serviceOf(upgrade, { ...member, name });
   const { begun, isCutOff, isJournaled } = readAttempt(id, service, journal.events);
-  const [others, presence, addresses] = await Promise.all([
+  const [others, presence, addresses, before] = await Promise.all([
     connectThroughOthers(id, list, run),
     watchRestart(upgrade, member, list, begun),
     addressesBefore(id, journal.events) ?? findOpenAddresses(upgrade, member, list),
+    // A restart command may fail before it has touched its member, which a rollback has to know.
+    service instanceof HookService ? run.hosts?.identifyProcess(id) : null,
   ]);
   let gap = (): Promise<number> => Promise.resolve(0);
   let isConfirmed = false;
@@ -172,7 +174,7 @@ export async function restartMember(
     if (isCutOff && (await presence?.sign()) === 'restarted')
       return { isObserved: await waitUntilRestarted(upgrade, restarting), gapMs: 0 };
     const [pass] = await run.gate.admit([{ name, service, permit: permitFor(upgrade, member, list) }], lastLook);
-    const process = presence?.process;
+    const process = presence?.process ?? before;
     if (!isJournaled)
       journal.add({ event: 'restart', member: id, term: list.term, addresses, ...(process && { process }) });
     gap = measureGap(others ?? cluster, run);

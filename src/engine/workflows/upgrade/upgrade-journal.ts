@@ -123,7 +123,9 @@ export function inheritFaults(earlier: readonly UpgradeEvent[]): NewEvent[] {
     .filter((id) => isUnfinished({ id }, earlier))
     .map((id) => {
       const [addresses, { probationMs = 0 } = {}] = [addressesBefore(id, earlier), findFault(id, earlier)];
-      return { event: 'fault', member: id, cause: 'earlier-upgrade', probationMs, ...(addresses && { addresses }) };
+      const { process } = stopped.find(({ member }) => member === id) ?? {};
+      const known = { ...(addresses && { addresses }), ...(process && { process }) };
+      return { event: 'fault', member: id, cause: 'earlier-upgrade', probationMs, ...known };
     });
 }
 

@@ -1,6 +1,7 @@
 import { findStateDifference } from '../../../cluster/compare-states.ts';
 import { hasStaleLeader, refuseStuckLeader } from '../../../cluster/election.ts';
 import { provenMember } from '../../../cluster/identify.ts';
+import { refuseServingMember } from '../../../cluster/may-stop.ts';
 import { findSilentOn } from '../../../cluster/observe.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { type Health, judgeHealth } from '../../../cluster/verdicts.ts';
@@ -18,7 +19,7 @@ import { showList } from '../../../model/measure-words.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { REAL_CLOCK, retry, sleep, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../../operations/restart/dependents.ts';
-import { startServers } from '../../../operations/restart/start-server.ts';
+import { ASK_MS, startServers } from '../../../operations/restart/start-server.ts';
 import { Rejoin, type RejoinOutcome } from '../../../operations/rejoin/rejoin.ts';
 import { findCutOff } from '../../../operations/observe/links.ts';
 import { hostProbes } from '../../../operations/observe/probes.ts';
@@ -254,7 +255,10 @@ async function refuseCutOffJoiner(
 
 /** The member may have recovered since the survey, and another one failed. */
 async function stopSpare(steps: Steps, cluster: LiveCluster, host: SurveyedHost): Promise<void> {
-  await listMembers(cluster);
+  const { leader } = await listMembers(cluster);
+  // Somebody may have started it since the preview, on data with which it leads a cluster of its own.
+  const own = provenCluster(host) === null ? await steps.options.access.ask(host.server, ASK_MS) : null;
+  if (own?.isLeader === true && own.memberId !== leader) throw refuseServingMember(host.name);
   try {
     await steps.stop([host], { kind: 'spare', cluster, memberIn: (list) => findMember(list, host) });
   } catch (error) {
