@@ -19,10 +19,10 @@ import { showList } from '../../../model/measure-words.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { REAL_CLOCK, retry, sleep, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../../operations/restart/dependents.ts';
-import { ASK_MS, startServers } from '../../../operations/restart/start-server.ts';
+import { startServers } from '../../../operations/restart/start-server.ts';
 import { Rejoin, type RejoinOutcome } from '../../../operations/rejoin/rejoin.ts';
 import { findCutOff } from '../../../operations/observe/links.ts';
-import { hostProbes } from '../../../operations/observe/probes.ts';
+import { hostProbes, identifyServers } from '../../../operations/observe/probes.ts';
 import { planMembership } from '../../../operations/members/plan.ts';
 import { runMembership, waitForMember } from '../../../operations/members/run.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -255,10 +255,11 @@ async function refuseCutOffJoiner(
 
 /** The member may have recovered since the survey, and another one failed. */
 async function stopSpare(steps: Steps, cluster: LiveCluster, host: SurveyedHost): Promise<void> {
-  const { leader } = await listMembers(cluster);
+  const { members } = await listMembers(cluster);
   // Somebody may have started it since the preview, on data with which it leads a cluster of its own.
-  const own = provenCluster(host) === null ? await steps.options.access.ask(host.server, ASK_MS) : null;
-  if (own?.isLeader === true && own.memberId !== leader) throw refuseServingMember(host.name);
+  const [now] = provenCluster(host) === null ? await identifyServers([host.server], steps.options.access) : [];
+  if (now?.state?.isLeader === true && provenMember(members, now)?.isLeader !== true)
+    throw refuseServingMember(host.name);
   try {
     await steps.stop([host], { kind: 'spare', cluster, memberIn: (list) => findMember(list, host) });
   } catch (error) {
