@@ -7,6 +7,12 @@ import { type Flaw, FLAWS, REASONS } from '../../hosts/releases.ts';
 import { IMAGES, useKubernetes } from '../bed/bed.ts';
 import { Operator, whileWriting } from '../operator.ts';
 
+interface Container {
+  readonly name: string;
+  readonly image: string;
+  readonly args: readonly string[];
+}
+
 const START = '/usr/local/bin/docker-entrypoint.sh vault server';
 
 /** What the release runs just before it starts the server. */
@@ -22,12 +28,13 @@ describe('releases of Vault in a StatefulSet', function () {
   this.timeout(900_000);
   const bed = useKubernetes('vault');
   let operator: Operator;
-  let container: { name: string; image: string; args: string[] };
+  let container: Container;
 
   beforeEach(async function () {
     if (container !== undefined) return;
     operator = await Operator.deploy(bed(), 'vault', { image: IMAGES.olderVault });
-    container = ((await operator.workload.spec()).spec as any).template.spec.containers[0];
+    const { template } = (await operator.workload.spec()).spec as { template: { spec: { containers: [Container] } } };
+    [container] = template.spec.containers;
   });
   afterEach(async function () {
     if (this.currentTest?.state !== 'failed') return;
