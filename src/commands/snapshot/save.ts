@@ -2,7 +2,7 @@ import path from 'node:path';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { type LiveFlagValues, liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
-import { findingLines } from '../../cli/render/screen.ts';
+import { findingLines, paragraphs } from '../../cli/render/screen.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
@@ -19,6 +19,12 @@ import {
   warnIfUnconfirmed,
 } from '../../engine/operations/snapshot/save.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
+import {
+  type Destination,
+  describeDestination,
+  describeFile,
+  listDestination,
+} from '../../engine/workflows/repository/destination.ts';
 
 interface SnapshotSaveReport {
   path: string;
@@ -31,6 +37,8 @@ interface SnapshotSaveReport {
   bytes: number;
   /** Of the file as written, lower-case hex. */
   sha256: string;
+  /** Where it really is, and how it is kept. */
+  destination: Destination;
 }
 
 export default class SnapshotSave extends BaseCommand<SnapshotSaveReport> {
@@ -79,7 +87,8 @@ of a member that is cut off and behind is stored with a warning, and does not co
       );
       const { object, bytes, sha256 } = record;
       const stored = { ...taken, path: `${repo}/${object}`, bytes, sha256 };
-      return answer(stored, command('snapshot list', [], { repo }), findings);
+      const destination = await describeDestination(repo, { recipients: record.recipients });
+      return answer(stored, destination, command('snapshot list', [], { repo }), findings);
     }
     if (flags.output === undefined)
       throw new UsageError(
@@ -97,7 +106,8 @@ of a member that is cut off and behind is stored with a warning, and does not co
     const local = place === null ? file : path.join(scratchDirectory(), 'snapshot');
     const taken = await withSource(flags, (source) => downloadSnapshot(source, local, { ...options, shown: file }));
     if (place !== null) await writeOnHost(place, { file: local });
-    return answer({ ...taken, path: file }, command('snapshot verify', [file]), warnIfUnconfirmed(taken));
+    const destination = describeFile(place === null ? path.resolve(file) : file);
+    return answer({ ...taken, path: file }, destination, command('snapshot verify', [file]), warnIfUnconfirmed(taken));
   }
 }
 
@@ -110,17 +120,26 @@ function withSource<T>(flags: LiveFlagValues, work: (source: SnapshotSource, ope
   return withCluster(flags, take, { looks: true, examinesThisHost: 'if-files-are-lost' });
 }
 
-function answer(taken: DownloadedSnapshot, next: Command, findings: readonly Finding[]): Answer<SnapshotSaveReport> {
+function answer(
+  taken: DownloadedSnapshot,
+  destination: Destination,
+  next: Command,
+  findings: readonly Finding[],
+): Answer<SnapshotSaveReport> {
   const { path: file, bytes, sha256, id, member, memberName = member } = taken;
   const { index, term } = taken.report;
   const content = index === null ? id : `last entry ${term === null ? '' : `${term}/`}${index}`;
   return {
     findings,
-    data: { path: file, bytes, sha256, id, member, index, term },
+    data: { path: file, bytes, sha256, id, member, index, term, destination },
     next: [next],
     screen: (style) => [
       `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(bytes)}`,
       `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${sha256}`)}`,
+      ...paragraphs(
+        style,
+        listDestination(destination).map(([label, text]) => [label, escapeControl(text)]),
+      ),
       ...findingLines(findings, style),
     ],
   };

@@ -24,8 +24,8 @@ export interface Settings {
   readonly stsEndpoint: string | undefined;
   /** The trusted authorities as PEM text, or null for those of Node. */
   readonly ca: string | null;
-  /** The headers that ask for server-side encryption. */
-  readonly encryption: Readonly<Record<string, string>>;
+  /** Null if the bucket's default applies. */
+  readonly serverEncryption: { readonly kind: string; readonly keyId: string | null } | null;
   readonly maxAttempts: number;
   /** How many of the attempts may end in a timeout. */
   readonly maxSilentAttempts: number;
@@ -78,7 +78,7 @@ export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings
     ...(isGuess && { inRegion: (other: string) => readSettings(location, { ...env, AWS_REGION: other }) }),
     stsEndpoint: readEndpoint(find, 'sts'),
     ca: authority ? readPem(authority.value) : null,
-    encryption: readEncryption(find),
+    serverEncryption: readEncryption(find),
     maxAttempts: Number(attempts ?? ATTEMPTS),
     maxSilentAttempts: Number(attempts ?? SILENT_ATTEMPTS),
     silenceMs: readSilenceMs(find),
@@ -116,7 +116,7 @@ function addressBucket(find: Find, bucket: string, region: string, endpoint: str
   );
 }
 
-function readEncryption(find: Find): Record<string, string> {
+function readEncryption(find: Find): Settings['serverEncryption'] {
   const keyId = check(find('RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID'), /^[!-~]+$/, 'Write the id, alias or ARN of a KMS key');
   const kind =
     check(find('RAFT_INSPECTOR_S3_SSE'), /^(?:AES256|aws:kms)$/, 'Write AES256 for SSE-S3, or aws:kms for SSE-KMS') ??
@@ -126,10 +126,7 @@ function readEncryption(find: Find): Record<string, string> {
       'RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID names a key, but AES256 does not use one',
       'Set RAFT_INSPECTOR_S3_SSE to aws:kms, or remove the key',
     );
-  return {
-    ...(kind && { 'x-amz-server-side-encryption': kind }),
-    ...(keyId && { 'x-amz-server-side-encryption-aws-kms-key-id': keyId }),
-  };
+  return kind ? { kind, keyId: keyId ?? null } : null;
 }
 
 function readSilenceMs(find: Find): number {

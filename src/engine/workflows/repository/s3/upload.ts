@@ -22,7 +22,7 @@ export async function uploadObject(client: S3Client, name: string, content: Chun
   try {
     for await (const { body, isLast } of splitIntoParts(content)) {
       if (isLast && upload === undefined)
-        return void (await send(client, { method: 'PUT', name, headers: client.settings.encryption, body }));
+        return void (await send(client, { method: 'PUT', name, headers: askForEncryption(client), body }));
       upload ??= await begin(client, name);
       const query = { partNumber: String(tags.length + 1), uploadId: upload.uploadId };
       tags.push(await send(client, { method: 'PUT', name, query, body }));
@@ -33,6 +33,15 @@ export async function uploadObject(client: S3Client, name: string, content: Chun
     if (upload) await client.ask({ method: 'DELETE', name, query: { uploadId: upload.uploadId } }).catch(() => null);
     throw error;
   }
+}
+
+function askForEncryption({ settings: { serverEncryption } }: S3Client): Record<string, string> {
+  if (serverEncryption === null) return {};
+  const { kind, keyId } = serverEncryption;
+  return {
+    'x-amz-server-side-encryption': kind,
+    ...(keyId && { 'x-amz-server-side-encryption-aws-kms-key-id': keyId }),
+  };
 }
 
 /** Returns the ETag, without which the answer may be that of a proxy. */
@@ -47,7 +56,7 @@ function send(client: S3Client, call: Call): Promise<string> {
 /** The parts take their encryption from this request, and S3 rejects a part that repeats the headers. */
 function begin(client: S3Client, name: string): Promise<Multipart> {
   const mark = crypto.randomUUID();
-  const headers = { ...client.settings.encryption, [MARK]: mark };
+  const headers = { ...askForEncryption(client), [MARK]: mark };
   return withAttempts(client.settings, async () => {
     const { body } = await client.ask({ method: 'POST', name, query: { uploads: '' }, headers }, 'UploadId');
     return { name, uploadId: readElement(body, 'UploadId'), mark };

@@ -1,0 +1,79 @@
+// Says where a backup really goes, how long it stays there, and who can read it.
+import path from 'node:path';
+import { counted, showDuration, showList } from '../../model/measure-words.ts';
+import { findObjectStoreScheme } from '../../model/repository-location.ts';
+import type { Retention } from './history/retention.ts';
+
+export interface Destination {
+  /** An absolute path, `host:path`, or `s3://bucket/prefix`. */
+  place: string;
+  /** The URL of the bucket; null for a file or a directory. */
+  endpoint: string | null;
+  /** What this command keeps when it prunes; null if it removes nothing. */
+  retention: { keep: number | null; keepWithinMs: number | null } | null;
+  /** The public age keys that the backup is encrypted to. */
+  recipients: string[];
+  /** The encryption that is asked of the bucket; null if its default applies, or if there is no bucket. */
+  serverEncryption: { kind: string; keyId: string | null } | null;
+}
+
+export interface Storing {
+  /** Those that are really used, as `chooseRecipients` returns them, and not only those that were given. */
+  readonly recipients: readonly string[];
+  readonly retention?: Retention | undefined;
+}
+
+/** Sends no request. @throws {UsageError} If the location or a setting of the bucket is malformed. */
+export async function describeDestination(
+  location: string,
+  { recipients, retention }: Storing,
+  env = process.env,
+): Promise<Destination> {
+  const rules = {
+    retention: retention ? { keep: retention.keep ?? null, keepWithinMs: retention.keepWithinMs ?? null } : null,
+    recipients: [...recipients],
+  };
+  if (findObjectStoreScheme(location) === null) return { ...describeFile(path.resolve(location)), ...rules };
+  const { bucketUrl, serverEncryption } = (await import('./s3/settings.ts')).readSettings(location, env);
+  return { place: location, endpoint: bucketUrl, ...rules, serverEncryption };
+}
+
+/** A single snapshot file, which the tool neither encrypts nor removes. */
+export function describeFile(place: string): Destination {
+  return { place, endpoint: null, retention: null, recipients: [], serverEncryption: null };
+}
+
+/** Returns three rows of a label and its text. They may hold control characters. */
+export function listDestination(destination: Destination): [label: string, text: string][] {
+  const { place, endpoint, retention } = destination;
+  return [
+    ['stored in', endpoint === null ? place : `${place} at ${endpoint}`],
+    ['retention', showRetention(retention)],
+    ['encryption', showEncryption(destination)],
+  ];
+}
+
+/** Returns the same as three sentences, for a log. */
+export function showDestination(destination: Destination): string {
+  return listDestination(destination)
+    .map(([label, text], at) => (at === 0 ? `Backups go to ${text}.` : `Their ${label}: ${text}.`))
+    .join(' ');
+}
+
+function showRetention(retention: Destination['retention']): string {
+  if (retention === null) return 'this command removes no backup';
+  const { keep, keepWithinMs } = retention;
+  const kept = [
+    ...(keepWithinMs === null ? [] : [`the last ${showDuration(keepWithinMs).replace(/ 0 \w+$/, '')}`]),
+    ...(keep === null ? [] : [`the newest ${counted(keep, 'snapshot')}`]),
+  ];
+  return `${showList(kept)}; older backups are removed`;
+}
+
+function showEncryption({ endpoint, recipients, serverEncryption }: Destination): string {
+  const byAge = recipients.length === 0 ? 'none by this tool' : `with age, to ${showList(recipients)}`;
+  if (endpoint === null) return byAge;
+  if (serverEncryption === null) return `${byAge}; on the server, the bucket's default`;
+  const { kind, keyId } = serverEncryption;
+  return `${byAge}; on the server, ${kind}${keyId === null ? '' : ` with the key ${keyId}`}`;
+}
