@@ -2,7 +2,8 @@
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';
 import { checkStatus, type DoctorCheck, overallState, warning, wrong } from '../../engine/model/doctor-check.ts';
-import { openRepository, readCatalog } from '../../engine/workflows/repository/catalog.ts';
+import { readCatalog } from '../../engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { findKnownRecord } from '../../engine/workflows/repository/history/admission.ts';
 import { isStranger } from '../../engine/workflows/repository/history/placement.ts';
 import type { Catalog } from '../../engine/workflows/repository/history/types.ts';

@@ -13,7 +13,7 @@ import { showSize, showTime } from '../../engine/model/measure-words.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { openRepository } from '../../engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { encryptTo } from '../../engine/workflows/repository/encryption.ts';
 import { PinnedStore } from '../../engine/workflows/repository/pinned-store.ts';
 import {

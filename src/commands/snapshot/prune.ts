@@ -5,7 +5,7 @@ import { capitals, findingLines, head, table } from '../../cli/render/screen.ts'
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 import { counted, showSize, showTime } from '../../engine/model/measure-words.ts';
-import { openRepository } from '../../engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../engine/workflows/repository/open.ts';
 import type { KeepReason } from '../../engine/workflows/repository/history/retention.ts';
 import { prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
 

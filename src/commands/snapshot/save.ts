@@ -75,7 +75,7 @@ of a member that is cut off and behind is stored with a warning, and does not co
       );
     if (repo !== undefined) {
       const overrides = [...this.checkOverrides(OVERRIDES['snapshot save'])];
-      const store = await (await import('../../engine/workflows/repository/catalog.ts')).openRepository(repo);
+      const store = await (await import('../../engine/workflows/repository/open.ts')).openRepository(repo);
       const { saveToRepository } = await import('../../engine/workflows/repository/save.ts');
       const { toBackedUpCluster } = await import('../../engine/workflows/repository/source.ts');
       const { record, taken, findings } = await withSource(flags, (source, opened) =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { objectiveValue } from '../../../src/engine/report/words.ts';
-import { openRepository } from '../../../src/engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../../src/engine/workflows/repository/open.ts';
 import { DrillRuns } from '../../helpers/drill-runs.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { openRepository, readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../../src/engine/workflows/repository/open.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { until } from '../../helpers/lab.ts';
 import type { Keys, Store } from './stores.ts';

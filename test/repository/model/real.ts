@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
-import { openRepository } from '../../../src/engine/workflows/repository/catalog.ts';
+import { openRepository } from '../../../src/engine/workflows/repository/open.ts';
 import type { Retention } from '../../../src/engine/workflows/repository/history/retention.ts';
 import type { Target } from '../../../src/engine/workflows/repository/history/target.ts';
 import { readLease } from '../../../src/engine/workflows/repository/lease.ts';

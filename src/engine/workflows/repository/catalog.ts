@@ -1,10 +1,7 @@
-import { UnknownStoreError, UsageError } from '../../errors.ts';
+import { UnknownStoreError } from '../../errors.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
-import { findObjectStoreScheme, type ObjectStoreScheme } from '../../model/repository-location.ts';
-import { parseHostPath } from '../../sites/paths/host-path.ts';
 import { countsRevisions } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
-import { DirectoryStore } from './directory-store.ts';
 import { LogSummary } from './history/logs.ts';
 import { buildCatalog } from './history/model.ts';
 import type { Catalog, Contents } from './history/types.ts';
@@ -24,20 +21,6 @@ import {
   withoutSuffix,
 } from './record.ts';
 import { listSegments } from './segment.ts';
-
-const OBJECT_STORES: Record<ObjectStoreScheme, (location: string, env: NodeJS.ProcessEnv) => Promise<ObjectStore>> = {
-  s3: async (location, env) => new (await import('./s3/store.ts')).S3Store(location, env),
-};
-
-export async function openRepository(location: string, env = process.env): Promise<ObjectStore> {
-  const scheme = findObjectStoreScheme(location);
-  if (scheme !== null) return OBJECT_STORES[scheme](location, env);
-  if (location !== '' && parseHostPath(location) === null) return new DirectoryStore(location);
-  throw new UsageError(
-    '--repo takes a directory on this machine, or s3://bucket/prefix',
-    'For another S3 server than that of AWS, set AWS_ENDPOINT_URL',
-  );
-}
 
 /** Works out what can be restored. It reads only names and records, so it needs no key. */
 export async function readCatalog(store: ObjectStore): Promise<Catalog> {

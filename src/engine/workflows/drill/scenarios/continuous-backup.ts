@@ -6,7 +6,7 @@ import { productNamed } from '../../../products/index.ts';
 import { freePorts } from '../../../system/free-ports.ts';
 import { openStatusReader } from '../../../sites/endpoints/ask-endpoint.ts';
 import { describeRange, planReplay } from '../../../operations/replay/plan.ts';
-import { openRepository } from '../../repository/catalog.ts';
+import { openRepository } from '../../repository/open.ts';
 import { DirectoryStore } from '../../repository/directory-store.ts';
 import { fetchBackup } from '../../repository/fetch.ts';
 import { PinnedStore } from '../../repository/pinned-store.ts';

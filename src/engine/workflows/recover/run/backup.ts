@@ -33,7 +33,7 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
     return { snapshot: await withNames(names, () => verifyForRestore({ file, overrides, ...readOptions(options) })) };
   }
   if (repo === undefined) return { snapshot: null };
-  const { openRepository } = await import('../../repository/catalog.ts');
+  const { openRepository } = await import('../../repository/open.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
   const fetched = await fetchBackup(await openRepository(repo), { identity, timeline, ...readOptions(options) }).catch(
     (error: unknown) => {
