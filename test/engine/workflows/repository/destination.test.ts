@@ -8,7 +8,7 @@ import {
   listDestination,
   showDestination,
 } from '../../../../src/engine/workflows/repository/destination.ts';
-import { refuseMistypedDirectory } from '../../../../src/engine/workflows/repository/directory-name.ts';
+import { openRepository } from '../../../../src/engine/workflows/repository/open.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { WITHOUT_AWS } from '../../../helpers/without-aws.ts';
 
@@ -46,19 +46,19 @@ describe('the name of a new repository directory', () => {
   const typos = ['s3//backups', 's3;//backups', 's3 ://backups', 'repo=s3://backups', './s3://backups', ' gs://b'];
   const variables = ['${REPO}', '$REPO/etcd', 'backups/$(NAME)', '%REPO%', 'backups/%i', '{{ repo }}', '~/backups'];
   for (const name of [...buckets, ...typos, ...variables])
-    it(`is refused as ${name}, until the printed command has created it`, () => {
+    it(`is refused as ${name}, until the printed command has created it`, async () => {
       let hint = '';
-      assert.throws(
-        () => refuseMistypedDirectory(name),
+      await assert.rejects(
+        openRepository(name),
         (error) => error instanceof UsageError && Boolean((hint = error.hint)),
       );
       execSync(/mkdir .*/.exec(hint)![0]);
-      refuseMistypedDirectory(name);
-      refuseMistypedDirectory(`${name}/new`);
+      await openRepository(name);
+      await openRepository(`${name}/new`);
     });
 
-  it('may be unusual in other ways', () => {
+  it('may be unusual in other ways', async () => {
     for (const name of ['s3', 's3/etcd', 's3-copy//etcd', 'c$/etcd', '100%', 'a/~', 'my backups', 'at-05:51:25Z'])
-      refuseMistypedDirectory(name);
+      await openRepository(name);
   });
 });
