@@ -38,8 +38,7 @@ export async function logIn(connection: Connection, { path, role, jwt }: JwtLogi
 export async function renewToken(connection: Connection): Promise<TokenState> {
   const answer = await askAny(connection, 'look up the token', { path: '/v1/auth/token/lookup-self' });
   const token = parseAs(LOOKUP, answer)?.data;
-  // Vault has the same status for a token that lacks the right and for one that has ended.
-  if (token === undefined) return { kind: /invalid token|bad token/.test(answer.body) ? 'rejected' : 'hidden' };
+  if (token === undefined) return { kind: (await hasEnded(connection, answer)) ? 'rejected' : 'hidden' };
   if (token.expiretime === null) return { kind: 'good', leftMs: Infinity };
   let seconds = token.ttl;
   if (seconds <= token.creationttl / 2) {
@@ -48,6 +47,18 @@ export async function renewToken(connection: Connection): Promise<TokenState> {
   }
   const isEnding = seconds <= Math.min(WARNING_SECONDS, token.creationttl / 4);
   return { kind: isEnding ? 'ending' : 'good', leftMs: seconds * 1000 };
+}
+
+/**
+ * A token that lacks the right to look itself up gets the same status as one that has ended, and from OpenBao also the
+ * same words. The list of mounts needs no right and no token, so only a token that has ended is denied there.
+ */
+async function hasEnded(connection: Connection, lookup: HttpAnswer): Promise<boolean> {
+  if (/invalid token|bad token/.test(lookup.body)) return true;
+  const ask = async (token: string) =>
+    (await askAny({ ...connection, token }, 'try the token', { path: '/v1/sys/internal/ui/mounts' })).status;
+  // A proxy that hides this path denies both requests.
+  return (await ask(connection.token ?? '')) === 403 && (await ask('')) === 200;
 }
 
 /** Returns the first answer that is about the request, and not about the node. */

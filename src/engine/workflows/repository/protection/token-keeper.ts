@@ -11,6 +11,8 @@ export class TokenKeeper {
   private kind: TokenState['kind'] = 'hidden';
   private token: string | null = null;
   private lookAt = 0;
+  /** Whether this token has looked itself up before. */
+  private wasVisible = false;
 
   /** @param logsIn Whether a new connection gets a new token. */
   constructor(
@@ -27,11 +29,14 @@ export class TokenKeeper {
     using borrowed = await unlessFailed(this.link.borrow());
     if (borrowed?.cluster.renewToken === undefined) return null;
     if (borrowed.cluster.token === this.token && performance.now() < this.lookAt) return null;
+    if (borrowed.cluster.token !== this.token) this.wasVisible = false;
     this.token = borrowed.cluster.token;
     const state = await unlessFailed(borrowed.cluster.renewToken());
     const leftMs = state !== null && 'leftMs' in state ? state.leftMs : Infinity;
     this.lookAt = performance.now() + Math.min(LOOK_MS, leftMs / 4);
-    if (state === null) return null;
+    // Only a lookup that succeeds, or another token, ends the danger.
+    if (state === null || (state.kind === 'hidden' && this.wasVisible && this.isInDanger)) return null;
+    this.wasVisible ||= 'leftMs' in state;
     const isNews = state.kind !== this.kind;
     this.kind = state.kind;
     if (this.isInDanger && this.logsIn) borrowed.suspect();
