@@ -1,8 +1,9 @@
 # The tool and kubectl, for any user id and a read-only root. The context is the built tool: a checkout after `npm ci`, or
 # the directory of the installed package.
 #
-#   docker build --file deploy/Dockerfile --tag <image> .
+#   docker build --platform linux/amd64 --file deploy/Dockerfile --tag <image> .
 #
+# Give the platform of the nodes, because Docker otherwise builds for this machine.
 # Another base needs a shell, npm and Node 20.19 or newer, and either kubectl or apt-get.
 ARG BASE=node:22-trixie-slim
 FROM ${BASE}

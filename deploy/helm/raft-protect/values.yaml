@@ -11,11 +11,12 @@ maxReplicas: 9
 # s3://bucket/prefix, or a path below /backups if `claim` names a PersistentVolumeClaim.
 repo: ''
 claim: ''
-# The public age key. Without it, the backups are not encrypted.
+# The public age key, or a list of them. Without it, the backups are not encrypted.
 recipient: ''
 
 # Where no log can be read, this is how much a disaster can lose.
 snapshotEvery: 24h
+# The pod removes older backups. Set it to '' if its credentials may not delete.
 keepWithin: 7d
 # A rehearsal needs the server's program in the image, and the private age key in identitySecret.
 rehearseEvery: ''
@@ -29,14 +30,25 @@ loginPath: kubernetes
 envSecret: ''
 # It has the key `token`.
 tokenSecret: ''
-# It has the keys `ca.crt`, `tls.crt` and `tls.key`.
+# The cluster's authority and a client certificate. It has the keys `ca.crt`, `tls.crt` and `tls.key`.
 tlsSecret: ''
+# The cluster's authority alone. It has the key `ca.crt`, which is preferred to that of tlsSecret.
+caSecret: ''
+# The private authority of the bucket's server. It has the key `ca.crt`, and is read only at the start.
+bucketCaSecret: ''
 # It has the key `key.txt`.
 identitySecret: ''
+
+# The proxy for the bucket, as http://host:port. Put one with a password into envSecret as HTTPS_PROXY, and set noProxy.
+httpsProxy: ''
+httpProxy: ''
+# Hosts that are reached directly. If one of these three values is set, the API server of Kubernetes is added.
+noProxy: []
 
 extraArgs: []
 # For example the role of the bucket, on EKS.
 serviceAccountAnnotations: {}
+podLabels: {}
 podAnnotations:
   prometheus.io/scrape: 'true'
   prometheus.io/port: '9479'

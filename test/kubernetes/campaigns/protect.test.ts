@@ -140,7 +140,9 @@ describe('the Helm chart, with the image from the Dockerfile', function () {
   it('stores snapshots of an etcd without a shell, also through an endpoint and a Secret', async () => {
     const etcd = await bed().deploy('etcd', { tls: true });
     const values = ['tlsSecret=etcd-client-tls', 'snapshotEvery=5s'];
-    await install(etcd, 'statefulset=etcd', ...values);
+    // No proxy listens there, so kubectl has to be exempt, and the bucket has to be reached directly.
+    const proxies = ['httpsProxy=http://127.0.0.1:1', 'httpProxy=http://127.0.0.1:1'];
+    await install(etcd, 'statefulset=etcd', 'caSecret=etcd-client-tls', 'podLabels.egress=true', ...proxies, ...values);
     await writeAndWait(etcd);
     assert.match(
       await readLog(etcd),

@@ -1,10 +1,11 @@
 {{- $v := .Values }}
+{{- include "raft-protect.refuseMisspelt" . }}
 {{- if eq (empty $v.statefulset) (empty $v.endpoints) }}{{ fail "Set either statefulset or endpoints." }}{{ end }}
 {{- $repo := required "Set repo, for example to s3://backups/vault." $v.repo }}
 {{- if not (or (hasPrefix "s3://" $repo) (and $v.claim (hasPrefix "/backups/" $repo))) }}
 {{- fail "A repository inside the pod would end with it. Set repo to s3://bucket/prefix, or set claim and a repo below /backups/." }}
 {{- end }}
-{{- $flags := dict "repo" $repo "statefulset" $v.statefulset "endpoint" (join "," $v.endpoints) "recipient" $v.recipient }}
+{{- $flags := dict "repo" $repo "statefulset" $v.statefulset "endpoint" (join "," $v.endpoints) }}
 {{- $flags = merge $flags (dict "snapshot-every" $v.snapshotEvery "keep-within" $v.keepWithin "rehearse-every" $v.rehearseEvery) }}
 {{- if $v.loginRole }}{{ $flags = merge $flags (dict "login-role" $v.loginRole "login-path" $v.loginPath) }}{{ end }}
 {{- if $v.tokenSecret }}{{ $flags = set $flags "token-file" "/secrets/token/token" }}{{ end }}
@@ -12,7 +13,14 @@
 {{- if $v.tlsSecret }}
 {{- $flags = merge $flags (dict "cacert" "/secrets/tls/ca.crt" "cert" "/secrets/tls/tls.crt" "key" "/secrets/tls/tls.key") }}
 {{- end }}
-{{- $secrets := dict "token" $v.tokenSecret "tls" $v.tlsSecret "identity" $v.identitySecret }}
+{{- if $v.caSecret }}{{ $flags = set $flags "cacert" "/secrets/ca/ca.crt" }}{{ end }}
+{{- $secrets := dict "token" $v.tokenSecret "tls" $v.tlsSecret "ca" $v.caSecret "bucket-ca" $v.bucketCaSecret "identity" $v.identitySecret }}
+{{- $env := dict "HTTPS_PROXY" $v.httpsProxy "HTTP_PROXY" $v.httpProxy }}
+{{- if or $v.httpsProxy $v.httpProxy $v.noProxy }}
+{{- /* kubectl reads these variables too, and has to reach the API server directly. */}}
+{{- $env = set $env "NO_PROXY" (list "$(KUBERNETES_SERVICE_HOST)" (join "," $v.noProxy) | compact | join ",") }}
+{{- end }}
+{{- if $v.bucketCaSecret }}{{ $env = set $env "AWS_CA_BUNDLE" "/secrets/bucket-ca/ca.crt" }}{{ end }}
 {{- $labels := dict "app.kubernetes.io/name" .Chart.Name "app.kubernetes.io/instance" .Release.Name }}
 apiVersion: apps/v1
 kind: Deployment
@@ -27,7 +35,10 @@ spec:
     matchLabels: {{ toJson $labels }}
   template:
     metadata:
-      labels: {{ toJson $labels }}
+      labels:
+        {{- range $name, $value := merge (dict) $labels (default (dict) $v.podLabels) }}
+        {{ quote $name }}: {{ quote $value }}
+        {{- end }}
       annotations: {{ toJson $v.podAnnotations }}
     spec:
       serviceAccountName: {{ .Release.Name | quote }}
@@ -49,7 +60,11 @@ spec:
             - snapshot
             - follow
             - --standby
-            - --metrics=0.0.0.0:9479
+            # Without a host, it listens on IPv6 and on IPv4, whichever the pod has.
+            - --metrics=:9479
+            {{- range include "raft-protect.recipients" . | fromJsonArray }}
+            - {{ printf "--recipient=%v" . | quote }}
+            {{- end }}
             {{- range $name, $value := $flags }}
             {{- if $value }}
             - {{ printf "--%s=%v" $name $value | quote }}
@@ -58,6 +73,14 @@ spec:
             {{- range $v.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          {{- if values $env | compact }}
+          env:
+            {{- range $name, $value := $env }}
+            {{- if $value }}
+            - { name: {{ $name }}, value: {{ quote $value }} }
+            {{- end }}
+            {{- end }}
+          {{- end }}
           {{- with $v.envSecret }}
           envFrom: [{ secretRef: { name: {{ quote . }} } }]
           {{- end }}

@@ -1,0 +1,95 @@
+// Renders the chart with the real Helm. It needs no cluster.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { loadAll } from 'js-yaml';
+import { ROOT } from '../helpers/cli.ts';
+import { HELM, helmMissing } from '../helpers/kubernetes.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+
+describe('the values of the Helm chart', function () {
+  this.timeout(60_000);
+  let chart: string;
+  before(function () {
+    skipWithout(this, helmMissing());
+    chart = temporaryDirectory('raft-inspector-chart-');
+    fs.cpSync(path.join(ROOT, 'deploy/helm/raft-protect'), chart, { recursive: true });
+    // `helm template` leaves out the notes.
+    const notes = 'notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}';
+    fs.writeFileSync(path.join(chart, 'templates/notes.yaml'), notes);
+  });
+  after(() => chart === undefined || fs.rmSync(chart, { recursive: true }));
+
+  function runHelm(values: string[]) {
+    const sets = ['image=tool,statefulset=vault,repo=s3://backups/vault', ...values].flatMap((set) => ['--set', set]);
+    const env = { HOME: chart, KUBECONFIG: '/nonexistent' };
+    return spawnSync(HELM, ['template', 'backup', chart, ...sets], { encoding: 'utf8', env });
+  }
+
+  function render(...values: string[]) {
+    const { status, stdout, stderr } = runHelm(values);
+    assert.equal(status, 0, stderr);
+    const documents = loadAll(stdout) as any[];
+    const { selector, template: pod } = documents.find(({ kind }) => kind === 'Deployment').spec;
+    const [{ args, env, volumeMounts }] = pod.spec.containers;
+    const notes: string = documents.find((document) => 'notes' in document).notes;
+    return { args: args as string[], env, volumeMounts, pod, selector, notes };
+  }
+
+  it('states destination, retention and encryption, and knows all its own values', () => {
+    const { notes, env } = render();
+    assert.match(notes, /^Destination: s3:\/\/backups\/vault, at AWS.\nRetention: +the last 7d.*\n.*not encrypted/);
+    assert.doesNotMatch(notes, /WARNING/);
+    assert.equal(env, undefined);
+    assert.match(render('repo=/backups/v,claim=disk,keepWithin=').notes, /on the claim disk.\n.*removes no backup/);
+    assert.match(render('extraArgs={--keep,3,--recipient=age1c}').notes, /last 7d and --keep 3.*\n.*to age1c/);
+  });
+
+  it('refuses a misspelt retention or recipient, until the printed flag removes it', () => {
+    const retentions = ['keep-within', 'keepwithin', 'keepWitin', 'kepWithin', 'keep', 'retention.days'];
+    const recipients = ['recipent=x', 'reciepient=x', 'recipients={x}', 'encryption.key=age1a'];
+    for (const value of retentions) assert.match(runHelm([`${value}=90d`]).stderr, /Set keepWithin instead/, value);
+    for (const value of recipients) assert.match(runHelm([value]).stderr, /Set recipient instead/, value);
+    render('keep-within=90d', /--set (\S+)\./.exec(runHelm(['keep-within=90d']).stderr)![1]!);
+  });
+
+  it('only names other unknown values', () => {
+    const { notes } = render('keepAlive=true,replicaCount=2,report=x,global.a=b');
+    assert.match(notes, /ignores them: keepAlive, replicaCount, report\./);
+  });
+
+  it('takes one recipient or a list', () => {
+    const find = (value: string) => render(value).args.filter((word) => word.startsWith('--recipient'));
+    assert.deepEqual(find('recipient=age1a'), ['--recipient=age1a']);
+    assert.deepEqual(find('recipient={age1a,age1b}'), ['--recipient=age1a', '--recipient=age1b']);
+    assert.deepEqual(find('recipient=null'), []);
+  });
+
+  it('mounts the authorities of the cluster and of the bucket without a client certificate', () => {
+    const { args, env, volumeMounts } = render('caSecret=cluster,bucketCaSecret=storage');
+    assert.deepEqual(
+      args.filter((word) => /^--(?:cacert|cert|key)=/.test(word)),
+      ['--cacert=/secrets/ca/ca.crt'],
+    );
+    assert.deepEqual(env, [{ name: 'AWS_CA_BUNDLE', value: '/secrets/bucket-ca/ca.crt' }]);
+    assert.deepEqual(
+      volumeMounts.map(({ mountPath }: any) => mountPath),
+      ['/tmp', '/secrets/bucket-ca', '/secrets/ca'],
+    );
+  });
+
+  it('adds labels as text, and leaves those of the selector alone', () => {
+    const { pod, selector } = render('podLabels.egress=true', 'podLabels.app\\.kubernetes\\.io/name=other');
+    assert.deepEqual(pod.metadata.labels, { ...selector.matchLabels, egress: 'true' });
+    assert.equal(Object.keys(selector.matchLabels).length, 2);
+  });
+
+  it('keeps kubectl away from the proxy', () => {
+    assert.deepEqual(render('httpsProxy=http://proxy.test:3128,noProxy={a.test,b.test}').env, [
+      { name: 'HTTPS_PROXY', value: 'http://proxy.test:3128' },
+      { name: 'NO_PROXY', value: '$(KUBERNETES_SERVICE_HOST),a.test,b.test' },
+    ]);
+  });
+});
