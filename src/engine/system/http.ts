@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import tls from 'node:tls';
 import { checkServerName } from './certificate-name.ts';
 import { orElse } from './or-else.ts';
+import { createProxyAgent, type Tunnels } from './proxy-agent.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 import { type ClientCertificates, sharedContext } from './tls-context.ts';
 
@@ -28,6 +29,8 @@ export interface HttpClientOptions {
   readonly socketPath?: string;
   /** With a route, any certificate in `tls.ca` is trusted, and not only a root. */
   readonly route?: Route | undefined;
+  /** Leads every request through a proxy. The client never looks for one by itself. */
+  readonly tunnels?: Tunnels;
 }
 
 export interface HttpRequest {
@@ -110,7 +113,7 @@ export async function readAnswer(response: http.IncomingMessage, maxBytes = MAX_
  */
 export class HttpClient {
   private readonly isTlsAt = new Map<string, boolean>();
-  private readonly pools: { http?: http.Agent; https?: https.Agent } = {};
+  private readonly pools: { http?: http.Agent; https?: http.Agent } = {};
 
   constructor(private readonly options: HttpClientOptions = {}) {}
 
@@ -165,7 +168,10 @@ export class HttpClient {
   /** An idle connection does not keep the process alive. */
   private pool(isSecure: boolean): http.Agent {
     const options = { keepAlive: true, timeout: IDLE_MS };
-    return isSecure ? (this.pools.https ??= new https.Agent(options)) : (this.pools.http ??= new http.Agent(options));
+    const { tunnels } = this.options;
+    const scheme = isSecure ? 'https' : 'http';
+    if (tunnels !== undefined) return (this.pools[scheme] ??= createProxyAgent(tunnels, scheme, options));
+    return (this.pools[scheme] ??= isSecure ? new https.Agent(options) : new http.Agent(options));
   }
 
   private send(
@@ -173,14 +179,14 @@ export class HttpClient {
     { method = 'GET', body, headers: own, signal, isFrequent = false }: AbortableRequest,
     routed: RoutedOptions,
   ): Promise<http.IncomingMessage> {
-    const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup, socketPath } = this.options;
+    const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup, socketPath, tunnels } = this.options;
     const isSecure = /^https:/i.test(url);
     return new Promise((resolve, reject) => {
       let wasConnected = false;
       let wasSent = false;
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
-      const agent = isFrequent && this.pool(isSecure);
+      const agent = (isFrequent || tunnels !== undefined) && this.pool(isSecure);
       const options = {
         method,
         agent,
@@ -202,7 +208,9 @@ export class HttpClient {
             })
           : http.request(url, options);
         request.once('socket', (socket) => {
-          if (request.reusedSocket) return void (wasConnected = wasSent = true);
+          wasConnected = request.reusedSocket || tunnels !== undefined;
+          wasSent = request.reusedSocket || (wasConnected && !isSecure);
+          if (wasSent) return;
           socket.once('connect', () => (wasConnected = true));
           socket.once(isSecure ? 'secureConnect' : 'connect', () => (wasSent = true));
         });

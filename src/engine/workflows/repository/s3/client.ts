@@ -2,6 +2,7 @@ import crypto from 'node:crypto';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { AwsV4Signer } from 'aws4fetch';
 import { HttpClient, type HttpRequest, NoAnswerError } from '../../../system/http.ts';
+import { NoTunnelError } from '../../../system/proxy-agent.ts';
 import type { Credentials } from './credential-format.ts';
 import type { RenewingCredentials } from './credentials.ts';
 import {
@@ -10,10 +11,12 @@ import {
   judgeRejection,
   malformedFailure,
   NETWORK_HINT,
+  type Rejection,
   silentFailure,
   STALE_CODES,
 } from './failure.ts';
 import { DEFAULT_REGION, type Settings } from './settings.ts';
+import { judgeNoTunnel, type Way, Ways } from './ways.ts';
 
 /** A page of a listing has 1,000 keys of up to 1 KiB. */
 const MAX_ANSWER_BYTES = 8 << 20;
@@ -36,16 +39,26 @@ export interface Answer<Body> {
   readonly body: Body;
 }
 
+interface Sender {
+  readonly credentials: Credentials;
+  readonly way: Way;
+}
+
 /** Signs and sends single attempts. Every method throws a `Failure`, and repeating it is left to the caller. */
 export class S3Client {
-  private readonly http: HttpClient;
+  private readonly http: Readonly<Record<Way, HttpClient>>;
+  private readonly ways: Ways;
   private readonly signingKeys = new WeakMap<Credentials, Map<string, ArrayBuffer>>();
 
   constructor(
     public settings: Settings,
     private readonly credentials: RenewingCredentials,
   ) {
-    this.http = new HttpClient(settings.ca === null ? {} : { tls: { ca: settings.ca, certificate: null, key: null } });
+    const { ca, proxies, silenceMs: timeoutMs } = settings;
+    const tls = ca === null ? null : { ca, certificate: null, key: null };
+    const tunnels = proxies.s3 && { proxy: proxies.s3, timeoutMs, ca };
+    this.http = { direct: new HttpClient({ tls }), proxy: new HttpClient({ tls, ...(tunnels && { tunnels }) }) };
+    this.ways = new Ways(proxies.s3);
   }
 
   /** @param root The element that a complete answer ends with. S3 can also report an error with the status 200. */
@@ -54,7 +67,7 @@ export class S3Client {
     const answer = { ...opened, body: await readText(opened.body) };
     if (root !== undefined && answer.body.includes(`</${root}>`)) return answer;
     const isError = /^\s*(?:<\?[^>]*>\s*)?<Error[ >]/.test(answer.body);
-    if (isError) throw judgeRejection(answer, this.settings);
+    if (isError) throw judgeRejection({ ...answer, request: describeCall(call) }, this.settings);
     if (root === undefined) return answer;
     throw malformedFailure('its answer is incomplete, or not that of an S3 server');
   }
@@ -62,26 +75,27 @@ export class S3Client {
   /** Returns a successful answer, whose body the caller has to read or discard. */
   async open(call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
     const used = await this.credentials.get();
+    const openAs = (credentials: Credentials) => this.ways.take((way) => this.openAs({ credentials, way }, call));
     try {
-      return await this.openAs(used, call);
+      return await openAs(used);
     } catch (error) {
       if (!(error instanceof Failure) || !STALE_CODES.has(error.facts.code ?? '')) throw error;
       const renewed = await this.credentials.replace(used);
       if (renewed === null) throw error;
-      return await this.openAs(renewed, call);
+      return await openAs(renewed);
     }
   }
 
   /** Servers reject a wrong region in many ways, so any rejection counts. A region that works is kept. */
-  private async openAs(credentials: Credentials, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+  private async openAs(sender: Sender, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
     const { settings } = this;
     try {
-      return await this.openIn(settings, credentials, call);
+      return await this.openIn(settings, sender, call);
     } catch (error) {
       const region = isRejection(error) ? (error.facts.region ?? DEFAULT_REGION) : settings.region;
       const other = region === settings.region ? undefined : settings.inRegion?.(region);
       if (other === undefined) throw error;
-      const answer = await this.openIn(other, credentials, call).catch((again: unknown) => {
+      const answer = await this.openIn(other, sender, call).catch((again: unknown) => {
         throw isRejection(again) ? error : again;
       });
       this.settings = other;
@@ -89,24 +103,19 @@ export class S3Client {
     }
   }
 
-  private async openIn(
-    settings: Settings,
-    credentials: Credentials,
-    call: Call,
-  ): Promise<Answer<AsyncGenerator<Buffer>>> {
-    const response = await this.send(settings, credentials, call);
+  private async openIn(settings: Settings, sender: Sender, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+    const response = await this.send(settings, sender, call);
     const { statusCode: status = 0, headers } = response;
     const chunks = readChunks(response, this.settings.silenceMs);
     if (status < 300) return { status, headers, body: chunks };
     let body = await readText(chunks);
     // Some servers quote the request in their errors.
-    for (const secret of [credentials.sessionToken, credentials.secretAccessKey])
+    for (const secret of [sender.credentials.sessionToken, sender.credentials.secretAccessKey])
       if (secret) body = body.replace(/(?<=<Message>)[^<]*/, (text) => text.replaceAll(secret, '[secret]'));
-    const isEncrypted = call.headers?.['x-amz-server-side-encryption'] !== undefined;
-    throw judgeRejection({ status, headers, body, isEncrypted }, settings);
+    throw judgeRejection({ status, headers, body, request: describeCall(call) }, settings);
   }
 
-  private async send(settings: Settings, credentials: Credentials, call: Call): Promise<IncomingMessage> {
+  private async send(settings: Settings, { credentials, way }: Sender, call: Call): Promise<IncomingMessage> {
     const { url, headers } = await this.sign(settings, credentials, call);
     const { method, body = new Uint8Array() } = call;
     const { silenceMs } = this.settings;
@@ -129,9 +138,10 @@ export class S3Client {
     allow(silenceMs);
     try {
       const sent = body.length > PIECE_BYTES ? pieces() : body;
-      return await this.http.open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
+      return await this.http[way].open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
     } catch (error) {
-      throw error instanceof NoAnswerError ? judgeNoAnswer(error, this.settings) : error;
+      if (!(error instanceof NoAnswerError)) throw error;
+      throw error.cause instanceof NoTunnelError ? judgeNoTunnel(error.cause) : judgeNoAnswer(error, this.settings);
     } finally {
       isWaiting = false;
       clearTimeout(timer);
@@ -156,6 +166,14 @@ export class S3Client {
     const signed = await new AwsV4Signer({ ...signing, ...request, service: 's3' }).sign();
     return { url, headers: Object.fromEntries(signed.headers) };
   }
+}
+
+function describeCall({ method, name, headers }: Call): Rejection['request'] {
+  return {
+    name: name ?? 'an object',
+    isRemoval: method === 'DELETE',
+    isEncrypted: headers?.['x-amz-server-side-encryption'] !== undefined,
+  };
 }
 
 function isRejection(error: unknown): error is Failure {

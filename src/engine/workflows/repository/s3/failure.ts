@@ -33,6 +33,13 @@ const ENDPOINT_HINT = 'Check that AWS_ENDPOINT_URL names an S3 server, and that 
 const ROOM_HINT = 'Make room, for example with snapshot prune, or raise the quota of the bucket';
 const TOKEN_HINT = 'Get a new session token, or use a profile or a role, whose credentials are renewed';
 const CLOCK_HINT = 'Set the clock of this machine, or that of the server, to the right time';
+const ARCHIVE_HINT =
+  'Restore the object from the archive at your provider, and try again. Let no lifecycle rule archive the repository';
+const VERSIONS_HINT = 'Let a lifecycle rule expire noncurrent versions, or raise the limit of the server';
+const RETENTION_HINT =
+  'Wait until its retention or hold has ended. Keep backups for longer than the bucket retains them, with --keep-within';
+const REMOVAL_HINT =
+  'These credentials may not delete, or a lock protects the object. Run snapshot prune with credentials that may delete';
 
 /** The codes with which servers reject credentials that have expired or were replaced. */
 export const STALE_CODES: ReadonlySet<string> = new Set([
@@ -47,6 +54,9 @@ const SERVER_CODES = new Set(['InternalError', 'ServiceUnavailable', 'OperationA
 /** The request was slow or damaged on its way to the server. */
 const TRANSIT_CODES = new Set(['RequestTimeout', 'IncompleteBody', 'BadDigest', 'XAmzContentSHA256Mismatch']);
 const FULL_CODES = new Set(['QuotaExceeded', 'XMinioStorageFull', 'XMinioAdminBucketQuotaExceeded']);
+const ARCHIVED_CODE = 'InvalidObjectState';
+/** Those of Google Cloud Storage and of R2. S3's Object Lock keeps the version, and so rejects nothing that is sent here. */
+const RETAINED_CODES = new Set(['RetentionPolicyNotMet', 'ObjectUnderActiveHold', 'ObjectLockedByBucketPolicy']);
 const REGION_CODES = new Set([
   'PermanentRedirect',
   'AuthorizationHeaderMalformed',
@@ -58,17 +68,23 @@ export interface Rejection {
   readonly headers: IncomingHttpHeaders;
   /** The XML that describes the error. */
   readonly body: string;
-  /** Whether the request asked for server-side encryption. */
-  readonly isEncrypted?: boolean;
+  readonly request: {
+    /** How a message names the object. */
+    readonly name: string;
+    readonly isRemoval: boolean;
+    /** Whether it asked for server-side encryption. */
+    readonly isEncrypted: boolean;
+  };
 }
 
 /** Judges an error that the server reported, either by its status or inside an answer with the status 200. */
 // oxlint-disable-next-line complexity -- a flat list of error codes, of which the first match decides
-export function judgeRejection({ status, headers, body, isEncrypted }: Rejection, settings: Settings): Failure {
+export function judgeRejection({ status, headers, body, request }: Rejection, settings: Settings): Failure {
   const code = readElement(body, 'Code').slice(0, 64);
   const said =
     readElement(body, 'Message').slice(0, 300) || (code ? 'it reports an error' : 'it does not answer like S3');
-  const isDenied = status === 401 || status === 403 || code === 'AccessDenied';
+  // AWS answers with 403 for an archived object, although no right is missing.
+  const isDenied = code !== ARCHIVED_CODE && (status === 401 || status === 403 || code === 'AccessDenied');
   const region = String(headers['x-amz-bucket-region'] ?? readElement(body, 'Region'));
   const isElsewhere = /^[\w-]{1,64}$/.test(region) && region !== settings.region;
   const fail = (hint: string, facts: FailureFacts = {}, problem = said): Failure =>
@@ -85,8 +101,16 @@ export function judgeRejection({ status, headers, body, isEncrypted }: Rejection
     const skew = `this machine's clock is ${Math.abs(aheadS)} s ${aheadS > 0 ? 'ahead of' : 'behind'} the server's`;
     return fail(CLOCK_HINT, {}, Number.isNaN(aheadS) ? said : skew);
   }
+  if (code === ARCHIVED_CODE) return fail(ARCHIVE_HINT, {}, `${request.name} is archived, and cannot be read`);
+  if (code === 'MaxVersionsExceeded')
+    return fail(VERSIONS_HINT, {}, `${request.name} has as many versions as the bucket allows`);
+  if (RETAINED_CODES.has(code)) {
+    const problem = `the bucket retains ${request.name}, and forbids ${request.isRemoval ? 'deleting' : 'replacing'} it`;
+    return fail(RETENTION_HINT, {}, problem);
+  }
   if (FULL_CODES.has(code) || status === 507) return fail(ROOM_HINT);
   if (STALE_CODES.has(code) && code !== 'InvalidAccessKeyId') return fail(TOKEN_HINT);
+  if (code === 'AccessDenied' && request.isRemoval) return fail(REMOVAL_HINT);
   if (isDenied) return fail('Check the credentials, and the policies of the bucket and of its KMS key');
   if (BUSY_CODES.has(code) || status === 429)
     return fail('The server limits the rate of requests. Try again later, or raise AWS_MAX_ATTEMPTS', {
@@ -94,7 +118,7 @@ export function judgeRejection({ status, headers, body, isEncrypted }: Rejection
     });
   if (TRANSIT_CODES.has(code) || status === 408) return fail(NETWORK_HINT, { isTransient: true });
   const rejectsEncryption = /^kms[.:]/i.test(code) || code === 'InvalidArgument' || code === 'NotImplemented';
-  if (isEncrypted && rejectsEncryption && (status < 500 || status === 501))
+  if (request.isEncrypted && rejectsEncryption && (status < 500 || status === 501))
     return fail('Check that the server supports RAFT_INSPECTOR_S3_SSE, and knows RAFT_INSPECTOR_S3_SSE_KMS_KEY_ID', {
       kind: 'usage',
     });
@@ -123,7 +147,10 @@ export function judgeNoAnswer(error: NoAnswerError, { isVirtualHost }: Settings)
     );
   if (code === 'ECONNRESET' || code === 'EPIPE')
     return new Failure('the connection was cut', NETWORK_HINT, { isTransient: true });
-  const hint = code === 'ENOTFOUND' ? `Check AWS_ENDPOINT_URL and AWS_REGION${style}` : ENDPOINT_HINT;
+  const hint =
+    code === 'ENOTFOUND'
+      ? `Check AWS_ENDPOINT_URL and AWS_REGION, and set HTTPS_PROXY if a proxy is needed${style}`
+      : ENDPOINT_HINT;
   return new Failure(error.message, hint, { isTransient: true });
 }
 

@@ -41,7 +41,8 @@ export class Remover {
       }
       const failures = readElements(answer.body, 'Error').flatMap((item) => {
         const key = readElement(item, 'Key');
-        const { message, hint, facts } = judgeRejection({ ...answer, body: item }, settings);
+        const request = { name: 'it', isRemoval: true, isEncrypted: false };
+        const { message, hint, facts } = judgeRejection({ ...answer, body: item, request }, settings);
         if (facts.code !== 'NoSuchKey') return new Failure(`${key} was not deleted: ${message}`, hint, facts);
         left.delete(key);
         return [];

@@ -4,10 +4,12 @@ import { fromWebToken } from '@aws-sdk/credential-provider-web-identity';
 import { getDefaultRoleAssumer } from '@aws-sdk/nested-clients/sts';
 import { fromInstanceMetadata } from '@smithy/credential-provider-imds';
 import { UsageError } from '../../../errors.ts';
+import { createProxyAgent, NoTunnelError } from '../../../system/proxy-agent.ts';
 import { checkCredentials, type Credentials } from './credential-format.ts';
 import { Failure } from './failure.ts';
 import type { Profile } from './profiles.ts';
 import type { Settings } from './settings.ts';
+import { judgeNoTunnel, type Way, Ways } from './ways.ts';
 
 const SESSION_NAME = 'raft-inspector';
 /** A machine outside EC2 waits twice this long before it reports that it has no credentials. */
@@ -22,8 +24,8 @@ export function assumeRole(settings: Settings, keys: Credentials, profile: Profi
   const { role_arn: roleArn = '', external_id: externalId, duration_seconds: duration } = profile;
   if (duration && !/^\d+$/.test(duration))
     throw new UsageError('duration_seconds in the AWS profile does not have a valid value', 'Write a whole number');
-  return askSts(roleArn, () =>
-    getDefaultRoleAssumer(configureSts(settings))(keys, {
+  return askSts(settings, roleArn, (way) =>
+    getDefaultRoleAssumer(configureSts(settings, way))(keys, {
       RoleArn: roleArn,
       RoleSessionName: profile['role_session_name'] || SESSION_NAME,
       ...(externalId && { ExternalId: externalId }),
@@ -39,7 +41,7 @@ export function assumeRoleWithToken(
   session?: string,
 ): Promise<Credentials> {
   const role = { roleArn, roleSessionName: session || SESSION_NAME, webIdentityToken: token };
-  return askSts(roleArn, fromWebToken({ ...role, clientConfig: configureSts(settings) }));
+  return askSts(settings, roleArn, (way) => fromWebToken({ ...role, clientConfig: configureSts(settings, way) })());
 }
 
 /** Returns null if there is no metadata service, or the instance has no role. */
@@ -55,7 +57,12 @@ export async function readInstanceRole(): Promise<Credentials | null> {
   return found && checkRole(source, found);
 }
 
-function configureSts({ region, stsEndpoint, ca, silenceMs }: Settings) {
+function configureSts({ region, stsEndpoint, ca, silenceMs, proxies }: Settings, way: Way) {
+  const tunnels = way === 'proxy' && proxies.sts && { proxy: proxies.sts, timeoutMs: silenceMs, ca };
+  const configureAgent = (scheme: 'http' | 'https') => {
+    const options = { keepAlive: false, rejectUnauthorized: true, ...(ca && { ca }) };
+    return tunnels ? createProxyAgent(tunnels, scheme, options) : options;
+  };
   return {
     region,
     ...(stsEndpoint && { endpoint: stsEndpoint }),
@@ -66,14 +73,19 @@ function configureSts({ region, stsEndpoint, ca, silenceMs }: Settings) {
     requestHandler: {
       connectionTimeout: silenceMs,
       socketTimeout: silenceMs,
-      httpAgent: { keepAlive: false },
-      httpsAgent: { keepAlive: false, rejectUnauthorized: true, ...(ca && { ca }) },
+      httpAgent: configureAgent('http'),
+      httpsAgent: configureAgent('https'),
     },
   };
 }
 
-async function askSts(roleArn: string, ask: () => Promise<Credentials>): Promise<Credentials> {
-  return checkRole('STS', await ask().catch((error: unknown) => Promise.reject(judgeStsError(roleArn, error))));
+async function askSts(
+  settings: Settings,
+  roleArn: string,
+  ask: (way: Way) => Promise<Credentials>,
+): Promise<Credentials> {
+  const attempt = (way: Way) => ask(way).catch((error: unknown) => Promise.reject(judgeStsError(roleArn, error)));
+  return checkRole('STS', await new Ways(settings.proxies.sts).take(attempt));
 }
 
 function checkRole(
@@ -84,18 +96,20 @@ function checkRole(
 }
 
 function judgeStsError(roleArn: string, error: unknown): Failure {
+  if (error instanceof NoTunnelError) return judgeNoTunnel(error);
   const { name, code, $metadata } = error as NodeJS.ErrnoException & { $metadata?: { httpStatusCode?: number } };
   const status = $metadata?.httpStatusCode ?? 0;
   const cause = (code ?? name).slice(0, 64);
   const problem = `STS did not grant the role ${roleArn} (${cause}${status ? `, HTTP ${status}` : ''})`;
   const roleHint = 'Check the name and the trust policy of the role, and the credentials or the token that assume it';
-  if (status === 401 || status === 403) return new Failure(problem, roleHint, { kind: 'refused' });
+  const answer = status === 0 ? {} : { status };
+  if (status === 401 || status === 403) return new Failure(problem, roleHint, { ...answer, kind: 'refused' });
   if (status >= 400 && status < 500 && status !== 429 && !TRANSIENT_CODES.test(name))
-    return new Failure(problem, roleHint, { kind: 'usage' });
+    return new Failure(problem, roleHint, { ...answer, kind: 'usage' });
   // The package also calls a connection that was cut a timeout.
   const isSilent = name === 'TimeoutError' && code !== 'ECONNRESET' && code !== 'EPIPE';
   const hint = name.startsWith('ExpiredToken')
     ? 'Renew the token or the credentials that assume the role'
     : 'Check that STS can be reached, and check AWS_ENDPOINT_URL_STS and AWS_CA_BUNDLE';
-  return new Failure(problem, hint, { isTransient: true, isSilent });
+  return new Failure(problem, hint, { ...answer, isTransient: true, isSilent });
 }

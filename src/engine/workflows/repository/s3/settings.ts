@@ -3,6 +3,7 @@ import { UsageError } from '../../../errors.ts';
 import { parseDuration } from '../../../model/measure-words.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { readPem } from '../../../system/pem-file.ts';
+import { findProxy, type HttpProxy } from '../../../system/proxy-variables.ts';
 import { type Profile, readProfile } from './profiles.ts';
 
 export const DEFAULT_REGION = 'us-east-1';
@@ -10,6 +11,15 @@ const ATTEMPTS = 5;
 const SILENT_ATTEMPTS = 3;
 const SILENCE_MS = 15_000;
 const MAX_SILENCE_MS = 3_600_000;
+/** The domains of AWS's partitions, by the beginning of a region's name, from `partitions.js` of @aws-sdk/core. */
+const DOMAINS = [
+  ['cn-', 'amazonaws.com.cn'],
+  ['eusc-', 'amazonaws.eu'],
+  ['us-iso-', 'c2s.ic.gov'],
+  ['us-isob-', 'sc2s.sgov.gov'],
+  ['us-isof-', 'csp.hci.ic.gov'],
+  ['eu-isoe-', 'cloud.adc-e.uk'],
+] as const;
 
 export interface Settings {
   /** The address of the bucket, without a slash at its end. */
@@ -22,6 +32,8 @@ export interface Settings {
   readonly inRegion?: (region: string) => Settings;
   /** Absent for AWS's own. */
   readonly stsEndpoint: string | undefined;
+  /** Null for a service that is reached directly. */
+  readonly proxies: { readonly s3: HttpProxy | null; readonly sts: HttpProxy | null };
   /** The trusted authorities as PEM text, or null for those of Node. */
   readonly ca: string | null;
   /** Null if the bucket's default applies. */
@@ -48,7 +60,8 @@ export function hasKeysInEnvironment(env: NodeJS.ProcessEnv): boolean {
 
 /** @throws {UsageError} If the location or a setting is malformed. */
 export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings {
-  const [, bucket, path = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})(\/.*)?$/.exec(location) ?? [];
+  // Other stores, and old buckets of AWS, allow more than AWS does today.
+  const [, bucket, path = ''] = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(\/.*)?$/.exec(location) ?? [];
   const parts = path.split('/').filter((part) => part !== '');
   if (bucket === undefined || parts.some((part) => /^\.\.?$/.test(part)))
     throw new UsageError('--repo does not name a bucket and a prefix', 'Write s3://bucket/prefix');
@@ -71,12 +84,16 @@ export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings
   const attempts = check(find('AWS_MAX_ATTEMPTS', 'max_attempts'), /^[1-9]\d*$/, 'Write a whole number, at least 1');
   const authority = find('AWS_CA_BUNDLE', 'ca_bundle');
   const isGuess = named !== undefined && find('AWS_REGION', 'AWS_DEFAULT_REGION', 'AWS_PROFILE') === undefined;
+  const address = addressBucket(find, bucket, region, endpoint);
+  const stsEndpoint = readEndpoint(find, 'sts');
+  const stsUrl = stsEndpoint ?? `https://sts.${region.replace(/[^\w-]/g, '')}.${findDomain(region)}`;
   return {
-    ...addressBucket(find, bucket, region, endpoint),
+    ...address,
     prefix: parts.map((part) => `${part}/`).join(''),
     region,
     ...(isGuess && { inRegion: (other: string) => readSettings(location, { ...env, AWS_REGION: other }) }),
-    stsEndpoint: readEndpoint(find, 'sts'),
+    stsEndpoint,
+    proxies: { s3: findProxy(address.bucketUrl, env), sts: findProxy(stsUrl, env) },
     ca: authority ? readPem(authority.value) : null,
     serverEncryption: readEncryption(find),
     maxAttempts: Number(attempts ?? ATTEMPTS),
@@ -99,17 +116,28 @@ function readEndpoint(find: Find, service: 's3' | 'sts'): string | undefined {
   throw new UsageError(`${given.name} is not the URL of a server`, 'Write https://host:port');
 }
 
+function findDomain(region: string): string {
+  return DOMAINS.find(([start]) => region.startsWith(start))?.[1] ?? 'amazonaws.com';
+}
+
+function findAwsEndpoint(find: Find, region: string): string {
+  const isOn = (key: string) => find(`AWS_${key.toUpperCase()}`, key)?.value.toLowerCase() === 'true';
+  const service = `${isOn('use_fips_endpoint') ? 's3-fips' : 's3'}${isOn('use_dualstack_endpoint') ? '.dualstack' : ''}`;
+  return `https://${service}.${region}.${findDomain(region)}`;
+}
+
 function addressBucket(find: Find, bucket: string, region: string, endpoint: string | undefined) {
   const given = find('RAFT_INSPECTOR_S3_ADDRESSING_STYLE', 's3.addressing_style', 'addressing_style');
   const style = check(given, /^(?:auto|path|virtual)$/, 'Write auto, path or virtual') ?? 'auto';
-  const url = new URL(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`);
+  const url = new URL(endpoint ?? findAwsEndpoint(find, region));
   // The wildcard in AWS's certificate does not cover a name with dots.
-  const fitsAws = endpoint === undefined && /^[a-z0-9][a-z0-9-]+[a-z0-9]$/.test(bucket);
+  const fitsAws = endpoint === undefined && /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/.test(bucket);
   const isVirtualHost = style === 'auto' ? fitsAws : style === 'virtual';
   const base = url.pathname.replace(/\/+$/, '');
   if (!isVirtualHost) return { isVirtualHost, bucketUrl: `${url.origin}${base}/${bucket}` };
   const bucketUrl = `${url.protocol}//${bucket}.${url.host}${base}`;
-  if (isIP(url.hostname) === 0 && URL.canParse(bucketUrl)) return { isVirtualHost, bucketUrl };
+  // A host name has no capitals, so it would name another bucket.
+  if (isIP(url.hostname) === 0 && !/[A-Z]/.test(bucket) && URL.canParse(bucketUrl)) return { isVirtualHost, bucketUrl };
   throw new UsageError(
     `${given?.name} asks for virtual-host addresses, but ${bucket}.${url.hostname} is not a host name`,
     'Choose the style path, or give the endpoint by its name',

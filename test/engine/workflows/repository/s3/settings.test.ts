@@ -34,6 +34,11 @@ describe('the settings of S3', () => {
       [{}, 'backups', 'https://backups.s3.us-east-1.amazonaws.com'],
       [{}, 'my.backups', 'https://s3.us-east-1.amazonaws.com/my.backups'],
       [{ AWS_DEFAULT_REGION: 'cn-north-1' }, 'backups', 'https://backups.s3.cn-north-1.amazonaws.com.cn'],
+      [{}, 'my_Backups', 'https://s3.us-east-1.amazonaws.com/my_Backups'],
+      [{ AWS_REGION: 'eusc-de-east-1' }, 'backups', 'https://backups.s3.eusc-de-east-1.amazonaws.eu'],
+      [{ AWS_USE_FIPS_ENDPOINT: 'true' }, 'backups', 'https://backups.s3-fips.us-east-1.amazonaws.com'],
+      [{ AWS_USE_DUALSTACK_ENDPOINT: 'True' }, 'backups', 'https://backups.s3.dualstack.us-east-1.amazonaws.com'],
+      [{ AWS_USE_FIPS_ENDPOINT: 'true', AWS_ENDPOINT_URL: 'http://a.test' }, 'backups', 'http://a.test/backups'],
       [{ RAFT_INSPECTOR_S3_ADDRESSING_STYLE: 'path' }, 'backups', 'https://s3.us-east-1.amazonaws.com/backups'],
       [{ AWS_ENDPOINT_URL: 'http://storage.test:9000/s3/' }, 'backups', 'http://storage.test:9000/s3/backups'],
     ];
