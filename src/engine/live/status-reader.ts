@@ -7,6 +7,8 @@ import type { EndpointState } from './endpoint-state.ts';
 export interface CommitProof {
   readonly index: LogIndex;
   readonly ageMs: number;
+  /** Set if the leader has confirmed that for only some kinds of writes. The others rest on the word of a follower. */
+  readonly doubt?: { readonly message: string; readonly hint: string };
 }
 
 export interface CommitAnswer {

@@ -68,6 +68,7 @@ export function chooseAnswer(
   const merits: ((answer: UsableAnswer) => number | boolean)[] = [
     ({ proof }) => proof !== null,
     ({ state }) => state.clusterId === clusterId,
+    ({ proof }) => proof?.doubt === undefined,
     ({ state }) => countLikeMinded(state),
     ({ state }) => state.term ?? 0,
     // A change of the member may mean reading a whole segment of its log.
@@ -91,5 +92,7 @@ function isUsable(answer: CommitAnswer): answer is UsableAnswer {
 
 /** Whether the server itself is proven to have every write. */
 function isCurrent({ state, proof }: UsableAnswer): boolean {
-  return proof !== null && proof.ageMs === 0 && (state.isLeader || state.index >= proof.index);
+  return (
+    proof !== null && proof.ageMs === 0 && proof.doubt === undefined && (state.isLeader || state.index >= proof.index)
+  );
 }
