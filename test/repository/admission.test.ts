@@ -33,6 +33,7 @@ function judge(snapshot: Partial<Observed>, stored: Partial<Contents> = {}, isGu
   const contents: Contents = {
     records,
     unreadable: [],
+    damaged: new Map(),
     sizes: new Map(records.map(({ object, bytes }) => [object, bytes])),
     logs: [],
     shipped: null,

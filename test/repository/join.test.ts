@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import zlib from 'node:zlib';
+import { RefusedError } from '../../src/engine/errors.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { UNCHANGED } from '../../src/engine/workflows/repository/encryption.ts';
 import { joinSegments } from '../../src/engine/workflows/repository/join.ts';
@@ -57,12 +58,12 @@ describe('joined segments, in a repository that the test builds', function () {
       store.requests = 0;
       assert.equal(await readToEnd(store), seconds);
       console.log(`      ${store.requests} requests`);
-      assert.ok(store.requests <= Math.floor(seconds / 256) + (seconds % 256) + 10);
+      assert.ok(store.requests <= Math.floor(seconds / 256) + (seconds % 256) + 15);
     });
 
   it('can be unpacked with tar', async () => {
     const store = await buildRepository(10);
-    await joinSegments(store, HISTORY, 10);
+    await joinSegments(store, HISTORY, { groupSize: 10 });
     const input = store.objects.get(listNames(store, '.tgz')[0]!)!;
     const content = zlib.gunzipSync(execFileSync('tar', ['xzO'], { input }));
     assert.equal([...decodeEntries(content)].length, 10);
@@ -70,17 +71,18 @@ describe('joined segments, in a repository that the test builds', function () {
 
   it('are found by a restore whose segments are removed while it reads them', async () => {
     const store = await buildRepository(100);
-    const joinTwice = () => joinSegments(store, HISTORY, 30).then(() => joinSegments(store, HISTORY, 30));
+    const joinTwice = () =>
+      joinSegments(store, HISTORY, { groupSize: 30 }).then(() => joinSegments(store, HISTORY, { groupSize: 30 }));
     assert.equal(await readToEnd(store, joinTwice), 100);
     assert.equal(listNames(store, '.gz').length, 10);
   });
 
   it('are still made if no segment may be removed', async () => {
     const store = await buildRepository(35);
-    store.remove = () => Promise.reject(new Error('denied'));
-    await joinSegments(store, HISTORY, 10, () => listNames(store, '.tgz').length < 2);
+    store.remove = () => Promise.reject(new RefusedError('not-authorized', 'denied', ''));
+    await joinSegments(store, HISTORY, { groupSize: 10, isWanted: () => listNames(store, '.tgz').length < 2 });
     assert.equal(listNames(store, '.tgz').length, 2);
-    await assert.rejects(joinSegments(store, HISTORY, 10), /denied/);
+    assert.match((await joinSegments(store, HISTORY, { groupSize: 10 })).removalFailure!.message, /denied/);
     assert.deepEqual([listNames(store, '.tgz').length, await readToEnd(store)], [3, 35]);
   });
 
@@ -88,10 +90,10 @@ describe('joined segments, in a repository that the test builds', function () {
     for (let changes = 0; changes < 25; changes++) {
       const store = await buildRepository(25);
       store.changesLeft = changes;
-      for (const _ of [1, 2]) await joinSegments(store, HISTORY, 10).catch(() => null);
+      for (const _ of [1, 2]) await joinSegments(store, HISTORY, { groupSize: 10 }).catch(() => null);
       assert.equal(await readToEnd(store), 25);
       store.changesLeft = Infinity;
-      for (const _ of [1, 2]) await joinSegments(store, HISTORY, 10);
+      for (const _ of [1, 2]) await joinSegments(store, HISTORY, { groupSize: 10 });
       assert.deepEqual(
         [await readToEnd(store), listNames(store, '.tgz').length, listNames(store, '.gz').length],
         [25, 2, 5],
@@ -101,15 +103,16 @@ describe('joined segments, in a repository that the test builds', function () {
 
   it('do not replace their segments if they are damaged, and do not hide a damaged or missing one', async () => {
     const store = await buildRepository(10);
-    await joinSegments(store, HISTORY, 10);
+    await joinSegments(store, HISTORY, { groupSize: 10 });
     store.objects.set(listNames(store, '.tgz')[0]!, Buffer.from('damaged'));
-    await joinSegments(store, HISTORY, 10);
+    await joinSegments(store, HISTORY, { groupSize: 10 });
     assert.equal(await readToEnd(store), 10);
 
     for (const damage of ['set', 'delete'] as const) {
       const other = await buildRepository(12);
       other.objects[damage](listNames(other, '.gz')[4]!, Buffer.from('damaged'));
-      assert.equal(await joinSegments(other, HISTORY, 10), 0);
+      const { count, damaged } = await joinSegments(other, HISTORY, { groupSize: 10 });
+      assert.deepEqual([count, damaged.length], [0, damage === 'set' ? 1 : 0]);
     }
   });
 });

@@ -2,6 +2,7 @@
 // clients were told and what the tool has reported, and nothing about how the tool decides.
 import assert from 'node:assert/strict';
 import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
+import { FORMAT_MARK } from '../../../src/engine/workflows/repository/format-mark.ts';
 import { readObject } from '../../../src/engine/workflows/repository/object-store.ts';
 import { withoutSuffix } from '../../../src/engine/workflows/repository/record.ts';
 import { drawSteps, type Step } from './steps.ts';
@@ -279,19 +280,26 @@ class Judge {
     const { store } = this.world;
     const stems = new Set([...this.lost.keys()].map(withoutSuffix));
     const names: string[] = [];
-    for await (const { name } of store.list(folder)) if (!stems.has(withoutSuffix(name))) names.push(name);
+    for (const each of folder === 'log' ? ['log', 'recent'] : [folder])
+      for await (const { name } of store.list(each))
+        if (!stems.has(withoutSuffix(name)) && name !== FORMAT_MARK.name) names.push(name);
     // The record sorts before its snapshot, and is to be chosen as often.
     const name = names[Math.max(0, Math.floor(share * names.length) - (this.written % 2))];
     if (name === undefined) return;
     this.lost.set(name, (await readObject(store, name, Infinity))!);
-    await store.remove([name]);
+    await this.remove([name]);
     [this.mayLack, this.isUnchecked, this.mustNameReplacement] = [true, true, false];
     await this.checkNewest();
   }
 
+  private remove(names: readonly string[]): Promise<unknown> {
+    return this.world.lose?.(names) ?? this.world.store.remove(names);
+  }
+
   /** Whatever a prune did meanwhile, the newest state has to be whole again. */
   private async putBack(): Promise<void> {
-    for (const [name, content] of this.lost) await this.world.store.put(name, [content]);
+    for (const [name, content] of this.lost)
+      if ((await this.world.store.get(name)) === null) await this.world.store.put(name, [content]);
     this.lost.clear();
     this.mayLack &&= this.wasDiscarded;
     this.wasDiscarded &&= this.mayLack;
@@ -330,7 +338,7 @@ class Judge {
     const lost = new Map(this.lost);
     await this.putBack();
     await this.checkNewest();
-    await world.store.remove([...lost.keys()]);
+    await this.remove([...lost.keys()]);
     for (const [name, content] of lost) this.lost.set(name, content);
     this.mayLack = true;
   }

@@ -24,7 +24,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/retention.ts', 'isPast(newest, log.timeline, log.end.index) ? 0 : ', ''),
   ],
   'the shipper does not check that its snapshot still exists': [
-    edit('shipping/shipper.ts', '!(await this.isRestorable(this.state.history))', 'false'),
+    edit('shipping/shipper.ts', '!this.lookout.isRestorable(this.state.history)', 'false'),
   ],
   'a lag that is not known looks fresh': [
     edit('shipping/follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
@@ -45,7 +45,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
       'const member = await this.members',
       "await this.writeLease('take'); const member = await this.members",
     ),
-    edit('shipping/follow.ts', '{ isReleased, isYielding, canProve }', '{ isReleased }'),
+    edit('shipping/follow.ts', '{ isReleased, isYielding, canProve, readBack, doubt }', '{ isReleased }'),
     edit('shipping/follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
   ],
   'a follower that is behind vouches for the backup': [

@@ -3,11 +3,10 @@
 import { CorruptDataError, InspectorError, RefusedError, UnknownStoreError } from '../../../src/engine/errors.ts';
 import { finding } from '../../../src/engine/model/finding.ts';
 import { findEntriesBefore, type Mark } from '../../../src/engine/operations/replay/times.ts';
-import { readExistingCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
 import { UNCHANGED } from '../../../src/engine/workflows/repository/encryption.ts';
-import { readStoredSnapshot, tryBackups } from '../../../src/engine/workflows/repository/fetch.ts';
+import { chooseAroundDamage, readStoredSnapshot, tryBackups } from '../../../src/engine/workflows/repository/fetch.ts';
 import type { Retention } from '../../../src/engine/workflows/repository/history/retention.ts';
-import { chooseRestore, type Target } from '../../../src/engine/workflows/repository/history/target.ts';
+import type { Choice, Target } from '../../../src/engine/workflows/repository/history/target.ts';
 import { PinnedStore } from '../../../src/engine/workflows/repository/pinned-store.ts';
 import { prune } from '../../../src/engine/workflows/repository/prune.ts';
 import { readLog } from '../../../src/engine/workflows/repository/read-log.ts';
@@ -15,7 +14,7 @@ import { saveToRepository } from '../../../src/engine/workflows/repository/save.
 import { decodeEntries } from '../../../src/engine/workflows/repository/segment.ts';
 import { ClusterLink } from '../../../src/engine/workflows/repository/shipping/cluster-link.ts';
 import { Follower } from '../../../src/engine/workflows/repository/shipping/follow.ts';
-import { MemoryStore } from './memory-store.ts';
+import { MemoryStore, STORE_KINDS } from './memory-store.ts';
 import type { Outcome, Restored, World } from './world.ts';
 
 /** The ways in which products restore: with a new index or the old one, and with new ids or the old ones. */
@@ -39,7 +38,7 @@ interface Shipper {
 }
 
 export class SimulatedWorld implements World {
-  readonly store = new MemoryStore();
+  readonly store: MemoryStore;
   readonly slackMs = 0;
   private readonly style: (typeof STYLES)[number];
   /** Otherwise the only endpoint is that of a follower. */
@@ -58,6 +57,7 @@ export class SimulatedWorld implements World {
   private shippers: Shipper[] = [];
 
   constructor(seed: number) {
+    this.store = new MemoryStore(STORE_KINDS[Math.floor(seed / 12) % STORE_KINDS.length]);
     this.style = STYLES[seed % STYLES.length]!;
     this.namesLeader = seed % 4 !== 0;
     Date.now = () => this.nowMs() + this.clockErrorMs;
@@ -219,7 +219,7 @@ export class SimulatedWorld implements World {
           isRefused ||= error instanceof RefusedError;
           await follower.release();
         }
-        await follower.joiner.work;
+        await follower.settle();
       });
     }
     return isRefused;
@@ -272,34 +272,45 @@ export class SimulatedWorld implements World {
 
   async prune(retention: Retention, failsAt: number): Promise<void> {
     this.store.changesLeft = failsAt === 0 ? 0 : failsAt + 1;
-    await prune(this.store, { ...retention, act: true }).catch((error: unknown) => {
-      if (!(error instanceof InspectorError)) throw error;
-    });
+    await this.store
+      .asOwner(() => prune(this.store, { ...retention, act: true }))
+      .catch((error: unknown) => {
+        if (!(error instanceof InspectorError)) throw error;
+      });
     this.store.changesLeft = Infinity;
   }
 
+  async lose(names: readonly string[]): Promise<void> {
+    await this.store.asOwner(() => this.store.remove(names));
+  }
+
   restore(target: Target): Promise<Restored> {
-    return this.replay(target).catch((error: unknown) => {
-      if (!(error instanceof InspectorError)) throw error;
-      return { keys: null, error: error.message };
-    });
+    return chooseAroundDamage(this.store, target, (choice, damage) => this.replay(target, choice, damage)).catch(
+      (error: unknown) => {
+        if (!(error instanceof InspectorError)) throw error;
+        return { keys: null, error: error.message };
+      },
+    );
   }
 
   /** Stands for `planReplay` and the server, which need real files. */
-  private async replay(target: Target): Promise<Restored> {
+  private async replay(target: Target, choice: Choice, damage: Map<string, string>): Promise<Restored> {
     const { store } = this;
-    const choice = chooseRestore(await readExistingCatalog(store), target);
-    const { backup, result, warnings } = await tryBackups(choice.backups, async ({ record }) => {
-      let text = '';
-      for await (const chunk of readStoredSnapshot(store, record, {})) text += Buffer.from(chunk).toString();
-      const state = JSON.parse(text) as State;
-      if (state.index !== record.index) throw new CorruptDataError(record.object, 0, 'ends at another entry');
-      return state;
-    });
+    const { backup, result, warnings } = await tryBackups(
+      choice.backups,
+      async ({ record }) => {
+        let text = '';
+        for await (const chunk of readStoredSnapshot(store, record, {})) text += Buffer.from(chunk).toString();
+        const state = JSON.parse(text) as State;
+        if (state.index !== record.index) throw new CorruptDataError(record.object, 0, 'ends at another entry');
+        return state;
+      },
+      damage,
+    );
     const findings = [...choice.findings, ...warnings];
     const marks: Mark[] = [{ index: result.index, atMs: backup.fromMs, isExact: true, source: 'backup' }];
     const entries = [];
-    for await (const { segment, content } of readLog(store, backup, UNCHANGED, target)) {
+    for await (const { segment, content } of readLog(store, backup, UNCHANGED, target, damage)) {
       entries.push(...decodeEntries(content));
       marks.push({ index: segment.tip.index, atMs: segment.atMs, isExact: true, source: 'backup' });
     }

@@ -45,6 +45,8 @@ export interface World {
   replaceCluster(from: 'restored' | 'nothing', movesHost: boolean): Promise<void>;
   /** @param failsAt The number of changes after which it is interrupted. */
   prune(retention: Retention, failsAt: number): Promise<void>;
+  /** Removes objects, also from a protected bucket. By default, the store does that. */
+  lose?(names: readonly string[]): Promise<void>;
   restore(target: Target): Promise<Restored>;
   end(): Promise<void>;
 }

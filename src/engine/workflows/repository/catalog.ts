@@ -2,15 +2,19 @@ import { UnknownStoreError } from '../../errors.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { countsRevisions } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
-import { LogSummary } from './history/logs.ts';
+import { readCleared } from './cleared.ts';
+import { type Damage, readDamage } from './damage.ts';
+import { FORMAT_MARK } from './format-mark.ts';
+import { isExpired, LogSummary } from './history/logs.ts';
 import { buildCatalog } from './history/model.ts';
 import type { Catalog, Contents } from './history/types.ts';
 import { readLease } from './lease.ts';
-import { type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
+import { listWholeLog } from './list-log.ts';
+import { type ListedObject, type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
 import {
   EXPIRED,
-  FORMAT,
   MAX_RECORD_BYTES,
+  NEWEST_FORMAT,
   readJson,
   RECORD,
   recordName,
@@ -20,19 +24,25 @@ import {
   timeInName,
   withoutSuffix,
 } from './record.ts';
-import { listSegments } from './segment.ts';
+import { readReplaceable } from './replaceable.ts';
 
-/** Works out what can be restored. It reads only names and records, so it needs no key. */
-export async function readCatalog(store: ObjectStore): Promise<Catalog> {
-  const read = async (): Promise<Catalog> => buildCatalog(await readContents(store), Date.now());
-  const catalog = await read();
-  // A listing is not atomic, so a snapshot, a prune or a join that runs at the same time can look like damage.
-  return catalog.findings.some(({ severity }) => severity === 'error') ? read() : catalog;
+const ARCHIVED = 'is in an archive class of the bucket, and cannot be read until it is copied out of that';
+
+/**
+ * Works out what can be restored. It reads only names and records, so it needs no key.
+ * @param damage The objects to do without. By default, they are those that the repository records as damaged.
+ */
+export async function readCatalog(store: ObjectStore, damage?: Damage): Promise<Catalog> {
+  const read = async (isWhole: boolean) => buildCatalog(await readContents(store, damage, isWhole), Date.now());
+  const catalog = await read(false);
+  // A listing is not atomic, so a snapshot, a prune or a join that runs at the same time can look like damage. And an
+  // object that was lost during the last prune may be back.
+  return catalog.findings.some(({ severity }) => severity === 'error') ? read(true) : catalog;
 }
 
 /** @throws {UnknownStoreError} If the repository holds no snapshot. */
-export async function readExistingCatalog(store: ObjectStore): Promise<Catalog> {
-  const catalog = await readCatalog(store);
+export async function readExistingCatalog(store: ObjectStore, known?: Damage): Promise<Catalog> {
+  const catalog = await readCatalog(store, known);
   if (catalog.backups.length > 0) return catalog;
   const [damage] = catalog.findings;
   throw new UnknownStoreError(
@@ -43,28 +53,52 @@ export async function readExistingCatalog(store: ObjectStore): Promise<Catalog> 
   );
 }
 
-async function readContents(store: ObjectStore): Promise<Contents> {
+/** @param isWhole Also lists the log where the last prune has left nothing. */
+async function readContents(store: ObjectStore, given: Damage | undefined, isWhole: boolean): Promise<Contents> {
   // The lease comes first, so that it names nothing that was shipped after the listing.
-  const [lease, refusal, journal] = await Promise.all([
+  const [lease, refusal, journal, cleared, damage] = await Promise.all([
     readLease(store),
-    readJson(store, REFUSAL),
+    readReplaceable(store, REFUSAL),
     readJson(store, EXPIRED),
+    isWhole ? null : readCleared(store),
+    given ?? readDamage(store),
   ]);
   const expired = journal ?? { snapshots: [], logs: {} };
   const gone = new Set(expired.snapshots);
   const sizes = new Map<string, number>();
-  for await (const { name, bytes } of store.list(SNAPSHOTS)) if (!gone.has(withoutSuffix(name))) sizes.set(name, bytes);
-  const { records, unreadable } = await readRecords(store, [...sizes.keys()]);
+  const damaged = new Map<string, string>();
+  const isDamaged = ({ name, isArchived }: ListedObject): boolean => {
+    const problem = isArchived === true ? ARCHIVED : damage.get(name);
+    if (problem !== undefined) damaged.set(name, problem);
+    return problem !== undefined;
+  };
+  const archived = new Set<string>();
+  for await (const object of store.list(SNAPSHOTS)) {
+    if (gone.has(withoutSuffix(object.name))) continue;
+    sizes.set(object.name, object.bytes);
+    if (isDamaged(object) && object.isArchived === true) archived.add(object.name);
+  }
+  const { records, unreadable } = await readRecords(
+    store,
+    [...sizes.keys()].filter((name) => !archived.has(name)),
+  );
   const summary = new LogSummary(
     records.map(({ index }) => index),
     expired,
   );
-  for await (const segment of listSegments(store)) summary.add(segment);
+  const [firstSnapshot = ''] = sizes.keys();
+  const listing = listWholeLog(store, {
+    after: cleared !== null && cleared.firstSnapshot <= firstSnapshot ? cleared.log : '',
+    named: new Set([...records, lease?.shipped].flatMap((each) => each?.history ?? [])),
+    skip: (segment) => isExpired(segment, expired) || isDamaged(segment),
+  });
+  for await (const segment of listing) summary.add(segment);
   const hasRevisions = records.some(({ product }) => countsRevisions(product));
   return {
     records,
     unreadable,
     sizes,
+    damaged,
     logs: summary.logs,
     shipped: lease?.shipped ?? null,
     refusal,
@@ -81,8 +115,9 @@ async function readRecords(store: ObjectStore, listed: readonly string[]) {
     // It was pruned after the listing.
     if (bytes === null) continue;
     const json = tryParseJson(bytes.toString('utf8'));
-    if (isRecord(json) && Number(json['format']) > FORMAT)
+    if (isRecord(json) && Number(json['format']) > NEWEST_FORMAT)
       throw new UnknownStoreError(`${store.location} was written by a newer version of this tool`, 'Use that version');
+    if (name === FORMAT_MARK.name) continue;
     const record = RECORD.safeParse(json).data;
     if (record === undefined || recordName(record) !== name) unreadable.push(name);
     else records.push(record);

@@ -9,8 +9,8 @@ import type { TimeMark } from '../../operations/replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
 import { openRepository } from './open.ts';
 import { decryptWith } from './encryption.ts';
-import { type FetchedBackup, fetchChoice, type FetchOptions, fetchSnapshot, makeDownloadDirectory } from './fetch.ts';
-import { chooseRestore, type Target } from './history/target.ts';
+import { type FetchedBackup, fetchBackup, type FetchOptions, fetchSnapshot, makeDownloadDirectory } from './fetch.ts';
+import { chooseRestore } from './history/target.ts';
 import { type Backup, type History, isUsable, type Timeline } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
@@ -41,11 +41,11 @@ export interface FetchedTimeline extends FetchedBackup {
 
 /** Downloads what a restore to the target would use. @throws As `fetchBackup`. */
 export async function fetchState(location: string, options: FetchOptions): Promise<FetchedTimeline> {
-  const { store, choice, clusterId } = await chooseTimeline(location, options);
+  const { choice, ...fetched } = await fetchBackup(await openRepository(location), options);
   return {
-    ...(await fetchChoice(store, choice, options)),
+    ...fetched,
     timeline: choice.timeline.number,
-    clusterId,
+    clusterId: findClusterId(choice.timeline),
     later: [],
     readMarks: () => [],
   };
@@ -57,7 +57,8 @@ export async function fetchState(location: string, options: FetchOptions): Promi
  * @throws {CorruptDataError} If no snapshot is intact. @throws {RefusedError} `wrong-key`, or as `chooseRestore`.
  */
 export async function fetchTimeline(location: string, options: FetchOptions): Promise<FetchedTimeline> {
-  const { store, choice, clusterId } = await chooseTimeline(location, { timeline: options.timeline });
+  const store = await openRepository(location);
+  const choice = chooseRestore(await readExistingCatalog(store, new Map()), { timeline: options.timeline });
   const { timeline } = choice;
   const [newest] = choice.backups;
   const download = new Download(store, newest, options);
@@ -86,18 +87,16 @@ export async function fetchTimeline(location: string, options: FetchOptions): Pr
     complete: { index: newest.lastIndex, atMs: newest.lastMs },
     knownEnd: timeline.end,
     findings,
+    damage: [],
     timeline: timeline.number,
-    clusterId,
+    clusterId: findClusterId(timeline),
     later: waiting.map((backup) => download.defer(backup)),
     readMarks: () => log.marks(),
   };
 }
 
-async function chooseTimeline(location: string, target: Target) {
-  const store = await openRepository(location);
-  const catalog = await readExistingCatalog(store);
-  const choice = chooseRestore(catalog, target);
-  return { store, choice, clusterId: choice.timeline.backups[0]?.record.clusterId ?? null };
+function findClusterId({ backups }: Timeline): string | null {
+  return backups[0]?.record.clusterId ?? null;
 }
 
 /** Consecutive entries that one history holds. */

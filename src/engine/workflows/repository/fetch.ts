@@ -10,13 +10,15 @@ import type { ReplayTarget } from '../../operations/replay/plan.ts';
 import { openSnapshotSource, type SnapshotSource } from '../../operations/replay/sources.ts';
 import type { LogSource } from '../../operations/replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
+import type { Damage, DamagedObject } from './damage.ts';
 import { decryptWith, type Transform } from './encryption.ts';
 import { type Choice, chooseRestore, type Target } from './history/target.ts';
 import type { Backup, Point } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
-import { readLog } from './read-log.ts';
+import { DamagedObjectError, readLog, VanishedError } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
+import { parseSegment } from './segment.ts';
 
 export interface FetchOptions extends ReplayTarget, Target, Pick<ReadOptions, 'keys' | 'progress'> {
   /** The file with the private key. */
@@ -33,31 +35,66 @@ export interface FetchedBackup {
   /** The last entry that the cluster is known to have committed in this timeline. */
   readonly knownEnd: Point;
   readonly findings: readonly Finding[];
+  /** The damaged objects that the download has met, and has done without. */
+  readonly damage: readonly DamagedObject[];
 }
 
 /**
- * Downloads the newest snapshot that leads to the target, and the log after it.
- * @throws {CorruptDataError} If a needed object is damaged.
+ * Downloads the newest snapshot that leads to the target, and the log after it. Every command that restores from a
+ * repository gets its state here.
+ * @throws {CorruptDataError} If no snapshot for that state is intact.
  * @throws {RefusedError} `wrong-key`, or as `chooseRestore`.
  */
-export async function fetchBackup(store: ObjectStore, options: FetchOptions): Promise<FetchedBackup> {
-  return fetchChoice(store, chooseRestore(await readExistingCatalog(store), options), options);
+export function fetchBackup(store: ObjectStore, options: FetchOptions): Promise<FetchedBackup & { choice: Choice }> {
+  const directory = makeDownloadDirectory(options);
+  let held: { readonly object: string; readonly snapshot: SnapshotSource } | null = null;
+  const open = async (backup: Backup) => {
+    const { object, recipients } = backup.record;
+    const decrypt = await decryptWith(options.identity, recipients);
+    if (held?.object !== object) {
+      held = null;
+      held = { object, snapshot: await fetchSnapshot(store, backup, decrypt, directory, options) };
+    }
+    return { decrypt, snapshot: held.snapshot };
+  };
+  return chooseAroundDamage(store, options, async (choice, damage) => {
+    const { backup, result, warnings } = await tryBackups(choice.backups, open, damage);
+    const { end } = choice.timeline;
+    return {
+      choice,
+      snapshot: result.snapshot,
+      shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
+      complete: { index: backup.lastIndex, atMs: backup.lastMs },
+      knownEnd: { index: end.index, atMs: end.atMs },
+      findings: [...choice.findings, ...warnings],
+      damage: Array.from(damage, ([object, problem]) => ({ object, problem })),
+    };
+  });
 }
 
-export async function fetchChoice(store: ObjectStore, choice: Choice, options: FetchOptions): Promise<FetchedBackup> {
-  const { backups, timeline, findings } = choice;
-  const directory = makeDownloadDirectory(options);
-  const { backup, result, warnings } = await tryBackups(backups, async (each) => {
-    const decrypt = await decryptWith(options.identity, each.record.recipients);
-    return { decrypt, snapshot: await fetchSnapshot(store, each, decrypt, directory, options) };
-  });
-  return {
-    snapshot: result.snapshot,
-    shipped: await fetchLog(store, backup, result.decrypt, directory, options),
-    complete: { index: backup.lastIndex, atMs: backup.lastMs },
-    knownEnd: { index: timeline.end.index, atMs: timeline.end.atMs },
-    findings: [...findings, ...warnings],
-  };
+/**
+ * Chooses a restore and lets `read` download it. If that meets a damaged segment, it chooses again as if the segment
+ * were missing. Recorded damage does not count here, because an object may have been put back since.
+ */
+export async function chooseAroundDamage<T>(
+  store: ObjectStore,
+  target: Target,
+  read: (choice: Choice, damage: Map<string, string>) => Promise<T>,
+): Promise<T> {
+  const damage = new Map<string, string>();
+  const vanished = new Set<string>();
+  for (;;) {
+    const choice = chooseRestore(await readExistingCatalog(store, damage), target);
+    try {
+      return await read(choice, damage);
+    } catch (error) {
+      if (!(error instanceof DamagedObjectError) || parseSegment({ name: error.object, bytes: 0 }) === null)
+        throw error;
+      if (damage.has(error.object) || vanished.has(error.object)) throw error;
+      if (error instanceof VanishedError) vanished.add(error.object);
+      else damage.set(error.object, error.problem);
+    }
+  }
 }
 
 /** The directory exists until this process ends. */
@@ -70,8 +107,15 @@ export function makeDownloadDirectory({ scratch = os.tmpdir() }: Pick<FetchOptio
   }
 }
 
-/** Opens the first of several equal backups whose snapshot is intact. @throws {CorruptDataError} If none is. */
-export async function tryBackups<T>(backups: readonly [Backup, ...Backup[]], open: (backup: Backup) => Promise<T>) {
+/**
+ * Opens the first of several equal backups whose snapshot is intact.
+ * @param damage Gets the snapshots that are not. @throws {CorruptDataError} If none is.
+ */
+export async function tryBackups<T>(
+  backups: readonly [Backup, ...Backup[]],
+  open: (backup: Backup) => Promise<T>,
+  damage: Map<string, string>,
+) {
   const warnings: Finding[] = [];
   for (let [backup, ...others] = backups; ;) {
     try {
@@ -79,6 +123,7 @@ export async function tryBackups<T>(backups: readonly [Backup, ...Backup[]], ope
     } catch (error) {
       const next = others.shift();
       if (!(error instanceof CorruptDataError) || next === undefined) throw error;
+      if (!(error instanceof VanishedError)) damage.set(backup.record.object, error.problem);
       warnings.push(
         finding('repository-damaged', 'warn', `${error.file} ${error.problem}, so an earlier snapshot is used`),
       );
@@ -94,15 +139,15 @@ export async function* readStoredSnapshot(
   { progress }: Pick<ReadOptions, 'progress'>,
 ) {
   const { object, bytes, sha256 } = record;
-  const damaged = (problem: string): CorruptDataError =>
-    new CorruptDataError(
-      `${store.location}/${object}`,
-      0,
+  const damaged = (problem: string, Kind = DamagedObjectError): CorruptDataError =>
+    new Kind(
+      store,
+      object,
       problem,
       `To restore an earlier state, choose one from snapshot list --repo, and give it with --until`,
     );
   const chunks = await store.get(object);
-  if (chunks === null) throw damaged('is missing');
+  if (chunks === null) throw damaged('is missing', VanishedError);
   const hash = crypto.createHash('sha256');
   let done = 0;
   for await (const chunk of chunks) {
@@ -147,9 +192,10 @@ async function fetchLog(
   decrypt: Transform,
   directory: string,
   options: FetchOptions,
+  damage: Damage,
 ): Promise<LogSource> {
   const log = new LogFile(directory);
-  for await (const { segment, content } of readLog(store, backup, decrypt, options)) {
+  for await (const { segment, content } of readLog(store, backup, decrypt, options, damage)) {
     log.append(segment, content);
     options.progress?.(0, 0, `the log up to entry ${segment.tip.index} of ${backup.lastIndex}`);
   }

@@ -1,12 +1,16 @@
 import path from 'node:path';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
-import { CorruptDataError } from '../../errors.ts';
+import { InspectorError } from '../../errors.ts';
 import { MAX_NAME_BYTES, writeTar } from '../../formats/archives/tar-writer.ts';
+import { resultOrError } from '../../live/failures.ts';
+import type { LogIndex } from '../../model/raft.ts';
 import { inParallel } from '../../system/parallel.ts';
+import type { DamagedObject } from './damage.ts';
+import { listEverySegment } from './list-log.ts';
 import { type ObjectStore, removeAll, REQUESTS_AT_ONCE } from './object-store.ts';
-import { readStored, type StoredSegment } from './read-log.ts';
-import { listSegments, nameSegment, type Segment } from './segment.ts';
+import { DamagedObjectError, readStored, type StoredSegment, VanishedError } from './read-log.ts';
+import { isRecent, nameSegment, type Segment } from './segment.ts';
 
 /** At one segment a second, a day of log becomes 338 objects. */
 export const JOINED_SEGMENTS = 256;
@@ -14,38 +18,60 @@ export const JOINED_BYTES = 16 << 20;
 /** Fewer segments than this are so large that joining them would save little. */
 const FEWEST_SEGMENTS = 8;
 
+export interface JoinOptions {
+  /** The entries at which the listings begin. By default, the whole history is listed. */
+  readonly from?: { readonly lasting: LogIndex; readonly recent: LogIndex };
+  /** The number of segments in a full group. */
+  readonly groupSize?: number;
+  /** Ends the work early. A long log can take many minutes. */
+  readonly isWanted?: () => boolean;
+  readonly mayRemove?: boolean;
+}
+
+export interface Joined {
+  /** The number of segments that were joined. */
+  count: number;
+  /** Where the next call can begin: the first entry of the last joined object that was listed. */
+  lastFrom: LogIndex;
+  /** They stay as they are, and so do the segments of their group. */
+  readonly damaged: DamagedObject[];
+  /** Credentials that may not delete can still join, which is all that a restore needs. */
+  removalFailure: InspectorError | null;
+}
+
 /**
  * Packs each full group of consecutive segments into one object, as they are stored, so it needs no key. The segments
  * stay until the next call, which reads the joined object back before it removes them. A restore that is running
- * therefore rarely finds one gone, and an interruption loses nothing. Returns the number of segments that it joined.
- * @param groupSize The number of segments in a full group.
- * @param isWanted Ends the work early. A long log can take many minutes.
+ * therefore rarely finds one gone, and an interruption loses nothing.
  */
-export async function joinSegments(
-  store: ObjectStore,
-  history: string,
-  groupSize = JOINED_SEGMENTS,
-  isWanted = (): boolean => true,
-): Promise<number> {
-  const failures: unknown[] = [];
-  let [group, count] = [[] as Segment[], 0];
+export async function joinSegments(store: ObjectStore, history: string, options: JoinOptions = {}): Promise<Joined> {
+  const { from = { lasting: 0, recent: 0 }, groupSize = JOINED_SEGMENTS, isWanted, mayRemove = true } = options;
+  const result: Joined = { count: 0, lastFrom: from.lasting, damaged: [], removalFailure: null };
+  let group: Segment[] = [];
   let joined: { readonly segment: Segment; readonly covered: Segment[] } | undefined;
   const isCovered = ({ first, tip }: Segment): boolean =>
     joined !== undefined && joined.segment.first <= first && tip.index <= joined.segment.tip.index;
+  const unlessDamaged = <T>(work: Promise<T>): Promise<T | null> =>
+    work.catch((error: unknown) => {
+      if (!(error instanceof DamagedObjectError)) throw error;
+      if (!(error instanceof VanishedError)) result.damaged.push({ object: error.object, problem: error.problem });
+      return null;
+    });
   const removeCovered = async (): Promise<void> => {
-    if (joined === undefined || joined.covered.length === 0 || failures.length > 0) return;
+    if (joined === undefined || joined.covered.length === 0 || !mayRemove || result.removalFailure !== null) return;
     if ((await unlessDamaged(readStored(store, joined.segment))) === null) return;
     const names = joined.covered.map(({ name }) => name);
-    // Credentials that may not delete can still join, which is all that a restore needs.
-    await removeAll(store, names).catch((error: unknown) => failures.push(error));
+    const removal = await resultOrError(removeAll(store, names));
+    if (removal instanceof InspectorError) result.removalFailure = removal;
   };
 
-  for await (const segment of listSegments(store, history)) {
-    if (!isWanted()) return count;
+  for await (const segment of listEverySegment(store, history, from)) {
+    if (isWanted?.() === false) return result;
     if (segment.isJoined) {
       if (isCovered(segment)) continue;
       await removeCovered();
       joined = { segment, covered: [] };
+      result.lastFrom = segment.first;
       // A segment with the same first entry can be listed before it.
       joined.covered.push(...group.filter(isCovered));
       group = [];
@@ -54,13 +80,14 @@ export async function joinSegments(
       if (segment.first > findLast(group, segment).tip.index + 1) group = [];
       group.push(segment);
       if (group.length < groupSize && group.reduce((sum, { bytes }) => sum + bytes, 0) < JOINED_BYTES) continue;
-      if (group.length >= Math.min(groupSize, FEWEST_SEGMENTS)) count += (await unlessDamaged(join(store, group))) ?? 0;
+      // Recent segments that stayed would have to be looked for among the deleted ones.
+      if (group.length >= Math.min(groupSize, FEWEST_SEGMENTS) || group.some(isRecent))
+        result.count += (await unlessDamaged(join(store, group))) ?? 0;
       group = [];
     }
   }
   await removeCovered();
-  if (failures.length > 0) throw failures[0];
-  return count;
+  return result;
 }
 
 /** Segments overlap if a shipper has repeated an upload whose answer was lost. */
@@ -80,12 +107,4 @@ async function join(store: ObjectStore, group: readonly Segment[]): Promise<numb
   const stored = await promisify(zlib.gzip)(archive, { level: zlib.constants.Z_BEST_SPEED });
   await store.put(`${nameSegment({ ...findLast(group, first), first: first.first }, stored)}.tgz`, [stored]);
   return group.length;
-}
-
-/** Damaged objects stay as they are, for `snapshot verify` to report. */
-function unlessDamaged<T>(work: Promise<T>): Promise<T | null> {
-  return work.catch((error: unknown) => {
-    if (error instanceof CorruptDataError) return null;
-    throw error;
-  });
 }

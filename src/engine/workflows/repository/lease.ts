@@ -2,13 +2,20 @@ import crypto from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { hasFormatMark } from './format-mark.ts';
 import type { ObjectStore } from './object-store.ts';
 import { isGone, markThisProcess, PROCESS_MARK } from './process-mark.ts';
-import { FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotRecord } from './record.ts';
+import { NEWEST_FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotRecord } from './record.ts';
+import { Versions } from './replaceable.ts';
 
 const NAME = 'shipper.json';
 const LEASE_MS = 20_000;
 export const RENEW_MS = 5000;
+
+/** Every object of the newest restore was read back or written after `atMs`, which never gets older than `limitMs`. */
+const READ_BACK = z.object({ atMs: z.number(), nextAtMs: z.number(), limitMs: z.number() });
+export type ReadBackPromise = z.output<typeof READ_BACK>;
 
 const LEASE = z.object({
   id: z.string(),
@@ -22,12 +29,52 @@ const LEASE = z.object({
   format: z.int().optional(),
   intervalMs: z.number().optional(),
   shipped: SHIPPED.nullable(),
+  readBack: READ_BACK.optional(),
+  /** Set while its proofs cover only a part of the writes. It says why, and what would change that. */
+  doubt: z.object({ message: z.string(), hint: z.string() }).optional(),
 });
 
 type LeaseRecord = z.output<typeof LEASE>;
 
+/** A directory has one lease that is replaced. A bucket gets a new version for each renewal. */
+class LeaseObjects {
+  readonly versions: Versions<LeaseRecord>;
+  private hasLooked = false;
+  private hasVersions = false;
+  private isMarked = false;
+
+  constructor(private readonly store: ObjectStore) {
+    this.versions = new Versions(store, 'lease', LEASE);
+  }
+
+  async read(): Promise<LeaseRecord | null> {
+    const readPlain = () => readJson(this.store, { name: NAME, schema: LEASE });
+    if (this.store.isBucket !== true && this.hasLooked && !this.hasVersions) return readPlain();
+    const newest = await this.versions.read();
+    [this.hasLooked, this.hasVersions] = [true, newest !== null];
+    if (newest === null) return readPlain();
+    // Until the mark is set, an earlier release can ship too, and it knows only the plain name.
+    if ((this.isMarked ||= await hasFormatMark(this.store))) return newest.value;
+    const plain = await readPlain();
+    return (plain?.expiresAtMs ?? 0) > (newest.value?.expiresAtMs ?? 0) ? plain : newest.value;
+  }
+
+  /** Replaces what `read` has returned. */
+  async write(lease: LeaseRecord): Promise<void> {
+    if (this.store.isBucket !== true && !this.hasVersions)
+      return this.store.put(NAME, [Buffer.from(`${JSON.stringify(lease)}\n`)]);
+    await this.versions.add(lease);
+    // What it may not delete is left to a prune.
+    void unlessFailed(this.versions.removeDue());
+  }
+}
+
 export function readLease(store: ObjectStore): Promise<LeaseRecord | null> {
-  return readJson(store, { name: NAME, schema: LEASE });
+  return new LeaseObjects(store).read();
+}
+
+export function removeOldLeases(store: ObjectStore): Promise<void> {
+  return new LeaseObjects(store).versions.removeOld();
 }
 
 export async function isShipping(store: ObjectStore): Promise<boolean> {
@@ -45,7 +92,7 @@ export async function readHeldLease(store: ObjectStore): Promise<LeaseRecord | n
   return lease !== null && !hasEnded(lease) && Date.now() < lease.expiresAtMs ? lease : null;
 }
 
-interface LeaseOptions {
+interface LeaseOptions extends Pick<LeaseRecord, 'readBack' | 'doubt'> {
   readonly isReleased?: boolean;
   readonly isYielding?: boolean;
   /** Asked if another shipper yields. */
@@ -65,10 +112,16 @@ export class Lease {
   /** The renewal that was seen last, and when it runs out by the monotonic clock of this process. */
   private seen: { readonly renewal: string; readonly endsAt: number } | null = null;
 
+  private readonly objects: LeaseObjects;
+  /** What the last renewal says about reading back. A shipper that takes over keeps that schedule. */
+  readBack: ReadBackPromise | null = null;
+
   constructor(
     private readonly store: ObjectStore,
     private readonly intervalMs: number,
-  ) {}
+  ) {
+    this.objects = new LeaseObjects(store);
+  }
 
   /**
    * Takes, renews or releases the lease. Returns whether this shipper has held it without a break.
@@ -76,9 +129,9 @@ export class Lease {
    */
   async write(
     shipped: Shipped | null,
-    { isReleased = false, isYielding = false, canProve }: LeaseOptions = {},
+    { isReleased = false, isYielding = false, canProve, readBack, doubt }: LeaseOptions = {},
   ): Promise<boolean> {
-    const found = await readLease(this.store);
+    const found = await this.objects.read();
     const isOwn = found?.id === this.id;
     const isUnchanged = this.isLastWritten(found);
     const isHeld = found !== null && this.isHeld(found);
@@ -90,19 +143,22 @@ export class Lease {
       expiresAtMs: Date.now() + (isReleased ? 0 : LEASE_MS),
       ...(isReleased && { isReleased }),
       ...(isYielding && isUnchanged && { isYielding }),
-      format: FORMAT,
+      format: NEWEST_FORMAT,
       intervalMs: this.intervalMs,
       shipped: (isOwn ? shipped : null) ?? found?.shipped ?? null,
+      readBack: (isOwn ? readBack : undefined) ?? found?.readBack,
+      doubt,
     };
     const endsAt = performance.now() + LEASE_MS;
-    await this.store.put(NAME, [Buffer.from(`${JSON.stringify(lease)}\n`)]);
+    await this.objects.write(lease);
+    this.readBack = lease.readBack ?? null;
     this.seen = { renewal: identifyRenewal(lease), endsAt };
     return isUnchanged && isHeld;
   }
 
   /** False if another shipper has taken over, or the repository is gone or was replaced by an older copy of itself. */
   async isUnchanged(): Promise<boolean> {
-    return this.isLastWritten(await readLease(this.store));
+    return this.isLastWritten(await this.objects.read());
   }
 
   /** The lease of another shipper may be taken only if that one yields, and this one can prove what it cannot. */

@@ -1,6 +1,18 @@
 export interface ListedObject {
   readonly name: string;
   readonly bytes: number;
+  /** Set if it is in a storage class from which it has to be brought back before it can be read. */
+  readonly isArchived?: true;
+}
+
+/** Hints that make a listing cheaper or more patient. A store may ignore them. */
+export interface ListOptions {
+  /** The caller stops at this name. */
+  readonly before?: string;
+  /** The caller is likely to stop within this many objects. */
+  readonly pageSize?: number;
+  /** The server may have to pass very many deleted objects before it answers. */
+  readonly isLong?: boolean;
 }
 
 export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -12,8 +24,10 @@ export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 export interface ObjectStore {
   /** As the operator named it. */
   readonly location: string;
+  /** Set if the store may keep deleted objects, and may forbid replacing or deleting one. */
+  readonly isBucket?: boolean;
   /** Yields the objects below a folder in the order of their names, beginning after the name `after`. */
-  list(folder: string, after?: string): AsyncIterable<ListedObject>;
+  list(folder: string, after?: string, options?: ListOptions): AsyncIterable<ListedObject>;
   /** Returns null if there is no such object. */
   get(name: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** The object appears completely or not at all, and is durable when this resolves. */

@@ -1,7 +1,14 @@
 import crypto from 'node:crypto';
 import { UnreachableError, UsageError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
-import { type Chunks, type ListedObject, type ObjectStore, readObject, type Removal } from './object-store.ts';
+import {
+  type Chunks,
+  type ListedObject,
+  type ListOptions,
+  type ObjectStore,
+  readObject,
+  type Removal,
+} from './object-store.ts';
 import { SNAPSHOTS } from './record.ts';
 
 const IDENTITY = 'identity';
@@ -15,21 +22,23 @@ const REWRITE_MS = 6 * 3_600_000;
  */
 export class PinnedStore implements ObjectStore {
   readonly location: string;
+  readonly isBucket: boolean;
   private identity: string | null = null;
   private writtenAt = -Infinity;
   private isEncrypted = false;
 
   constructor(private readonly store: ObjectStore) {
     this.location = store.location;
+    this.isBucket = store.isBucket === true;
   }
 
   get exists(): boolean {
     return this.identity !== null;
   }
 
-  async *list(folder: string, after?: string): AsyncGenerator<ListedObject> {
+  async *list(folder: string, after?: string, options?: ListOptions): AsyncGenerator<ListedObject> {
     await this.check();
-    yield* this.store.list(folder, after);
+    yield* this.store.list(folder, after, options);
   }
 
   get(name: string): Promise<AsyncIterable<Uint8Array> | null> {
@@ -44,7 +53,12 @@ export class PinnedStore implements ObjectStore {
         'Name them with --recipient',
       );
     this.isEncrypted ||= name.endsWith('.age');
-    if (performance.now() - this.writtenAt > REWRITE_MS) await this.writeIdentity();
+    if (this.identity === null) await this.writeIdentity();
+    else if (performance.now() - this.writtenAt > REWRITE_MS) {
+      this.writtenAt = performance.now();
+      // A bucket may forbid replacing it.
+      await unlessFailed(this.writeIdentity());
+    }
     await this.store.put(name, content);
   }
 

@@ -2,15 +2,19 @@ import { unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { Progress } from '../../model/reading.ts';
 import { readExistingCatalog } from './catalog.ts';
+import { type Cleared, firstRecent, readCleared, recordCleared } from './cleared.ts';
+import { type DamagedObject, recordDamage } from './damage.ts';
 import { UNFINISHED } from './directory-store.ts';
 import { isExpired } from './history/logs.ts';
-import { type KeepReason, planPrune, type Retention } from './history/retention.ts';
+import { type KeepReason, planPrune, type PrunePlan, type Retention } from './history/retention.ts';
 import type { Catalog } from './history/types.ts';
 import { joinSegments } from './join.ts';
-import { findOlderShipper, isShipping } from './lease.ts';
+import { findOlderShipper, isShipping, removeOldLeases } from './lease.ts';
+import { listEverySegment, listLasting, listRecent } from './list-log.ts';
 import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
+import { readStored } from './read-log.ts';
 import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix, writeJson } from './record.ts';
-import { listSegments } from './segment.ts';
+import { toLastingName } from './segment.ts';
 import { checkStoredSnapshot, findDamage } from './verify.ts';
 
 /** An upload that is unfinished after this long was interrupted. */
@@ -45,6 +49,7 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
   for (const [history, index] of Object.entries(plan.expired.logs))
     expired.logs[history] = Math.max(index, expired.logs[history] ?? 0);
 
+  const cleared = await readCleared(store);
   const removed = { objects: 0, bytes: 0 };
   async function* counted(objects: AsyncIterable<ListedObject>): AsyncGenerator<string> {
     for await (const { name, bytes } of objects) {
@@ -56,25 +61,56 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
   let findings = [...catalog.findings, ...damage];
   let joined = 0;
   if (options.act) {
+    for (const [history, index] of Object.entries(expired.logs))
+      if ((await unlessFailed(keepFindable(store, history, index, cleared))) === null) delete expired.logs[history];
     // A repository that is full takes no journal, and needs the prune all the more.
     await unlessFailed(writeJson(store, EXPIRED.name, expired));
     await removeAll(store, listNames(listExpiredSnapshots(store, expired, 'records')));
-    const { keepsVersions } = await removeAll(store, counted(listGarbage(store, expired)));
-    await store.remove([EXPIRED.name]);
+    const { keepsVersions } = await removeAll(store, counted(listGarbage(store, expired, cleared)));
+    // A bucket may retain every object for some days. The journal then names only what is gone.
+    await unlessFailed(store.remove([EXPIRED.name]));
     // Some findings were about what is gone now.
     if (catalog.findings.length > 0) findings = [...(await readExistingCatalog(store)).findings, ...damage];
     if (keepsVersions) findings.push(VERSIONS_KEPT);
-    // A version that knows only format 1 takes joined segments for missing ones.
-    const mayJoin = (await findOlderShipper(store, catalog.contents.records)) === null;
-    for (const history of new Set(Array.from(plan.kept.keys(), (backup) => backup.history)))
-      if (history !== null && mayJoin) joined += (await unlessFailed(joinSegments(store, history))) ?? 0;
-  } else for await (const _ of counted(listGarbage(store, expired)));
+    const tidied = await tidyUp(store, catalog, plan, cleared);
+    joined = tidied.joined;
+    await unlessFailed(recordDamage(store, { damaged: tidied.damaged }));
+  } else for await (const _ of counted(listGarbage(store, expired, cleared)));
 
   const snapshots = catalog.backups.map((backup) => {
     const { object, takenAt, index } = backup.record;
     return { object, takenAt, index, keptFor: plan.kept.get(backup) ?? null };
   });
   return { snapshots, removed, joined, findings };
+}
+
+/** A history is found by its lasting objects. If the prune would leave only recent ones, the first of those is copied. */
+async function keepFindable(store: ObjectStore, history: string, firstNeeded: number, cleared: Cleared | null) {
+  if (store.isBucket !== true) return true;
+  for await (const { tip } of listLasting(store, history, 0)) if (tip.index >= firstNeeded) return true;
+  for await (const segment of listRecent(store, history, firstRecent(cleared, history))) {
+    if (segment.tip.index < firstNeeded) continue;
+    await store.put(toLastingName(segment.name), [(await readStored(store, segment)).stored]);
+    break;
+  }
+  return true;
+}
+
+/** Does what a shipper leaves undone if it may not delete. None of it is needed for a restore. */
+async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan, cleared: Cleared | null) {
+  const result = { joined: 0, damaged: [] as DamagedObject[] };
+  // A version that knows only format 1 takes joined segments for missing ones.
+  const mayJoin = (await findOlderShipper(store, catalog.contents.records)) === null;
+  for (const history of new Set(Array.from(kept.keys(), (backup) => backup.history))) {
+    if (history === null || !mayJoin) continue;
+    const from = { lasting: 0, recent: firstRecent(cleared, history) };
+    const joined = await unlessFailed(joinSegments(store, history, { from }));
+    result.joined += joined?.count ?? 0;
+    result.damaged.push(...(joined?.damaged ?? []));
+  }
+  await unlessFailed(removeOldLeases(store));
+  if (store.isBucket === true) await unlessFailed(recordCleared(store, catalog, cleared));
+  return result;
 }
 
 const VERSIONS_KEPT = finding('versions-kept', 'warn', 'the bucket keeps old versions, so no space was freed yet', {
@@ -94,6 +130,8 @@ async function planWithChecksums(store: ObjectStore, catalog: Catalog, options: 
       checked.add(record.object);
       if (found.length > 0) facts.damaged.add(record.object);
       damage.push(...found);
+      const damaged = found.map(({ message }) => ({ object: record.object, problem: message }));
+      if (options.act) await unlessFailed(recordDamage(store, { damaged }));
     }
   }
 }
@@ -108,12 +146,19 @@ async function* listExpiredSnapshots(store: ObjectStore, expired: Expired, kind:
     if (names.has(withoutSuffix(object.name)) && object.name.endsWith('.json') === (kind === 'records')) yield object;
 }
 
-async function* listGarbage(store: ObjectStore, expired: Expired): AsyncGenerator<ListedObject> {
+async function* listGarbage(
+  store: ObjectStore,
+  expired: Expired,
+  cleared: Cleared | null,
+): AsyncGenerator<ListedObject> {
   yield* listExpiredSnapshots(store, expired, 'objects');
   for await (const object of store.list(UNFINISHED))
     if (Number(/\/(\d{13})-/.exec(object.name)?.[1]) < Date.now() - ABANDONED_MS) yield object;
   for (const [history, firstNeeded] of Object.entries(expired.logs))
-    for await (const segment of listSegments(store, history)) {
+    for await (const segment of listEverySegment(store, history, {
+      lasting: 0,
+      recent: firstRecent(cleared, history),
+    })) {
       if (segment.first >= firstNeeded) break;
       if (isExpired(segment, expired)) yield segment;
     }

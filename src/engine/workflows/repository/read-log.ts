@@ -4,38 +4,54 @@ import { CorruptDataError } from '../../errors.ts';
 import { readTar } from '../../formats/archives/tar.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { inParallel } from '../../system/parallel.ts';
+import type { Damage, DamagedObject } from './damage.ts';
 import { type Transform, transformBytes } from './encryption.ts';
 import type { Target } from './history/target.ts';
 import type { Backup } from './history/types.ts';
+import { listHistory } from './list-log.ts';
 import { type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
-import {
-  decodeEntries,
-  listSegments,
-  MAX_SEGMENT_BYTES,
-  namePrefix,
-  nameSegment,
-  parseSegment,
-  type Segment,
-} from './segment.ts';
+import { decodeEntries, hasChecksum, MAX_SEGMENT_BYTES, namePrefix, parseSegment, type Segment } from './segment.ts';
 
 export interface StoredSegment {
   readonly segment: Segment;
   readonly stored: Buffer;
 }
 
-/** The object was listed, and has gone since. A prune or a join removes objects while others read them. */
-export class VanishedError extends CorruptDataError {}
+/** An object of the repository cannot be used. */
+export class DamagedObjectError extends CorruptDataError {
+  constructor(
+    { location }: Pick<ObjectStore, 'location'>,
+    readonly object: string,
+    problem: string,
+    hint: string,
+  ) {
+    super(`${location}/${object}`, 0, problem, hint);
+  }
+}
 
-function damaged({ location }: ObjectStore, { name, first }: Segment, problem: string, Kind = CorruptDataError) {
-  return new Kind(`${location}/${name}`, 0, problem, `To restore what comes before it, give --until ${first - 1}`);
+/** The object was listed, and has gone since. A prune or a join removes objects while others read them. */
+export class VanishedError extends DamagedObjectError {}
+
+function damaged(store: ObjectStore, { name, first }: Segment, problem: string, Kind = DamagedObjectError) {
+  return new Kind(store, name, problem, `To restore what comes before it, give --until ${first - 1}`);
+}
+
+/** Returns the damage that reading an object has met. A listing shows whether one that has vanished is missing. */
+export function catchDamage(object: string, reading: Promise<unknown>): Promise<DamagedObject[]> {
+  return reading.then(
+    () => [],
+    (error: unknown) => {
+      if (!(error instanceof CorruptDataError)) throw error;
+      return error instanceof VanishedError ? [] : [{ object, problem: error.problem }];
+    },
+  );
 }
 
 /** Downloads an object of the log, and checks it against its name. @throws {CorruptDataError} */
 export async function readStored(store: ObjectStore, segment: Segment): Promise<StoredSegment> {
   const stored = await readObject(store, segment.name, MAX_SEGMENT_BYTES);
   if (stored === null) throw damaged(store, segment, 'is missing', VanishedError);
-  if (!segment.name.startsWith(nameSegment(segment, stored)))
-    throw damaged(store, segment, 'does not have the checksum in its name');
+  if (!hasChecksum(segment, stored)) throw damaged(store, segment, 'does not have the checksum in its name');
   return { segment, stored };
 }
 
@@ -53,7 +69,7 @@ export async function unpackSegments(store: ObjectStore, object: StoredSegment):
       const stored = Buffer.concat(chunks);
       const folder = path.posix.dirname(namePrefix(outer.history, Number.parseInt(name, 10)));
       const segment = parseSegment({ name: `${folder}/${name}`, bytes: stored.length });
-      if (segment === null || segment.isJoined || !segment.name.startsWith(nameSegment(segment, stored)))
+      if (segment === null || segment.isJoined || !hasChecksum(segment, stored))
         throw new RangeError(`${name} is not an intact segment`);
       inner.push({ segment, stored });
     };
@@ -83,23 +99,26 @@ export async function openSegment(store: ObjectStore, { segment, stored }: Store
  * Yields the segments after the snapshot of a backup, up to the first one beyond the target. It goes on across a gap,
  * so that the replay can name what is missing. Wherever an object fails, it lists the log again, because the entries may
  * have been joined into another object meanwhile.
- * @throws {CorruptDataError} If a needed object is damaged, unless other logs may fill the gap.
+ * @param known The objects that are not tried.
+ * @throws {DamagedObjectError} If a needed object is damaged, unless other logs may fill the gap.
  */
 export async function* readLog(
   store: ObjectStore,
   { history, record, logFrom, lastIndex, shippedTo }: Backup,
   decrypt: Transform,
   { until = Infinity, beforeMs = Infinity, hasOtherLogs = false }: Target,
+  known: Damage = new Map(),
 ): AsyncGenerator<{ segment: Segment; content: Buffer }> {
   if (history === null) return;
   const failures = new Map<string, { segment: Segment; error: CorruptDataError }>();
-  let [next, listedAgainAt, after] = [record.index + 1, 0, namePrefix(history, logFrom)];
+  let [next, listedAgainAt, start] = [record.index + 1, 0, logFrom as LogIndex | null];
   // After an outage, all segments of the backlog have the same time, and their entries may be much older.
   let lateMs = Infinity;
 
   async function* listNeeded(from: LogIndex): AsyncGenerator<Segment> {
-    for await (const segment of listSegments(store, history ?? '', after)) {
-      if (segment.tip.index < from || failures.has(segment.name)) continue;
+    const skip = ({ name, isArchived }: Segment) => failures.has(name) || known.has(name) || isArchived === true;
+    for await (const segment of listHistory(store, history ?? '', start, skip)) {
+      if (segment.tip.index < from) continue;
       yield segment;
       from = segment.tip.index + 1;
       if (segment.tip.index > until || from > shippedTo) return;
@@ -121,7 +140,7 @@ export async function* readLog(
     return false;
   };
 
-  listing: for (; next <= shippedTo; after = '') {
+  listing: for (; next <= shippedTo; start = null) {
     for await (const { segment: outer, result } of inParallel(listNeeded(next), REQUESTS_AT_ONCE, read)) {
       if (result instanceof CorruptDataError) failures.set(outer.name, { segment: outer, error: result });
       if (result instanceof CorruptDataError || (outer.first > next && shouldListAgain())) continue listing;
@@ -130,7 +149,10 @@ export async function* readLog(
         if (segment.tip.index < next) continue;
         if (segment.atMs > lateMs) return;
         if (segment.atMs >= beforeMs) lateMs = segment.atMs;
-        yield { segment, content: await openSegment(store, inner, decrypt) };
+        const content = await openSegment(store, inner, decrypt).catch((error: unknown) => {
+          throw error instanceof DamagedObjectError ? damaged(store, outer, error.problem) : error;
+        });
+        yield { segment, content };
         next = segment.tip.index + 1;
         if (segment.tip.index > until) return;
       }

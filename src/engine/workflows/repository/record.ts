@@ -5,7 +5,9 @@ import { tryParseJson } from '../../model/is-record.ts';
 import { type ObjectStore, readObject } from './object-store.ts';
 
 export const SNAPSHOTS = 'snapshots';
+/** The format of a record. Format 3 only adds folders, and has a mark of its own. */
 export const FORMAT = 2;
+export const NEWEST_FORMAT = 3;
 export const MAX_RECORD_BYTES = 1 << 20;
 /** How far the clocks of two machines may differ before a time counts as wrong. */
 export const SKEW_MS = 60_000;

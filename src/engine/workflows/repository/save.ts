@@ -27,6 +27,7 @@ import {
   tagCluster,
   writeJson,
 } from './record.ts';
+import { writeReplaceable } from './replaceable.ts';
 import { type BackedUpCluster, STATUS_MS } from './source.ts';
 
 export interface SaveOptions {
@@ -232,7 +233,7 @@ async function storeRefusal(store: ObjectStore, newest: Timeline, observed: Obse
     timeline: newest.number,
     index: newest.end.index,
   };
-  await writeJson(store, REFUSAL.name, refusal);
+  await writeReplaceable(store, REFUSAL, refusal);
   return refusal;
 }
 

@@ -4,16 +4,18 @@ import { ProtobufReader } from '../../formats/protobuf.ts';
 import { bytesField, numbersAndBytes } from '../../formats/protobuf-writer.ts';
 import type { ReplicatedEntry } from '../../model/reading.ts';
 import type { LogIndex, LogPosition } from '../../model/raft.ts';
-import type { ListedObject, ObjectStore } from './object-store.ts';
+import type { ListedObject } from './object-store.ts';
 
 export const LOG = 'log';
+/** In a bucket, segments wait in this folder until they are joined. */
+export const RECENT = 'recent';
 /** A segment ends with the entry that takes it beyond this size. */
 export const SEGMENT_BYTES = 4 << 20;
 /** The largest entry that any reader accepts fits into this. */
 export const MAX_SEGMENT_BYTES = 80 << 20;
 
 const NAME =
-  /^log\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.(tgz|gz(?:\.age)?)$/;
+  /^(?:log|recent)\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.(tgz|gz(?:\.age)?)$/;
 const FOLDER_DIGITS = 11;
 
 /** The last entry of a segment, by which a member's log is recognised as its continuation. */
@@ -39,9 +41,9 @@ export function toTip({ index, term, kind, data, extensions, lockedBy }: Replica
 }
 
 /** How the names of the segments begin that start with this entry. */
-export function namePrefix(history: string, first: LogIndex): string {
+export function namePrefix(history: string, first: LogIndex, folder = LOG): string {
   const digits = String(first).padStart(16, '0');
-  return `${LOG}/${history}/${digits.slice(0, FOLDER_DIGITS)}/${digits}`;
+  return `${folder}/${history}/${digits.slice(0, FOLDER_DIGITS)}/${digits}`;
 }
 
 /**
@@ -56,19 +58,30 @@ export function nameSegment(
   return `${stem}-${crypto.createHash('sha256').update(stem).update(stored).digest('hex').slice(0, 32)}`;
 }
 
-export async function* listSegments(store: ObjectStore, history?: string, after?: string): AsyncGenerator<Segment> {
-  for await (const object of store.list(history === undefined ? LOG : `${LOG}/${history}`, after)) {
-    const segment = parseSegment(object);
-    if (segment !== null) yield segment;
-  }
+/** Returns the name that a segment has among the recent ones. Its checksum is the same in both folders. */
+export function toRecentName(name: string): string {
+  return RECENT + name.slice(LOG.length);
+}
+
+export function toLastingName(name: string): string {
+  return LOG + name.slice(RECENT.length);
+}
+
+export function isRecent({ name }: Pick<Segment, 'name'>): boolean {
+  return name.startsWith(`${RECENT}/`);
+}
+
+export function hasChecksum(segment: Segment, stored: Uint8Array): boolean {
+  const name = nameSegment(segment, stored);
+  return segment.name.startsWith(isRecent(segment) ? toRecentName(name) : name);
 }
 
 /** Returns null for an object that is not a segment. */
-export function parseSegment({ name, bytes }: ListedObject): Segment | null {
-  const [, history, first, index, term, atMs, digest = '', suffix] = NAME.exec(name) ?? [];
+export function parseSegment(object: ListedObject): Segment | null {
+  const [, history, first, index, term, atMs, digest = '', suffix] = NAME.exec(object.name) ?? [];
   if (history === undefined) return null;
   const tip = { index: Number(index), term: Number(term), digest };
-  return { name, bytes, history, first: Number(first), tip, atMs: Number(atMs), isJoined: suffix === 'tgz' };
+  return { ...object, history, first: Number(first), tip, atMs: Number(atMs), isJoined: suffix === 'tgz' };
 }
 
 const TEXT_FIELDS = { 4: 'kind', 6: 'appendedAt', 7: 'requestId', 8: 'lockedBy' } as const;

@@ -7,15 +7,17 @@ import { scratchDirectory } from '../../sites/paths/unpack-room.ts';
 import { PRODUCTS } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { copyEntry } from '../../operations/replay/stream.ts';
+import { firstRecent, readCleared } from './cleared.ts';
 import { decryptWith, type Transform } from './encryption.ts';
 import { type FetchOptions, fetchSnapshot, readStoredSnapshot } from './fetch.ts';
 import { damageFinding } from './history/findings.ts';
 import { isExpired } from './history/logs.ts';
 import type { Catalog } from './history/types.ts';
+import { listEverySegment } from './list-log.ts';
 import { type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
 import { openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
-import { decodeEntries, listSegments, type Segment } from './segment.ts';
+import { decodeEntries, type Segment } from './segment.ts';
 
 export interface RepositoryVerification {
   readonly snapshots: number;
@@ -50,6 +52,7 @@ export async function verifyRepository(
   const rules = await product?.data?.loadReplayRules();
   /** For each history, the entries that change the keys of the seal. */
   const rotations = new Map<string, ReplicatedEntry[]>();
+  const cleared = await readCleared(store);
   for (const [history, decrypt] of histories) {
     const found: ReplicatedEntry[] = [];
     rotations.set(history, found);
@@ -68,7 +71,11 @@ export async function verifyRepository(
     };
     // The catalog reports what is missing. A segment that goes after it was listed has been joined or pruned.
     const check = (segment: Segment) => findDamage(segment.name, read(segment).catch(unlessVanished));
-    for await (const damage of inParallel(listSegments(store, history), REQUESTS_AT_ONCE, check))
+    for await (const damage of inParallel(
+      listEverySegment(store, history, { lasting: 0, recent: firstRecent(cleared, history) }),
+      REQUESTS_AT_ONCE,
+      check,
+    ))
       result.findings.push(...damage);
   }
   for (const timeline of timelines) {

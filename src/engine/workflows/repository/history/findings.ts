@@ -24,6 +24,7 @@ export function listFindings(facts: Facts): Finding[] {
   const rebuilt = backups.flatMap(({ defect, record }) => (defect === 'no-record' ? [recordName(record)] : []));
   return [
     ...contents.unreadable.map((name) => damageFinding(name, 'is not the record of a snapshot')),
+    ...Array.from(contents.damaged, ([name, problem]) => damageFinding(name, problem)),
     ...rebuilt
       .filter((name) => !contents.unreadable.includes(name))
       .map((name) => unexplained(name, 'is missing, so the checksum of its snapshot is not known')),

@@ -11,7 +11,10 @@ const KEPT_TIPS = 4;
  * stays a span of its own, and so do those next to a gap or a snapshot, because their times and terms matter.
  */
 export class LogSummary {
-  private readonly found = new Map<string, { history: string; spans: Span[]; tips: Tip[]; mayGrow: boolean }>();
+  private readonly found = new Map<
+    string,
+    { history: string; spans: Span[]; tips: Tip[]; joinedFrom?: LogIndex; mayGrow: boolean }
+  >();
 
   /** @param cuts The indexes of the snapshots. */
   constructor(
@@ -20,10 +23,11 @@ export class LogSummary {
   ) {}
 
   /** Takes the segments in the order of their names. */
-  add({ history, first, tip, atMs }: Segment): void {
+  add({ history, first, tip, atMs, isJoined }: Segment): void {
     if (isExpired({ history, tip }, this.expired)) return;
     const log = this.found.get(history) ?? { history, spans: [], tips: [], mayGrow: false };
     this.found.set(history, log);
+    if (isJoined) log.joinedFrom = first;
     const last = log.spans.at(-1);
     // It was uploaded twice, or has been joined.
     if (last !== undefined && tip.index <= last.tip.index) return;
@@ -38,7 +42,7 @@ export class LogSummary {
   }
 
   get logs(): StoredLog[] {
-    return Array.from(this.found.values(), ({ history, spans, tips }) => ({ history, spans, tips }));
+    return Array.from(this.found.values(), ({ mayGrow: _, ...log }) => log);
   }
 }
 

@@ -124,17 +124,18 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
     record: isUnplaced ? { ...record, unplacedAt } : record,
     timeline: context.number,
     ...(log === undefined ? measureAlone(record) : measureWithLog(record, log, context)),
-    defect: isRebuilt ? 'no-record' : findDefect(record, context.contents),
+    defect: findDefect(record, context.contents) ?? (isRebuilt ? 'no-record' : null),
     isUnplaced,
   };
 }
 
 /** The entries and the period that can be restored from a snapshot. */
-type Extent = Pick<Backup, 'history' | 'logFrom' | 'lastIndex' | 'shippedTo' | 'fromMs' | 'lastMs'>;
+type Extent = Pick<Backup, 'history' | 'logFrom' | 'lastIndex' | 'shippedTo' | 'fromMs' | 'lastMs' | 'seenMs'>;
 
 function measureAlone({ index, takenAt }: SnapshotRecord): Extent {
   const takenMs = Date.parse(takenAt);
-  return { history: null, logFrom: index + 1, lastIndex: index, shippedTo: index, fromMs: takenMs, lastMs: takenMs };
+  const times = { fromMs: takenMs, lastMs: takenMs, seenMs: takenMs };
+  return { history: null, logFrom: index + 1, lastIndex: index, shippedTo: index, ...times };
 }
 
 function measureWithLog(record: SnapshotRecord, log: StoredLog, { contents, nowMs }: Context): Extent {
@@ -152,6 +153,7 @@ function measureWithLog(record: SnapshotRecord, log: StoredLog, { contents, nowM
     shippedTo: Math.max(index, log.spans.at(-1)?.tip.index ?? 0, shipped?.index ?? 0),
     fromMs,
     lastMs: Math.max(fromMs, provenToMs, completeAtMs),
+    seenMs: Math.max(fromMs, reached?.atMs ?? 0),
   };
 }
 
@@ -171,10 +173,11 @@ function dateSnapshot(record: SnapshotRecord, log: StoredLog, completeAtMs: numb
   return shippedMs ?? (completeAtMs || takenMs);
 }
 
-function findDefect({ object, bytes }: SnapshotRecord, { sizes }: Contents): Backup['defect'] {
+function findDefect({ object, bytes }: SnapshotRecord, { sizes, damaged }: Contents): Backup['defect'] {
   const size = sizes.get(object);
   if (size === undefined) return 'no-object';
-  return size === bytes ? null : 'wrong-size';
+  if (size !== bytes) return 'wrong-size';
+  return damaged.has(object) ? 'damaged' : null;
 }
 
 /** The last report on a history. The next history overwrites the lease, so its record keeps that report. */
@@ -260,14 +263,16 @@ function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup
 /** Takes the backups with the highest index first. */
 function mergeRanges(backups: readonly Backup[]): Range[] {
   const ranges: Range[] = [];
-  for (const { record, fromMs, lastIndex, lastMs } of backups.toReversed()) {
+  for (const { record, fromMs, lastIndex, lastMs, seenMs } of backups.toReversed()) {
     const [from, to] = [
       { index: record.index, atMs: fromMs },
       { index: lastIndex, atMs: lastMs },
     ];
     const last = ranges[0];
-    if (last === undefined || from.index > last.to.index) ranges.unshift({ from, to, clusterId: record.clusterId });
-    else if ((to.index - last.to.index || to.atMs - last.to.atMs) > 0) ranges[0] = { ...last, to };
+    const end = { to, ...(seenMs > lastMs && { seenMs }) };
+    if (last === undefined || from.index > last.to.index) ranges.unshift({ from, ...end, clusterId: record.clusterId });
+    else if ((to.index - last.to.index || to.atMs - last.to.atMs) > 0)
+      ranges[0] = { from: last.from, ...end, clusterId: last.clusterId };
   }
   return ranges;
 }

@@ -149,7 +149,7 @@ class Selection {
   }
 
   private judge({ defect, record }: Backup): 'intact' | 'damaged' | 'unexplained' {
-    if (defect === 'wrong-size' || this.damaged.has(record.object)) return 'damaged';
+    if (defect === 'wrong-size' || defect === 'damaged' || this.damaged.has(record.object)) return 'damaged';
     return defect === null ? 'intact' : 'unexplained';
   }
 }

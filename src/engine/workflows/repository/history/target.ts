@@ -57,8 +57,8 @@ function findBackups({ backups }: Timeline, { until, beforeMs, hasOtherLogs = fa
   const early = backups.filter(
     ({ record, fromMs }) => record.index <= (until ?? Infinity) && fromMs < (beforeMs ?? Infinity),
   );
-  const reaching = early.filter(({ lastIndex, lastMs }) =>
-    beforeMs === undefined ? lastIndex >= (until ?? 0) : reachesTime(lastMs, beforeMs),
+  const reaching = early.filter(({ lastIndex, lastMs, seenMs }) =>
+    beforeMs === undefined ? lastIndex >= (until ?? 0) : reachesTime(lastMs, beforeMs) || beforeMs <= seenMs,
   );
   if (reaching.length > 0) return usableFirst(reaching);
   return hasOtherLogs ? usableFirst(findNewest(early)) : [];
@@ -90,6 +90,10 @@ function explainChoice(catalog: Catalog, timeline: Timeline, best: Backup, targe
     const fix = `To use what it held before, give --timeline ${earlier.number}`;
     findings.push(finding('history-replaced', 'warn', message, { fix }));
   }
+  if (target.beforeMs !== undefined && target.beforeMs <= best.seenMs && !reachesTime(best.lastMs, target.beforeMs)) {
+    const message = `nothing proves that the shipper had all writes after ${showTime(best.lastMs)}. The state holds no write from after ${showTime(target.beforeMs)}, and may lack some from before`;
+    findings.push(finding('time-imprecise', 'warn', message, { fix: 'The log of snapshot follow says why' }));
+  }
   const missing = findMissing(timeline, best.lastIndex);
   if (missing !== null && target.until === undefined && target.beforeMs === undefined) {
     const message = `the cluster had committed ${describeRange(missing)} by ${showTime(timeline.end.atMs)}, and the repository cannot restore that`;
@@ -119,7 +123,9 @@ function refuseTarget(catalog: Catalog, timelines: readonly Timeline[], target: 
   const considered =
     until === undefined ? timelines : [inside ?? timelines.find(({ ranges }) => ranges.length > 0) ?? []].flat();
   const edges = considered.flatMap(({ number: timeline, ranges }) =>
-    ranges.flatMap(({ from, to }) => [from, to].map((point): Edge => ({ ...point, timeline }))),
+    ranges.flatMap(({ from, to, seenMs = to.atMs }) =>
+      [from, { ...to, atMs: seenMs }].map((point): Edge => ({ ...point, timeline })),
+    ),
   );
   const distance = ({ index, atMs }: Edge): number =>
     beforeMs === undefined ? index - (until ?? 0) : atMs - beforeMs + 1;

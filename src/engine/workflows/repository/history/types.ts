@@ -20,6 +20,8 @@ export interface StoredLog {
   readonly spans: readonly Span[];
   /** The ends of its last segments, by which a member's log is recognised as its continuation. */
   readonly tips: readonly Tip[];
+  /** The first entry of its last joined object. */
+  readonly joinedFrom?: LogIndex;
 }
 
 /** The result of listing a repository. It needs no key. */
@@ -29,6 +31,8 @@ export interface Contents {
   readonly unreadable: readonly string[];
   /** The size of each object in the folder of the snapshots. */
   readonly sizes: ReadonlyMap<string, number>;
+  /** The listed objects that cannot be used, each with its problem. `logs` leaves them out. */
+  readonly damaged: ReadonlyMap<string, string>;
   readonly logs: readonly StoredLog[];
   /** What the last shipper reported. */
   readonly shipped: Shipped | null;
@@ -60,8 +64,10 @@ export interface Backup {
   readonly fromMs: number;
   /** The last time at which the cluster is known to have had no entry after `lastIndex`. */
   readonly lastMs: number;
+  /** When `lastIndex` was first seen. It is after `lastMs` while nothing proves that the log is complete. */
+  readonly seenMs: number;
   /** With `no-record`, the record was derived from the log, and has no checksum. */
-  readonly defect: 'no-object' | 'wrong-size' | 'no-record' | null;
+  readonly defect: 'no-object' | 'wrong-size' | 'damaged' | 'no-record' | null;
   /** Set if it was stored with `unplacedAt`. It is then never taken for the newest state. */
   readonly isUnplaced: boolean;
 }
@@ -78,6 +84,8 @@ export interface History extends StoredLog {
 export interface Range {
   readonly from: Point;
   readonly to: Point;
+  /** When its last entry was first seen, if that is later than the time up to which it is proven complete. */
+  readonly seenMs?: number;
   readonly clusterId: string | null;
 }
 

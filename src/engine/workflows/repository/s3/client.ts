@@ -31,6 +31,8 @@ export interface Call {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
+  /** The server may be silent this many times as long as usual. */
+  readonly patience?: number;
 }
 
 export interface Answer<Body> {
@@ -106,7 +108,7 @@ export class S3Client {
   private async openIn(settings: Settings, sender: Sender, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
     const response = await this.send(settings, sender, call);
     const { statusCode: status = 0, headers } = response;
-    const chunks = readChunks(response, this.settings.silenceMs);
+    const chunks = readChunks(response, this.settings.silenceMs * (call.patience ?? 1));
     if (status < 300) return { status, headers, body: chunks };
     let body = await readText(chunks);
     // Some servers quote the request in their errors.
@@ -118,7 +120,7 @@ export class S3Client {
   private async send(settings: Settings, { credentials, way }: Sender, call: Call): Promise<IncomingMessage> {
     const { url, headers } = await this.sign(settings, credentials, call);
     const { method, body = new Uint8Array() } = call;
-    const { silenceMs } = this.settings;
+    const silenceMs = this.settings.silenceMs * (call.patience ?? 1);
     const silence = new AbortController();
     const startedAtMs = performance.now();
     let timer: NodeJS.Timeout | undefined;

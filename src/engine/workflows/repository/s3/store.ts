@@ -1,5 +1,5 @@
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import type { Chunks, ListedObject, ObjectStore, Removal } from '../object-store.ts';
+import type { Chunks, ListedObject, ListOptions, ObjectStore, Removal } from '../object-store.ts';
 import { S3Client } from './client.ts';
 import { loadCredentials } from './credential-sources.ts';
 import { RenewingCredentials } from './credentials.ts';
@@ -12,6 +12,7 @@ import { uploadObject } from './upload.ts';
 
 /** A repository in S3-compatible storage. Without credentials, its first call throws a `UsageError`. */
 export class S3Store implements ObjectStore {
+  readonly isBucket = true;
   private readonly client: S3Client;
   private readonly remover: Remover;
 
@@ -25,8 +26,8 @@ export class S3Store implements ObjectStore {
     this.remover = new Remover(this.client);
   }
 
-  list(folder: string, after = ''): AsyncIterable<ListedObject> {
-    return this.reporting(listObjects(this.client, folder, after));
+  list(folder: string, after = '', options: ListOptions = {}): AsyncIterable<ListedObject> {
+    return this.reporting(listObjects(this.client, folder, after, options));
   }
 
   async get(name: string): Promise<AsyncIterable<Uint8Array> | null> {

@@ -50,6 +50,7 @@ export function findStoredEnd({ timelines: [newest], contents }: Catalog): Store
       revision: shipped.revision ?? null,
     },
     probedAt: null,
+    joinedFrom: log.joinedFrom,
   };
   return { backup, history, tips: log.tips };
 }

@@ -10,7 +10,8 @@ import type { ClusterLink, WatchedCluster } from './cluster-link.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { Joiner } from './joiner.ts';
 import type { MemberChoice, ShippedMember } from './member.ts';
-import { readEntry, type Round, Shipper, type ShipperEvent, type ShipperOptions } from './shipper.ts';
+import { ReadBack } from './read-back.ts';
+import { type Problem, readEntry, type Round, Shipper, type ShipperEvent, type ShipperOptions } from './shipper.ts';
 import { isFollowing, type Proof } from './states.ts';
 
 export const INTERVAL_MS = 1000;
@@ -57,6 +58,7 @@ export class Follower {
   nextRoundAt = 0;
   readonly shipper: Shipper;
   readonly joiner: Joiner;
+  readonly readBack: ReadBack;
 
   private readonly lease: Lease;
   private readonly watch = new CommitWatch();
@@ -69,6 +71,9 @@ export class Follower {
   /** When the backup last became complete up to a later time, or the lease was taken. */
   private provenAt = performance.now();
   private lastRead = { place: '', position: '', at: 0 };
+  /** Why its proofs cover only a part of the writes. */
+  private doubt: Problem | undefined;
+  private hasShipped = false;
   private leaseWork: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -81,6 +86,17 @@ export class Follower {
     this.lease = new Lease(store, this.intervalMs);
     this.shipper = new Shipper(store, options);
     this.joiner = new Joiner(store, () => this.isActive, options.joinedSegments);
+    this.readBack = new ReadBack(store, () => this.isActive);
+  }
+
+  /** Whether it has stored and renewed all that shipping takes, or stands by for another shipper. */
+  get isReady(): boolean {
+    return this.hasShipped || this.isWaiting;
+  }
+
+  /** Resolves when the work beside the shipping has ended. */
+  async settle(): Promise<void> {
+    for (const { background } of [this.joiner, this.readBack, this.shipper.lookout]) await background.work;
   }
 
   /** What a restore would reach. A time that is not known is 0, so that it never looks recent. */
@@ -113,8 +129,10 @@ export class Follower {
   /** Runs one round, and reports a failure as an event. */
   async *step(): AsyncGenerator<FollowEvent> {
     this.nextRoundAt = performance.now() + this.intervalMs;
-    const joinProblem = this.joiner.takeProblem();
-    if (joinProblem !== null) yield { event: 'problem', ...joinProblem };
+    for (const part of [this.shipper, this.joiner, this.readBack]) {
+      const problem = part.takeProblem();
+      if (problem !== null) yield { event: 'problem', ...problem };
+    }
     try {
       yield* this.connectAndShip();
       const provenAt = this.shipper.history?.complete?.at ?? -Infinity;
@@ -162,7 +180,10 @@ export class Follower {
     try {
       const round = { source, member, state };
       await this.holdLease(round, proof);
+      this.shipper.checkRepository();
       yield* this.ship(round);
+      if (given?.doubt !== undefined && this.doubt === undefined) yield { event: 'problem', ...given.doubt };
+      if (given !== null) this.doubt = given.doubt;
       await this.vouch(round, proof);
     } catch (error) {
       if ([HostError, UnreadableError, StalledError].some((kind) => error instanceof kind)) this.members.avoid(member);
@@ -196,7 +217,9 @@ export class Follower {
       this.noteWork();
       this.progressAt = performance.now();
       if (event.event !== 'shipped') this.provenAt = this.progressAt;
-      this.joiner.note(event, shipper.history?.name);
+      this.joiner.note(event, shipper.history);
+      if (event.event === 'snapshot') this.readBack.begin(null, shipper.history?.base);
+      if (event.event === 'resumed') this.readBack.begin(this.lease.readBack);
       yield event;
     }
   }
@@ -210,7 +233,9 @@ export class Follower {
     if (shipper.history?.complete !== before) this.provenAt = performance.now();
     const hasShippedAll = shipper.state.name === 'shipping' && this.progress.index >= (proof ?? state).index;
     if (hasShippedAll) this.progressAt = performance.now();
-    if (this.isBehind !== this.isLeaseBehind) await this.writeLease('renew');
+    if (this.isBehind !== this.isLeaseBehind || (hasShippedAll && !this.hasShipped)) await this.writeLease('renew');
+    this.hasShipped ||= hasShippedAll;
+    if (isFollowing(shipper.state)) this.readBack.runIfDue();
     if (shipper.history !== null && this.isStalled) throw this.stalled(member);
     if (!this.isUnproven) return;
     if (proof !== null) throw new StalledError(`${member.place} does not keep up with its leader`, TAKE_OVER);
@@ -281,9 +306,16 @@ export class Follower {
       const isReleased = action === 'release';
       // A round that takes long, as for a snapshot, is no reason to hand over.
       const isYielding = this.isActive && this.reported !== null && this.isUnproven && isFollowing(this.shipper.state);
-      const { isBehind } = this;
+      const { isBehind, doubt } = this;
+      const readBack = this.readBack.promise ?? undefined;
       try {
-        const isUnbroken = await this.lease.write(this.describeShipped(), { isReleased, isYielding, canProve });
+        const isUnbroken = await this.lease.write(this.describeShipped(), {
+          isReleased,
+          isYielding,
+          canProve,
+          readBack,
+          doubt,
+        });
         if (!isUnbroken && !isReleased) this.shipper.apply({ type: 'lease-broken' });
         this.isActive = !isReleased;
         this.isLeaseBehind = isBehind || !isUnbroken;

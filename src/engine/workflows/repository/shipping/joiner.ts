@@ -1,15 +1,21 @@
-import { InspectorError } from '../../../errors.ts';
+import { RefusedError } from '../../../errors.ts';
+import type { LogIndex } from '../../../model/raft.ts';
+import { recordDamage } from '../damage.ts';
 import { JOINED_BYTES, JOINED_SEGMENTS, joinSegments } from '../join.ts';
 import type { ObjectStore } from '../object-store.ts';
-import type { ShipperEvent } from './shipper.ts';
+import { Background } from './background.ts';
+import type { Problem, ShipperEvent } from './shipper.ts';
+import type { OpenHistory } from './states.ts';
 
 /** Joins segments beside the shipping. */
 export class Joiner {
-  /** Resolves when no segments are being joined. */
-  work: Promise<void> | null = null;
+  readonly background = new Background();
   private segments = 0;
   private bytes = 0;
-  private failure: { error: unknown } | null = null;
+  /** Where the last joined object of a history begins. Nothing before it is listed again. */
+  private place: { readonly history: string; readonly from: LogIndex } | null = null;
+  private mayRemove = true;
+  private problem: Problem | null = null;
 
   constructor(
     private readonly store: ObjectStore,
@@ -18,31 +24,41 @@ export class Joiner {
   ) {}
 
   /** A log that is resumed may have segments left from an earlier shipper. */
-  note(event: ShipperEvent, history: string | undefined): void {
+  note(event: ShipperEvent, history: OpenHistory | null): void {
     if (event.event === 'shipped') {
       this.segments += 1;
       this.bytes += event.bytes;
     }
     const isDue = event.event === 'resumed' || this.segments >= this.groupSize || this.bytes >= JOINED_BYTES;
-    if (!isDue || history === undefined || this.work !== null) return;
+    if (!isDue || history === null || this.background.work !== null) return;
     this.segments = 0;
     this.bytes = 0;
-    this.work = joinSegments(this.store, history, this.groupSize, this.isWanted)
-      .then(
-        () => undefined,
-        (error: unknown) => void (this.failure = { error }),
-      )
-      .finally(() => (this.work = null));
+    this.background.start(() => this.join(history));
   }
 
-  takeProblem(): { message: string; hint: string } | null {
-    const { failure } = this;
-    this.failure = null;
-    if (failure === null) return null;
-    if (!(failure.error instanceof InspectorError)) throw failure.error;
+  takeProblem(): Problem | null {
+    const [failure, { problem }] = [this.background.takeFailure(), this];
+    this.problem = null;
+    if (failure === null) return problem;
     return {
-      message: `old segments could not be joined or removed: ${failure.error.message}`,
-      hint: 'Nothing is lost, and shipping goes on. Joining needs the right to delete objects, and snapshot prune does it too',
+      message: `old segments could not be joined or removed: ${failure.message}`,
+      hint: 'Nothing is lost, and shipping goes on. snapshot prune joins and removes them too',
+    };
+  }
+
+  private async join({ name: history, joinedFrom = 0 }: OpenHistory): Promise<void> {
+    const { store, groupSize, isWanted, mayRemove } = this;
+    const from = Math.max(joinedFrom, this.place?.history === history ? this.place.from : 0);
+    const options = { from: { lasting: from, recent: from }, groupSize, isWanted, mayRemove };
+    const { lastFrom, damaged, removalFailure } = await joinSegments(store, history, options);
+    await recordDamage(store, { damaged });
+    if (removalFailure !== null && !(removalFailure instanceof RefusedError)) throw removalFailure;
+    this.place = { history, from: lastFrom };
+    if (removalFailure === null) return;
+    this.mayRemove = false;
+    this.problem = {
+      message: `the repository does not let this shipper delete, so segments stay after they were joined: ${removalFailure.reason}`,
+      hint: 'That is expected in a protected bucket. Run snapshot prune regularly with credentials that may delete',
     };
   }
 }

@@ -8,14 +8,16 @@ import type { LogIndex, LogPosition } from '../../../model/raft.ts';
 import type { DownloadedSnapshot } from '../../../operations/snapshot/save.ts';
 import { readCatalog } from '../catalog.ts';
 import { encryptTo, transformBytes } from '../encryption.ts';
+import { setFormatMark } from '../format-mark.ts';
 import type { Catalog } from '../history/types.ts';
+import { findWeakness } from '../history/weakness.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { SNAPSHOTS } from '../record.ts';
 import { chooseRecipients, type SaveOptions, saveToRepository } from '../save.ts';
-import { nameSegment, toTip } from '../segment.ts';
+import { nameSegment, toRecentName, toTip } from '../segment.ts';
 import type { BackedUpCluster } from '../source.ts';
 import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
 import { type CommitState, contradicts, findBreak, findStoredEnd, type OwnEntry } from './continuity.ts';
+import { Lookout } from './lookout.ts';
 import type { ShippedMember } from './member.ts';
 import {
   type HistoryStart,
@@ -28,11 +30,17 @@ import {
   transition,
 } from './states.ts';
 
-/** The names of the snapshots are checked this often, and the whole catalog whenever they change or after the second time. */
-const CHECK_SNAPSHOTS_MS = 15_000;
-const CHECK_LOG_MS = 300_000;
-
 export type ShipperOptions = Pick<SaveOptions, 'recipients' | 'overrides'>;
+
+export interface Problem {
+  readonly message: string;
+  readonly hint: string;
+}
+
+const NEW_FORMAT: Problem = {
+  message: 'this repository has format 3 from now on, which releases up to 0.4.0 refuse',
+  hint: 'Upgrade the tool wherever it uses this repository, including the shippers that stand by',
+};
 
 export type ShipperEvent =
   | { readonly event: 'snapshot'; readonly reason: HistoryStart; readonly object: string; readonly index: LogIndex }
@@ -50,13 +58,15 @@ export interface Round {
 export class Shipper {
   state: ShipperState = RESUMING;
   private options: ShipperOptions;
-  private checked = { snapshots: '', snapshotsAt: 0, logAt: 0 };
+  readonly lookout: Lookout;
+  private problem: Problem | null = null;
 
   constructor(
     private readonly store: ObjectStore,
     options: ShipperOptions,
   ) {
     this.options = options;
+    this.lookout = new Lookout(store);
   }
 
   get history(): OpenHistory | null {
@@ -65,6 +75,12 @@ export class Shipper {
 
   get needsSnapshot(): boolean {
     return this.state.name === 'needs-snapshot';
+  }
+
+  takeProblem(): Problem | null {
+    const { problem } = this;
+    this.problem = null;
+    return problem;
   }
 
   apply(input: ShipperInput): void {
@@ -76,8 +92,6 @@ export class Shipper {
     const commit = await readCommit(round);
     const atMs = Date.now();
     if (this.state.name === 'resuming') yield* this.resume(round);
-    else if (isFollowing(this.state) && !(await this.isRestorable(this.state.history)))
-      this.apply({ type: 'no-history', reason: 'gap' });
     this.apply({ type: 'asked', index: round.state.index, at: performance.now() });
     while (isFollowing(this.state)) {
       const { history } = this.state;
@@ -100,22 +114,10 @@ export class Shipper {
     return (await read(round.member, history.cursor, await readCommit(round))) !== 'waiting';
   }
 
-  /** Whether a restore would still reach what has been shipped. Objects can be lost, or be removed by a lifecycle rule. */
-  private async isRestorable({ name, cursor }: OpenHistory): Promise<boolean> {
-    const { checked } = this;
-    const now = performance.now();
-    if (now - checked.snapshotsAt < CHECK_SNAPSHOTS_MS) return true;
-    let snapshots = '';
-    for await (const { name: object, bytes } of this.store.list(SNAPSHOTS)) snapshots += `${object} ${bytes}\n`;
-    if (snapshots === checked.snapshots && now - checked.logAt < CHECK_LOG_MS) {
-      this.checked = { ...checked, snapshotsAt: now };
-      return true;
-    }
-    const [newest] = (await readCatalog(this.store)).timelines;
-    this.checked = { snapshots, snapshotsAt: now, logAt: now };
-    return (newest?.backups ?? []).some(
-      ({ history, defect, lastIndex }) => history === name && defect === null && lastIndex >= cursor.index,
-    );
+  /** Begins a new history in the next round if the repository has lost a part of this one. */
+  checkRepository(): void {
+    if (isFollowing(this.state) && !this.lookout.isRestorable(this.state.history))
+      this.apply({ type: 'no-history', reason: 'gap' });
   }
 
   private async *resume({ source, member, state }: Round): AsyncGenerator<ShipperEvent> {
@@ -130,10 +132,13 @@ export class Shipper {
       if (entry !== null) own.push({ isSame: isAtCursor(entry, tip), endsHistory: member.rules.needsSnapshot(entry) });
     }
     const recipients = chooseRecipients(catalog, this.options.recipients);
-    const reason = findBreak(end, { state, own, recipients, hasRevisions: countsRevisions(source.kind) });
+    const reason =
+      findWeakness(catalog) !== null
+        ? 'gap'
+        : findBreak(end, { state, own, recipients, hasRevisions: countsRevisions(source.kind) });
     if (reason !== null) return this.apply({ type: 'no-history', reason });
     const history = { ...end.history, undecodable };
-    this.adopt({ type: 'resumed', history });
+    await this.adopt({ type: 'resumed', history }, true);
     yield { event: 'resumed', history: history.name, index: history.cursor.index };
   }
 
@@ -167,13 +172,16 @@ export class Shipper {
       complete: { ...asked, index, revision },
       probedAt: null,
     };
-    this.adopt({ type: 'snapshot-stored', history, continues: relation === 'continues', at: performance.now() });
+    const continues = relation === 'continues';
+    await this.adopt({ type: 'snapshot-stored', history, continues, at: performance.now() }, relation !== 'first');
     return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
   }
 
-  private adopt(input: ShipperInput): void {
+  /** @param wasInUse Whether the repository held backups before. */
+  private async adopt(input: ShipperInput, wasInUse: boolean): Promise<void> {
+    if (this.store.isBucket === true && (await setFormatMark(this.store)) && wasInUse) this.problem = NEW_FORMAT;
     this.apply(input);
-    this.checked = { snapshots: '', snapshotsAt: performance.now(), logAt: performance.now() };
+    this.lookout.reset();
   }
 
   private async upload(
@@ -185,7 +193,11 @@ export class Shipper {
     const stored = await transformBytes(await encryptTo(base.recipients), packed);
     const first = cursor.index + 1;
     const name = nameSegment({ history, first, tip: batch.tip, atMs }, stored);
-    await this.store.put(`${name}.gz${base.recipients.length === 0 ? '' : '.age'}`, [stored]);
+    // A history is found by its lasting objects, so its first segment is one of them.
+    const isLasting = this.store.isBucket !== true || cursor.isSnapshot === true;
+    await this.store.put(`${isLasting ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`, [
+      stored,
+    ]);
     this.apply({ type: 'uploaded', batch, atMs });
     return { event: 'shipped', from: first, index: batch.tip.index, bytes: stored.length };
   }

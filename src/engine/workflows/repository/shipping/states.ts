@@ -43,6 +43,8 @@ export interface OpenHistory {
   readonly undecodable?: LogIndex | undefined;
   /** When such an entry last led to a snapshot, in this history or an earlier one. */
   readonly coveredAt?: number | undefined;
+  /** Where its last joined object began when it was resumed. */
+  readonly joinedFrom?: LogIndex | undefined;
 }
 
 export type ShipperState =

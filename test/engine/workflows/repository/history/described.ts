@@ -77,6 +77,7 @@ export function catalogOf(intact: readonly SnapshotRecord[], stated: Stated = {}
       ...cut.map(({ object }) => [object, BYTES - 1] as const),
     ]),
     unreadable: [],
+    damaged: new Map(),
     logs: [],
     shipped: null,
     refusal: null,
