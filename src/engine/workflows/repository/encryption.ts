@@ -1,11 +1,16 @@
 import { ReadableStream } from 'node:stream/web';
 import { RefusedError, UsageError } from '../../errors.ts';
 import { readTextFile } from '../../system/text-file.ts';
+import { openAgeFile, toAgeKey } from './age-segment.ts';
 import type { Chunks } from './object-store.ts';
 
 const MAX_IDENTITY_BYTES = 64 << 10;
 
-export type Transform = (content: Chunks) => Promise<Chunks>;
+export interface Transform {
+  (content: Chunks): Promise<Chunks>;
+  /** A quicker way for content that is in memory. It returns null for what it cannot handle. */
+  readonly atOnce?: (content: Buffer) => Buffer | null;
+}
 
 export const UNCHANGED: Transform = async (content) => content;
 
@@ -45,13 +50,17 @@ export async function decryptWith(identityFile: string | undefined, recipients: 
     throw wrongKey(`the key in ${identityFile} is damaged`);
   }
   if (identities.length === 0) throw wrongKey(`${identityFile} holds no private key of age`);
-  return (content) =>
+  const keys = identities.flatMap((identity) => toAgeKey(identity) ?? []);
+  const decrypt = (content: Chunks) =>
     decrypter.decrypt(ReadableStream.from(content)).catch(() => {
       throw wrongKey(`no key in ${identityFile} opens it`);
     });
+  return Object.assign(decrypt, { atOnce: (content: Buffer) => openAgeFile(keys, content) });
 }
 
-export async function transformBytes(transform: Transform, bytes: Uint8Array): Promise<Buffer> {
+export async function transformBytes(transform: Transform, bytes: Buffer): Promise<Buffer> {
+  const whole = transform.atOnce?.(bytes) ?? null;
+  if (whole !== null) return whole;
   const chunks: Uint8Array[] = [];
   for await (const chunk of await transform([bytes])) chunks.push(chunk);
   return Buffer.concat(chunks);

@@ -7,6 +7,7 @@ import { resultOrError } from '../../live/failures.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { inParallel } from '../../system/parallel.ts';
 import type { DamagedObject } from './damage.ts';
+import { type Transform, transformBytes } from './encryption.ts';
 import { listEverySegment } from './list-log.ts';
 import { type ObjectStore, removeAll, REQUESTS_AT_ONCE } from './object-store.ts';
 import { DamagedObjectError, readStored, type StoredSegment, VanishedError } from './read-log.ts';
@@ -26,6 +27,8 @@ export interface JoinOptions {
   /** Ends the work early. A long log can take many minutes. */
   readonly isWanted?: () => boolean;
   readonly mayRemove?: boolean;
+  /** What a shipper still has of the segments that it has encrypted, by their names. */
+  readonly plain?: { readonly contents: ReadonlyMap<string, Buffer>; readonly encrypt: Transform };
 }
 
 export interface Joined {
@@ -82,7 +85,7 @@ export async function joinSegments(store: ObjectStore, history: string, options:
       if (group.length < groupSize && group.reduce((sum, { bytes }) => sum + bytes, 0) < JOINED_BYTES) continue;
       // Recent segments that stayed would have to be looked for among the deleted ones.
       if (group.length >= Math.min(groupSize, FEWEST_SEGMENTS) || group.some(isRecent))
-        result.count += (await unlessDamaged(join(store, group))) ?? 0;
+        result.count += (await unlessDamaged(join(store, group, options.plain))) ?? 0;
       group = [];
     }
   }
@@ -95,16 +98,34 @@ function findLast(group: readonly Segment[], otherwise: Segment): Segment {
   return group.reduce((last, each) => (each.tip.index > last.tip.index ? each : last), group[0] ?? otherwise);
 }
 
-async function join(store: ObjectStore, group: readonly Segment[]): Promise<number> {
+/** If it can, it encrypts the group as a whole, so that a restore needs one key agreement instead of hundreds. */
+async function join(store: ObjectStore, group: readonly Segment[], plain: JoinOptions['plain']): Promise<number> {
+  if (group.some(({ name }) => path.posix.basename(name).length > MAX_NAME_BYTES)) return 0;
+  const opened = group.flatMap((segment) => {
+    const stored = plain?.contents.get(segment.name);
+    return stored === undefined
+      ? []
+      : [{ segment: { ...segment, name: `${nameSegment(segment, stored)}.gz` }, stored }];
+  });
+  if (plain !== undefined && opened.length === group.length) await storeJoined(store, opened, plain.encrypt);
+  else {
+    const parts: StoredSegment[] = [];
+    for await (const part of inParallel(group, REQUESTS_AT_ONCE, (segment) => readStored(store, segment)))
+      parts.push(part);
+    await storeJoined(store, parts);
+  }
+  return group.length;
+}
+
+export async function storeJoined(store: ObjectStore, parts: readonly StoredSegment[], encrypt?: Transform) {
+  const group = parts.map(({ segment }) => segment);
   const [first] = group;
-  if (first === undefined || group.some(({ name }) => path.posix.basename(name).length > MAX_NAME_BYTES)) return 0;
-  const parts: StoredSegment[] = [];
-  for await (const part of inParallel(group, REQUESTS_AT_ONCE, (segment) => readStored(store, segment)))
-    parts.push(part);
+  if (first === undefined) return;
   const archive = writeTar(
     parts.map(({ segment, stored }) => ({ name: path.posix.basename(segment.name), content: stored })),
   );
-  const stored = await promisify(zlib.gzip)(archive, { level: zlib.constants.Z_BEST_SPEED });
-  await store.put(`${nameSegment({ ...findLast(group, first), first: first.first }, stored)}.tgz`, [stored]);
-  return group.length;
+  const packed = await promisify(zlib.gzip)(archive, { level: zlib.constants.Z_BEST_SPEED });
+  const stored = encrypt === undefined ? packed : await transformBytes(encrypt, packed);
+  const name = nameSegment({ ...findLast(group, first), first: first.first }, stored);
+  await store.put(`${name}.tgz${encrypt === undefined ? '' : '.age'}`, [stored]);
 }

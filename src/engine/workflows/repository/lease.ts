@@ -129,7 +129,7 @@ export class Lease {
    */
   async write(
     shipped: Shipped | null,
-    { isReleased = false, isYielding = false, canProve, readBack, doubt }: LeaseOptions = {},
+    { isReleased, isYielding, canProve, readBack, doubt }: LeaseOptions = {},
   ): Promise<boolean> {
     const found = await this.objects.read();
     const isOwn = found?.id === this.id;

@@ -5,7 +5,7 @@ import { readTar } from '../../formats/archives/tar.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { inParallel } from '../../system/parallel.ts';
 import type { Damage, DamagedObject } from './damage.ts';
-import { type Transform, transformBytes } from './encryption.ts';
+import { type Transform, transformBytes, UNCHANGED } from './encryption.ts';
 import type { Target } from './history/target.ts';
 import type { Backup } from './history/types.ts';
 import { listHistory } from './list-log.ts';
@@ -55,15 +55,24 @@ export async function readStored(store: ObjectStore, segment: Segment): Promise<
   return { segment, stored };
 }
 
-/** Returns the segments in an object, which are several if it is joined. @throws {CorruptDataError} */
-export async function unpackSegments(store: ObjectStore, object: StoredSegment): Promise<StoredSegment[]> {
+/**
+ * Returns the segments in an object, which are several if it is joined.
+ * @param decrypt Without it, an object that is encrypted as a whole stays as it is. @throws {CorruptDataError}
+ */
+export async function unpackSegments(
+  store: ObjectStore,
+  object: StoredSegment,
+  decrypt?: Transform,
+): Promise<StoredSegment[]> {
   const { segment: outer } = object;
-  if (!outer.isJoined) return [object];
+  const open = isEncrypted(outer) ? decrypt : UNCHANGED;
+  if (!outer.isJoined || open === undefined) return [object];
+  const packed = await transformBytes(open, object.stored);
   async function* archive(): AsyncGenerator<Buffer> {
-    yield zlib.gunzipSync(object.stored, { maxOutputLength: MAX_SEGMENT_BYTES });
+    yield zlib.gunzipSync(packed, { maxOutputLength: MAX_SEGMENT_BYTES });
   }
   const inner: StoredSegment[] = [];
-  const open = ({ name }: { name: string }) => {
+  const collect = ({ name }: { name: string }) => {
     const chunks: Buffer[] = [];
     const end = (): void => {
       const stored = Buffer.concat(chunks);
@@ -75,15 +84,26 @@ export async function unpackSegments(store: ObjectStore, object: StoredSegment):
     };
     return { write: (chunk: Buffer) => void chunks.push(chunk), end };
   };
-  await readTar(archive(), outer.name, () => 0, open).catch(() => {
+  await readTar(archive(), outer.name, () => 0, collect).catch(() => {
     throw damaged(store, outer, 'cannot be unpacked');
   });
   return inner;
 }
 
-/** Returns the encoded entries of a segment that is not joined. @throws {CorruptDataError} */
-export async function openSegment(store: ObjectStore, { segment, stored }: StoredSegment, decrypt: Transform) {
-  const packed = await transformBytes(decrypt, stored);
+function isEncrypted({ name }: Segment): boolean {
+  return name.endsWith('.age');
+}
+
+/** Returns the encoded entries of an object. @throws {CorruptDataError} */
+export async function openSegment(store: ObjectStore, object: StoredSegment, decrypt: Transform): Promise<Buffer> {
+  const { segment, stored } = object;
+  if (segment.isJoined) {
+    const parts: Buffer[] = [];
+    for (const inner of await unpackSegments(store, object, decrypt))
+      parts.push(await openSegment(store, inner, decrypt));
+    return Buffer.concat(parts);
+  }
+  const packed = isEncrypted(segment) ? await transformBytes(decrypt, stored) : stored;
   try {
     const content = zlib.gunzipSync(packed, { maxOutputLength: MAX_SEGMENT_BYTES });
     const indexes = Array.from(decodeEntries(content), ({ index }) => index);
@@ -144,7 +164,7 @@ export async function* readLog(
     for await (const { segment: outer, result } of inParallel(listNeeded(next), REQUESTS_AT_ONCE, read)) {
       if (result instanceof CorruptDataError) failures.set(outer.name, { segment: outer, error: result });
       if (result instanceof CorruptDataError || (outer.first > next && shouldListAgain())) continue listing;
-      for (const inner of await unpackSegments(store, result)) {
+      for (const inner of await unpackSegments(store, result, decrypt)) {
         const { segment } = inner;
         if (segment.tip.index < next) continue;
         if (segment.atMs > lateMs) return;

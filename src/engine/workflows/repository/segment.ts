@@ -15,7 +15,7 @@ export const SEGMENT_BYTES = 4 << 20;
 export const MAX_SEGMENT_BYTES = 80 << 20;
 
 const NAME =
-  /^(?:log|recent)\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.(tgz|gz(?:\.age)?)$/;
+  /^(?:log|recent)\/([\w-]+)\/\d{11}\/(\d{16})-(\d{1,16})-(\d{1,16})-(\d{13})-([0-9a-f]{8})-[0-9a-f]{32}\.(t?gz)(?:\.age)?$/;
 const FOLDER_DIGITS = 11;
 
 /** The last entry of a segment, by which a member's log is recognised as its continuation. */

@@ -85,7 +85,7 @@ export class Follower {
     this.intervalMs = options.intervalMs ?? INTERVAL_MS;
     this.lease = new Lease(store, this.intervalMs);
     this.shipper = new Shipper(store, options);
-    this.joiner = new Joiner(store, () => this.isActive, options.joinedSegments);
+    this.joiner = new Joiner(store, () => this.isActive, this.shipper.plain, options.joinedSegments);
     this.readBack = new ReadBack(store, () => this.isActive);
   }
 

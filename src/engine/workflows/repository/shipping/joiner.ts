@@ -1,9 +1,11 @@
 import { RefusedError } from '../../../errors.ts';
 import type { LogIndex } from '../../../model/raft.ts';
 import { recordDamage } from '../damage.ts';
+import { encryptTo } from '../encryption.ts';
 import { JOINED_BYTES, JOINED_SEGMENTS, joinSegments } from '../join.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { Background } from './background.ts';
+import type { PlainSegments } from './plain-segments.ts';
 import type { Problem, ShipperEvent } from './shipper.ts';
 import type { OpenHistory } from './states.ts';
 
@@ -20,6 +22,7 @@ export class Joiner {
   constructor(
     private readonly store: ObjectStore,
     private readonly isWanted: () => boolean,
+    private readonly plain: PlainSegments,
     private readonly groupSize = JOINED_SEGMENTS,
   ) {}
 
@@ -46,10 +49,11 @@ export class Joiner {
     };
   }
 
-  private async join({ name: history, joinedFrom = 0 }: OpenHistory): Promise<void> {
+  private async join({ name: history, joinedFrom = 0, base }: OpenHistory): Promise<void> {
     const { store, groupSize, isWanted, mayRemove } = this;
     const from = Math.max(joinedFrom, this.place?.history === history ? this.place.from : 0);
-    const options = { from: { lasting: from, recent: from }, groupSize, isWanted, mayRemove };
+    const plain = { contents: this.plain.contents, encrypt: await encryptTo(base.recipients) };
+    const options = { from: { lasting: from, recent: from }, groupSize, isWanted, mayRemove, plain };
     const { lastFrom, damaged, removalFailure } = await joinSegments(store, history, options);
     await recordDamage(store, { damaged });
     if (removalFailure !== null && !(removalFailure instanceof RefusedError)) throw removalFailure;

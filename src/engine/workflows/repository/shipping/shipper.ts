@@ -19,6 +19,7 @@ import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './
 import { type CommitState, contradicts, findBreak, findStoredEnd, type OwnEntry } from './continuity.ts';
 import { Lookout } from './lookout.ts';
 import type { ShippedMember } from './member.ts';
+import { PlainSegments } from './plain-segments.ts';
 import {
   type HistoryStart,
   isFollowing,
@@ -59,6 +60,8 @@ export class Shipper {
   state: ShipperState = RESUMING;
   private options: ShipperOptions;
   readonly lookout: Lookout;
+  /** The last segments that it has encrypted, as they were before. */
+  readonly plain = new PlainSegments();
   private problem: Problem | null = null;
 
   constructor(
@@ -195,9 +198,10 @@ export class Shipper {
     const name = nameSegment({ history, first, tip: batch.tip, atMs }, stored);
     // A history is found by its lasting objects, so its first segment is one of them.
     const isLasting = this.store.isBucket !== true || cursor.isSnapshot === true;
-    await this.store.put(`${isLasting ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`, [
-      stored,
-    ]);
+    const object = `${isLasting ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`;
+    await this.store.put(object, [stored]);
+    // Only format 3 has joined objects that are encrypted as a whole.
+    if (this.store.isBucket === true && base.recipients.length > 0) this.plain.add(object, packed);
     this.apply({ type: 'uploaded', batch, atMs });
     return { event: 'shipped', from: first, index: batch.tip.index, bytes: stored.length };
   }
