@@ -39,7 +39,12 @@ export function writeEtcdMember(
  * Every fourth key was written again after the compaction at half of the revisions, so that HashKV has rows to
  * leave out.
  */
-export function writeEtcdSnapshot(file: string, keys: number, valueBytes = 32): { bytes: number; revision: number } {
+export function writeEtcdSnapshot(
+  file: string,
+  keys: number,
+  valueBytes = 32,
+  index?: number,
+): { bytes: number; revision: number } {
   const compacted = Math.floor(keys / 2);
   const revision = keys + Math.floor(keys / 4) + 1;
   writeBolt(file, [
@@ -48,7 +53,7 @@ export function writeEtcdSnapshot(file: string, keys: number, valueBytes = 32): 
     {
       name: 'meta',
       items: [
-        [Buffer.from('consistent_index'), uint64(revision + 10)],
+        [Buffer.from('consistent_index'), uint64(index ?? revision + 10)],
         [Buffer.from('finishedCompactRev'), revisionKey(compacted)],
         [Buffer.from('scheduledCompactRev'), revisionKey(compacted)],
         [Buffer.from('term'), uint64(2)],

@@ -18,18 +18,24 @@ export function minioMissing(): string | null {
 
 /** A real MinIO on loopback, with the empty bucket `backups`. */
 export class Minio {
-  private readonly root = temporaryDirectory('raft-inspector-minio-');
   private readonly keys = { accessKeyId: 'tester', secretAccessKey: crypto.randomUUID() };
   private server: ChildServer | undefined;
 
   private constructor(
     readonly address: string,
     private readonly settings: Record<string, string>,
+    private readonly root: string,
   ) {}
 
-  /** @param settings More variables for the server, such as `MINIO_DOMAIN`. */
-  static async start(settings: Record<string, string> = {}): Promise<Minio> {
-    const minio = new Minio(`127.0.0.1:${(await freePorts(1))[0]}`, settings);
+  /**
+   * @param settings More variables for the server, such as `MINIO_DOMAIN`.
+   * @param root Its directory, which is removed at its end.
+   */
+  static async start(
+    settings: Record<string, string> = {},
+    root = temporaryDirectory('raft-inspector-minio-'),
+  ): Promise<Minio> {
+    const minio = new Minio(`127.0.0.1:${(await freePorts(1))[0]}`, settings, root);
     await minio.run();
     await minio.ask('PUT', '/backups');
     return minio;

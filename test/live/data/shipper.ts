@@ -10,10 +10,10 @@ export class RunningShipper extends RunningCli {
   constructor(
     private readonly store: Pick<Store, 'directories' | 'words' | 'appliedIndex'>,
     private readonly repo: string,
-    private readonly options: { member?: number; words?: string[]; env?: Keys } = {},
+    private readonly options: { member?: number; words?: string[]; env?: Keys; interval?: string } = {},
   ) {
-    const { member = 0, words = [], env } = options;
-    const flags = ['--repo', repo, '--interval', '200ms', '--timeout', '10m', '--verbose', '--json'];
+    const { member = 0, words = [], env, interval = '200ms' } = options;
+    const flags = ['--repo', repo, '--interval', interval, '--timeout', '10m', '--verbose', '--json'];
     super(['snapshot', 'follow', store.directories[member]!, ...flags, ...store.words, ...words], env);
   }
 
