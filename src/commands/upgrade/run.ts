@@ -32,14 +32,15 @@ import { UpgradeCommand } from '../../cli/upgrade/upgrade-command.ts';
 import { isAboutCluster } from '../../engine/cluster/changes.ts';
 import { RefusedError, UsageError } from '../../engine/errors.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
-import type { LiveMember, MemberList } from '../../engine/live/member-list.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { showList } from '../../engine/model/measure-words.ts';
 import type { Records } from '../../engine/operations/change/records.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { hasMembersOf, leadsTo, withScope } from '../../engine/workflows/upgrade/plan-scope.ts';
 import { findFault, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { type UpgradePlan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import {
   findEarlierFaults,
   findEarlierHistory,
@@ -209,27 +210,6 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       }),
     });
   }
-}
-
-/** A rolling restart is another change, because it restarts the members that have this version. */
-function leadsTo({ from, to, only }: UpgradePlan, version: string): boolean {
-  return to === version && (from !== version || only !== undefined);
-}
-
-/**
- * Every member may have the version although one has failed in it. The new plan then keeps the way back of the last one.
- * @param last The recorded plan, if it leads to the same version.
- */
-function withScope(plan: UpgradePlan, due: readonly LiveMember[], last: UpgradePlan | null): UpgradePlan {
-  if (plan.from !== plan.to) return plan;
-  if (last !== null && last.from !== last.to && last.rollBack === undefined)
-    return { ...plan, from: last.from, wayBack: last.wayBack };
-  return { ...plan, only: due.map(({ id }) => id) };
-}
-
-/** A member that has been replaced since takes a new plan, unless this one has rebuilt it. */
-function hasMembersOf({ members, rollBack }: UpgradePlan, list: MemberList): boolean {
-  return rollBack?.rebuilds === true || list.members.every(({ id }) => members.some((each) => each.id === id));
 }
 
 /** The hosts show first whether a restart is under way, during which the members may not answer. */

@@ -14,7 +14,7 @@ const ASK_MS = 10_000;
 export interface FailedRun {
   /** The members at the start of the run. */
   readonly before: MemberList;
-  readonly journal: Pick<UpgradeJournal, 'events' | 'restartFile'>;
+  readonly journal: Pick<UpgradeJournal, 'events' | 'hookFile'>;
   readonly services?: ServiceRestarts | undefined;
 }
 
@@ -52,7 +52,7 @@ export async function reportAftermath(
 function findStartedByRun(plan: UpgradePlan, { journal, services }: Omit<FailedRun, 'before'>): string | undefined {
   const member = findUnfinishedMember(plan, journal.events);
   if (member === undefined || plan.hookRestart === null) return services === undefined ? undefined : member?.name;
-  const hook = readCommandState(journal.restartFile(member.id));
+  const hook = readCommandState(journal.hookFile('restart', member.id));
   return hook.state === 'ended' && hook.code === 0 ? undefined : member.name;
 }
 

@@ -42,5 +42,5 @@ export function hooksOf({ cluster, plan, run }: Upgrade, member: Hooked): HookSe
 
 /** The restart command as the gate announces it. */
 export function hookOf({ journal, restartMs }: UpgradeRun, memberId: string): HookToRun {
-  return { memberId, file: path.resolve(journal.restartFile(memberId)), timeoutMs: restartMs };
+  return { memberId, file: path.resolve(journal.hookFile('restart', memberId)), timeoutMs: restartMs };
 }

@@ -20,7 +20,7 @@ import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { UpgradedMembers } from './upgraded-members.ts';
 import { verifyMember } from './verify-member.ts';
 import { judgeWayBack, upgradeRules } from './version-rules.ts';
-import { type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
+import { pauseUntil, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 const HAND_OVER_MS = 15_000;
@@ -50,6 +50,8 @@ class Rollout {
   /** Set after the gate has found a member that only seemed healthy. */
   private isWary = false;
   private healthyAtMs: number | undefined;
+  /** No member is stopped before this time. The gate already looks during the end of the wait. */
+  private stableAtMs = -Infinity;
 
   constructor(private readonly upgrade: Upgrade) {
     this.preparation = new Preparation(upgrade);
@@ -81,7 +83,10 @@ class Rollout {
     const { plan, run } = upgrade;
     const { events } = run.journal;
     const { mostMembers = Infinity } = run;
-    const list = await this.waitUntilStable({ repair: (now) => repeatFailedRestart(upgrade, now, preparation) });
+    const list = await this.waitUntilStable({
+      repair: (now) => repeatFailedRestart(upgrade, now, preparation),
+      onEarlyEnd: (endsAtMs) => void (this.stableAtMs = endsAtMs),
+    });
     if (!this.isResumed && !events.some(({ event }) => event === 'done')) {
       this.isResumed = true;
       const watchMs = await upgraded.resume(list);
@@ -148,7 +153,11 @@ class Rollout {
     const { upgrade, upgraded } = this;
     upgraded.forget(member.id);
     let isStopping = false;
-    const lastLook = () => upgraded.check().then(() => void (isStopping = true));
+    const lastLook = async (): Promise<void> => {
+      await pauseUntil(upgrade.run, this.stableAtMs);
+      await upgraded.check();
+      isStopping = true;
+    };
     const outcome = await restartMember(upgrade, member, list, lastLook).catch((error: unknown) => {
       const isTrouble = error instanceof RefusedError && ['margin-lost', 'not-settled'].includes(error.rule);
       if (!isTrouble || isStopping || this.isWary) throw error;

@@ -180,13 +180,14 @@ export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
     return null;
   }
 
+  /** The file in which a command for a member records its state. */
   hookFile(verb: string, member: string): string {
     if (verb === 'restart') return this.restartFile(member);
     return path.join(this.directory, `${verb}-${this.planId.slice(0, 8)}-${hexNameFor(member)}`);
   }
 
-  /** The file in which the restart command of a member records its state. */
-  restartFile(member: string): string {
+  /** Earlier releases shortened the name. */
+  private restartFile(member: string): string {
     const file = (name: string): string => path.join(this.directory, `restart-${this.planId.slice(0, 8)}-${name}`);
     const earlier = file(cutHexNameFor(member));
     const isOwn = firstWithCutName(member, this.events) === member && pathExists(earlier);

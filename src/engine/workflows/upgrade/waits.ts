@@ -25,6 +25,8 @@ const RESTART_MS = 60_000;
 const LOOK_EVERY_MS = 300;
 /** A look at a slow cluster takes as long as this, too. */
 const UNWATCHED_MS = 2000;
+/** Confirming the followers takes the leader's next report. It begins this share of the wait before its end. */
+const HEAD_START = 0.1;
 
 export interface StableOptions {
   /** The last thing that the upgrade did. */
@@ -41,6 +43,8 @@ export interface StableOptions {
   readonly subject?: string;
   /** Whether the followers have to be seen to work in the end. They have to by default. */
   readonly confirms?: (list: MemberList) => boolean;
+  /** If it is given, a wait that does not confirm them may end a little early. It is told when the wait is over. */
+  readonly onEarlyEnd?: (endsAtMs: number) => void;
 }
 
 /**
@@ -49,7 +53,7 @@ export interface StableOptions {
  */
 export async function waitUntilStable(upgrade: Upgrade, options: StableOptions = {}): Promise<MemberList> {
   const { cluster, plan, run } = upgrade;
-  const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms } = options;
+  const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms, onEarlyEnd } = options;
   const rules = upgradeRules(plan.kind);
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
   const excused = listFaulty(plan, run.journal.events).filter((id) => id !== subject);
@@ -59,6 +63,18 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
   let term: number | null = null;
   let trouble: string | null = null;
   let unconfirmed: string | null = null;
+  const endWait = async (seen: MemberList, endsAtMs: number): Promise<MemberList> => {
+    const isConfirmed = confirms?.(seen) !== false;
+    await pauseUntil(run, watchedUntil);
+    if (!isConfirmed && onEarlyEnd !== undefined) {
+      onEarlyEnd(endsAtMs);
+      return seen;
+    }
+    const options = { timeoutMs: LIST_MS, mayWrite: true };
+    const list = isConfirmed ? await confirmOtherVoters(cluster, seen, seen.leader, options) : seen;
+    await pauseUntil(run, endsAtMs);
+    return list;
+  };
   const readIfStable = async (): Promise<MemberList | 'repaired' | null> => {
     let list: MemberList | null = null;
     await upgraded?.checkNowAndThen();
@@ -68,12 +84,11 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
       term = list.term;
       const counted = withoutMembers(list, excused);
       trouble = findMissingMember(counted, others, run.connection) ?? findTrouble(counted);
-      const leftMs = Math.max(since + stableMs, watchedUntil) - run.nowMs();
-      if (trouble === null && leftMs < LOOK_EVERY_MS) {
-        // The next look would come later than the end of the wait.
-        if (leftMs > 0) await run.pause(leftMs);
-        if (confirms?.(list) === false) return list;
-        list = await confirmOtherVoters(cluster, list, list.leader, { timeoutMs: LIST_MS, mayWrite: true });
+      const endsAtMs = Math.max(since + stableMs, watchedUntil);
+      const lastLookMs = Math.max(since + (1 - HEAD_START) * stableMs, watchedUntil);
+      // The next look would come too late.
+      if (trouble === null && lastLookMs - run.nowMs() < LOOK_EVERY_MS) {
+        list = await endWait(list, endsAtMs);
         trouble = unconfirmed = findTrouble(withoutMembers(list, excused));
         if (trouble === null) return list;
       }
@@ -95,6 +110,10 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
   if (list === 'repaired') return waitUntilStable(upgrade, { ...options, healthyAtMs: undefined });
   if (list !== null) return list;
   throw refuseUnsettled(trouble ?? unconfirmed ?? 'the leader keeps changing');
+}
+
+export async function pauseUntil(clock: Clock, atMs: number): Promise<void> {
+  if (atMs > clock.nowMs()) await clock.pause(atMs - clock.nowMs());
 }
 
 function describeWatch(leftMs: number): string {
